@@ -9,9 +9,10 @@ import pyarrow as pa
 
 from ..analysis.results.log import Log
 from ..errors import BadParameter
+from ..scheduler.settings import Settings
 from ..simulation.cell import left_out_lines
 from ..simulation.experiment import Experiment
-from ..simulation.job import SimulationJob
+from ..simulation.job import job_of
 from ..simulation.specs import Spec
 from .progress_line import progress_line
 
@@ -99,5 +100,5 @@ def play_here(experiment: Experiment) -> Log:
             def on_progress(share: float, before: int = i, label: str = cell.label) -> None:
                 show((before + share) / len(cells), label)
 
-            tables[cell.key] = SimulationJob(cell).run(0, cell.replications, on_progress)
+            tables[cell.key] = job_of(cell, Settings()).rows(0, cell.replications, on_progress)
     return Log.in_memory(pa.Table.from_pylist(*experiment.describe(cells)), tables)

@@ -9,8 +9,10 @@ from collections.abc import Iterator
 from typing import Any
 
 from ..errors import nearest
+from ..interfaces import supports
 from ..protocol import Abilities, Traits, declared_type
 from ..text.wording import shortened
+from .state import SupportsStateViews
 
 # The engine reads these before it constructs the agent.
 _READ_FROM_CLASS = (
@@ -40,6 +42,12 @@ def ignored_abilities(agent: Any) -> list[str]:
     for name in _READ_FROM_CLASS:
         if (value := getattr(of_object, name)) != getattr(of_class, name):
             lines.append(f"{_setting(agent, name, value)} is ignored: set it in the body of the class, not on self")
+    if isinstance(gpus := getattr(agent, "gpus", None), int | float) and gpus > 0:
+        if not supports(agent, SupportsStateViews):
+            remedy = "subclass bandits.neural.agents.TorchAgent or ModuleAgent, which get a device"
+            lines.append(f"{_setting(agent, 'gpus', gpus)} is ignored: {remedy}")
+        elif gpus != getattr(type(agent), "gpus", None):
+            lines.append(f"{_setting(agent, 'gpus', gpus)} is ignored: set it in the body of the class, not on self")
     return lines
 
 

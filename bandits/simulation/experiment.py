@@ -313,12 +313,12 @@ class Experiment:
 
         Args:
             cells: The cells, from `plan`.
-            settings: The scheduler's settings; only neural experiments need them.
+            settings: The scheduler's settings; only neural agents need them.
             batch: Replications that play at once; None chooses by the size of the cache.
         """
-        from .job import SimulationJob
+        from .job import job_of
 
-        return [SimulationJob(cell, batch) for cell in cells]
+        return [job_of(cell, settings, batch) for cell in cells]
 
     def moved(self, **places: str) -> Experiment:
         """Raise an error: agents and environments use no pre-trained model, images or text."""

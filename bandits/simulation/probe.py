@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import copy
 import math
+import sys
 import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -123,6 +124,7 @@ def probe(
     rounds: int,
     rewards: tuple[float, float] | None = None,
     gaps: bool = True,
+    any_batch: bool = True,
 ) -> None:
     """Refuse an agent or environment whose replications are not independent and reproducible.
 
@@ -133,11 +135,12 @@ def probe(
         rounds: Number of rounds to compare.
         rewards: Interval that holds the rewards, as the environment declares it.
         gaps: Whether the regret of a round is a gap, which cannot be negative.
+        any_batch: Whether other batches must give the same actions. If not, a small batch is played twice.
 
     Raises:
         PlayError: One line with the likely cause and the remedy.
     """
-    size = min(max(replications, 4), 32)
+    size = min(max(replications, 4), 32) if any_batch else 4
     if size == n_arms:
         size += 1
     pairs = sorted({1 + i * (size - 3) // 3 for i in range(4)})  # on their own they stand elsewhere in the batch
@@ -146,14 +149,18 @@ def probe(
     regrets = np.array([note.value for notes in together.values() for note in notes if note.what == "regret"])
     if gaps and (regrets <= 0).all() and (regrets < -1e-9).any():
         raise PlayError("the environment's regret is negative: it must be the best mean minus the played arm's mean")
-    for first in pairs:
-        note = _difference(together, _Recorder(first, 2, [first], apart=True).watch(play, rounds))
+    others = [_Recorder(0, size, pairs, apart=True)]
+    if any_batch:
+        others = [_Recorder(first, 2, [first], apart=True) for first in pairs]
+    for other in others:
+        first = other.pairs[0]
+        note = _difference(together, other.watch(play, rounds))
         if note is None:
             continue
         # Find the cause by taking back one change at a time: first the same batch again, then the pair without copies.
         if _difference(together, _Recorder(0, size, pairs).watch(play, rounds)):
             cause = "random"
-        elif _difference(together, _Recorder(first, 2, [first]).watch(play, rounds)):
+        elif any_batch and _difference(together, _Recorder(first, 2, [first]).watch(play, rounds)):
             cause = "shared"
         else:
             cause = "touched"
@@ -178,10 +185,13 @@ def _explanation(cause: str, who: str) -> str:
     """Return the message for a difference: the symptom, the likely cause and its remedy."""
     does, stream = ("chooses", "agent") if who == "agent" else ("responds", "reward")
     if cause == "random":
-        return (
+        advice = (
             f"played twice, the {who} {does} differently. Draw random numbers from streams.{stream}, not np.random (an "
             f"external agent: from its seed), and keep state in self"
         )
+        if who == "agent" and "torch" in sys.modules:
+            advice += ". With torch, subclass bandits.neural.agents.TorchAgent, and use self.networks and self.noise"
+        return advice
     if cause == "shared":
         return (
             f"the {who} {does} differently in a larger batch: replications share state. Index with [action, lane], "

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from abc import abstractmethod
 from collections.abc import Iterator
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Protocol
 
 import numpy as np
 
 from ..feedback_graph import FeedbackGraph
+from ..interfaces import supports
 from ..numerics.philox import Key
 from ..numerics.streams import Stream, Streams
 from ..protocol import Problem
@@ -29,19 +31,41 @@ class Leaf(NamedTuple):
     path: tuple[Any, ...]
 
 
-def leaves(holder: Any, path: tuple[Any, ...] = (), seen: set[int] | None = None) -> Iterator[Leaf]:
+class SupportsStateViews(Protocol):
+    """An agent that keeps its state in other objects than NumPy arrays, such as tensors."""
+
+    @abstractmethod
+    def view_of_state(self, value: Any) -> Any:
+        """Return a part of the state as an array that shares its memory, or as a dict of parts; others as they are."""
+
+
+def leaves(holder: Any) -> Iterator[Leaf]:
     """Yield the leaves of an object's state, without code and the problem."""
-    seen = {id(holder)} if seen is None else seen
-    for name, value in _parts(holder):
+    return _leaves(holder, (), {id(holder)}, None)
+
+
+def _leaves(holder: Any, path: tuple[Any, ...], seen: set[int], viewer: SupportsStateViews | None) -> Iterator[Leaf]:
+    """Yield the leaves below an object.
+
+    Args:
+        holder: The object.
+        path: The names that lead to it.
+        seen: Ids of the objects that were traversed.
+        viewer: The agent around it that shows its state as views, if there is one.
+    """
+    if supports(holder, SupportsStateViews):
+        viewer = holder
+    for name, original in _parts(holder):
+        value = original if viewer is None else viewer.view_of_state(original)
         if isinstance(value, _CONSTANT) or callable(value):
             continue
         here = (*path, name)
         closed = isinstance(value, _CLOSED)
         if closed or not _is_open(value):
             yield Leaf(holder, name, value, here)
-        if not closed and id(value) not in seen:
-            seen.add(id(value))
-            yield from leaves(value, here, seen)
+        if not closed and id(original) not in seen:
+            seen.add(id(original))
+            yield from _leaves(value, here, seen, viewer)
 
 
 def is_deterministic(agent: Any) -> bool:

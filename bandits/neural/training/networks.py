@@ -15,13 +15,14 @@ replication learns does not depend on which others share its batch, but for roun
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from copy import copy, deepcopy
 from types import MappingProxyType
 from typing import Any
 
 import torch
 from torch import Tensor, nn
-from torch.func import functional_call, stack_module_state, vmap
+from torch.func import functional_call, vmap
 from torch.nn.attention import SDPBackend, sdpa_kernel
 
 from ... import checks
@@ -33,26 +34,56 @@ from ..randomness import randomness_kept, seed_everything
 class Networks:
     """B networks of one architecture with weights of their own.
 
-    A network that draws numbers itself, as dropout does, is refused by torch: draw them with `Noise` and hand them in.
+    A network that draws numbers itself, as dropout does, is refused by torch: draw them with `Noise` and hand them in,
+    or use `one_by_one`.
 
     Args:
         build: Returns one network with fresh weights, or always the same pre-trained one. Weights with
             ``requires_grad=False`` stay as they are.
         noise: One stream per replication, which the fresh weights come from; says the device and the type of numbers.
+        members: Size M of an ensemble in each replication. Weights and results are then (B, M, ...).
+        shared: A frozen module on the device whose tensors ``build`` uses in every network. They are not copied, and
+            are not among the ``weights``.
 
     Attributes:
         weights: Every weight by name, (B, ...).
         buffers: Every buffer by name, (B, ...).
     """
 
-    def __init__(self, build: Callable[[], nn.Module], noise: Noise) -> None:
+    def __init__(
+        self,
+        build: Callable[[], nn.Module],
+        noise: Noise,
+        *,
+        members: int | None = None,
+        shared: nn.Module | None = None,
+    ) -> None:
+        seeds_of_members = [noise.seeds() for _ in range(members or 1)]
         modules = []
         with randomness_kept(noise.device), torch.device("cpu"):
-            for seed in noise.seeds():
-                seed_everything(seed)
-                modules.append(build().to(noise.device, noise.dtype))
-        self._skeleton = _with_tensors(modules[0], lambda _, tensor: tensor.to("meta"))
-        self.weights, self.buffers = stack_module_state(modules)
+            for seeds in zip(*seeds_of_members, strict=True):
+                for seed in seeds:
+                    seed_everything(seed)
+                    modules.append(build().to(noise.device, noise.dtype))
+        self._device = noise.device
+        self._members = members
+        self._shared = [] if shared is None else [*shared.parameters(), *shared.buffers()]
+        self._skeleton = _with_tensors(modules[0], lambda _, tensor: tensor.to("meta"), self._shared)
+        self.weights = self._stacked([dict(module.named_parameters()) for module in modules])
+        self.buffers = self._stacked([dict(module.named_buffers()) for module in modules])
+
+    def _stacked(self, of_modules: Sequence[Mapping[str, Tensor]]) -> dict[str, Tensor]:
+        """Stack the tensors of each name, but for the shared ones."""
+        shared = {id(tensor) for tensor in self._shared}
+        stacks = {}
+        for name, first in of_modules[0].items():
+            if id(first) in shared:
+                continue
+            stack = torch.stack([tensors[name].detach() for tensors in of_modules])
+            if self._members is not None:
+                stack = stack.reshape(len(stack) // self._members, self._members, *first.shape).clone()
+            stacks[name] = stack.requires_grad_(first.requires_grad)
+        return stacks
 
     def __len__(self) -> int:
         """Number of networks B."""
@@ -69,8 +100,27 @@ class Networks:
             function: Takes one network and its inputs without the first axis. It may call the network, also with some
                 weights replaced: ``net(x, weights={"0.bias": b})``.
             inputs: Tensors (B, ...), or several by name; ``x.expand(B, *x.shape)`` gives all networks the same without
-                a copy.
+                a copy. All members of an ensemble get the inputs of their replication.
         """
+        with sdpa_kernel(SDPBackend.MATH):  # the faster kernels of attention know no vmap
+            return vmap(self._of_one_replication(function, len(inputs)))(self.weights, self.buffers, *inputs)
+
+    def one_by_one(self, function: Callable[..., Tensor], *inputs: Tensor, seeds: Sequence[int]) -> Tensor:
+        """Like `each`, in a loop: for code that vmap cannot run. The global generators get each network's seed."""
+        apply = self._of_one_replication(function, len(inputs))
+        rows = {name: weight.unbind() for name, weight in self.weights.items()}  # one node of the graph, not B
+        results = []
+        with randomness_kept(self._device):
+            for b, seed in enumerate(seeds):
+                seed_everything(seed)
+                weights = {name: row[b] for name, row in rows.items()}
+                # Without `data`, autograd would take the next network's update of its buffer for one of this one.
+                buffers = {name: buffer[b].data for name, buffer in self.buffers.items()}
+                results.append(apply(weights, buffers, *(x[b] for x in inputs)))
+        return torch.stack(results)
+
+    def _of_one_replication(self, function: Callable[..., Any], n_inputs: int) -> Callable[..., Any]:
+        """Return ``function`` as one of a replication's weights, buffers and inputs."""
 
         def of_one_network(own: dict[str, Tensor], buffers: dict[str, Tensor], *inputs: Any) -> Any:
             def net(*x: Tensor, weights: Mapping[str, Tensor] = MappingProxyType({})) -> Any:
@@ -78,8 +128,25 @@ class Networks:
 
             return function(net, *inputs)
 
-        with sdpa_kernel(SDPBackend.MATH):  # the faster kernels of attention know no vmap
-            return vmap(of_one_network)(self.weights, self.buffers, *inputs)
+        if self._members is None:
+            return of_one_network
+        return vmap(of_one_network, in_dims=(0, 0, *[None] * n_inputs))
+
+    @contextmanager
+    def evaluating(self) -> Iterator[None]:
+        """Put the networks into evaluation mode, and afterwards each of their modules back into its own."""
+        training = [module for module in self._skeleton.modules() if module.training]
+        for module in training:
+            module.training = False
+        try:
+            yield
+        finally:
+            for module in training:
+                module.training = True
+
+    def tensors(self) -> dict[str, Tensor]:
+        """All weights and buffers by name."""
+        return self.weights | self.buffers
 
     def parameters(self) -> list[Tensor]:
         """The weights that are trained, for an optimiser. Use one that treats every number by itself, such as Adam."""
@@ -95,20 +162,39 @@ class Networks:
         other.buffers = {name: buffer.clone() for name, buffer in self.buffers.items()}
         return other
 
-    def __getitem__(self, index: int) -> nn.Module:
-        """One of the networks as an ordinary module, with a copy of its weights."""
-        return _with_tensors(
-            self._skeleton, lambda name, _: (self.weights | self.buffers)[name][index].detach().clone()
-        )
+    def frozen(self) -> Networks:
+        """A copy that gets no gradients, such as a target network or a prior network."""
+        other = copy(self)
+        other.weights = {name: weight.detach().clone() for name, weight in self.weights.items()}
+        other.buffers = {name: buffer.clone() for name, buffer in self.buffers.items()}
+        return other
+
+    @torch.no_grad()
+    def follow(self, other: Networks, rate: float = 1.0) -> None:
+        """Take the weights of other networks, or move towards them by a share (Polyak averaging). Buffers are taken."""
+        for name, weight in self.weights.items():
+            if rate == 1.0:
+                weight.copy_(other.weights[name])
+            else:
+                weight.lerp_(other.weights[name], rate)
+        for name, buffer in self.buffers.items():
+            buffer.copy_(other.buffers[name])
+
+    def __getitem__(self, index: int | tuple[int, int]) -> nn.Module:
+        """One of the networks as an ordinary module, with a copy of its weights; in ensembles, ``nets[b, member]``."""
+        tensors = self.tensors()
+        return _with_tensors(self._skeleton, lambda name, _: tensors[name][index].detach().clone(), self._shared)
 
 
-def _with_tensors(module: nn.Module, replace: Callable[[str, Tensor], Tensor]) -> nn.Module:
-    """A copy with other weights and buffers. Layers that share one, as the first and last of GPT-2, still do."""
-    memo: dict[int, Any] = {}
+def _with_tensors(module: nn.Module, replace: Callable[[str, Tensor], Tensor], kept: Sequence[Tensor]) -> nn.Module:
+    """A copy with other weights and buffers, but for the ``kept`` ones. Tied weights, as in GPT-2, stay tied."""
+    memo: dict[int, Any] = {id(tensor): tensor for tensor in kept}
     for name, weight in module.named_parameters():
-        memo[id(weight)] = nn.Parameter(replace(name, weight.detach()), weight.requires_grad)
+        if id(weight) not in memo:
+            memo[id(weight)] = nn.Parameter(replace(name, weight.detach()), weight.requires_grad)
     for name, buffer in module.named_buffers():
-        memo[id(buffer)] = replace(name, buffer)
+        if id(buffer) not in memo:
+            memo[id(buffer)] = replace(name, buffer)
     return deepcopy(module, memo)
 
 

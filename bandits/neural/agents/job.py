@@ -1,0 +1,166 @@
+"""The cell of a torch agent as a job: a simulation on a device, in batches with fixed borders.
+
+Torch rounds differently in batches of different sizes. So, as for trials, batches begin at the multiples of their size
+however the work is cut into tasks, the log records them, and a replay plays the same batch again.
+"""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, replace
+from functools import cached_property, partial
+from typing import TYPE_CHECKING, Any, ClassVar
+
+from ... import checks
+from ...errors import PlayError
+from ...io.store.parts import facts_of
+from ...scheduler.calls import collected_warnings
+from ...scheduler.jobs import Estimate, Output, Replayed
+from ...simulation.job import SimulationJob
+from ...simulation.loop import MIN_LANES
+from ..devices import computing, describe, deterministic, device_for, torch_device
+from .placement import Placement, placed
+
+if TYPE_CHECKING:
+    import pyarrow as pa
+
+    from ...scheduler.settings import Settings
+    from ...simulation.cell import Cell
+
+_PILOT_ROUNDS = 32
+_GUESS_S = 1.0  # per replication, where nothing is measured
+
+
+def torch_job(cell: Cell, settings: Settings, gpus: float, at_once: int) -> TorchJob:
+    """Return the job of a cell.
+
+    Args:
+        cell: A cell with a torch agent.
+        settings: The device, and the share of a GPU if it is not left to the agent.
+        gpus: The share that the agent asks for.
+        at_once: Replications per batch.
+    """
+    checks.at_least(f"gpus of {cell.agent.name}", gpus, 0)
+    checks.count(f"at_once of {cell.agent.name}", at_once, 1)
+    device = device_for(settings, gpus)
+    share = 0.0
+    if device == "cuda":
+        share = settings.gpus_per_job or gpus
+    return TorchJob(cell, at_once, device=device, gpus=share)
+
+
+@dataclass(frozen=True)
+class TorchJob(SimulationJob):
+    """Scheduler job that simulates the cell of a torch agent.
+
+    Attributes:
+        device: "cuda" or "cpu".
+        gpus: Share of a GPU that a task takes.
+        recorded: The batches of a log that is replayed, as (first, size); None for those between the multiples.
+    """
+
+    device: str = "cpu"
+    gpus: float = 0.0
+    recorded: tuple[tuple[int, int], ...] | None = None
+    preparing: ClassVar[str] = "loading"
+    imports: ClassVar[str] = "bandits.neural.agents.warm"
+    exact_in_any_batch: ClassVar[bool] = False
+
+    @cached_property
+    def _batch(self) -> int:
+        """Lanes per batch. It does not depend on the number of replications, which `resume` may raise."""
+        return max(MIN_LANES, self.batch or MIN_LANES)
+
+    @property
+    def one_batch(self) -> bool:
+        """Whether one batch holds all replications."""
+        return self.replications <= self._batch
+
+    @property
+    def family(self) -> str:
+        """Agents of one name often load the same pre-trained model."""
+        return self.cell.agent.name
+
+    def prepare(self) -> None:
+        """Play one round, which imports torch, loads models and compiles the environment's kernels."""
+        self._play(0, MIN_LANES, (1,))
+
+    def estimate(self, patience: float = 0.0) -> Estimate:
+        """Time some rounds of a batch; with ``patience``, for about so many seconds. A single batch needs no timing."""
+        grain = math.lcm(self._batch, self.block)
+        guess = Estimate(_GUESS_S, self._rows_of_a_replication, chunk=grain, grain=grain, measured=False)
+        if self.one_batch and not patience:
+            return guess
+        start = time.process_time()
+        self.prepare()
+        timed = replace(self, batch=min(self._batch, self.replications))
+        rounds = min(_PILOT_ROUNDS, self.cell.horizon)
+        halves = tuple(sorted({(rounds + 1) // 2, rounds}))
+        seconds, _, _ = timed._paced(timed._batch, halves, self.cell.horizon, time.perf_counter)
+        rough = replace(guess, seconds=seconds / timed._batch, measured=True)
+        if not patience:
+            return rough
+        return timed._refined(replace(rough, once=time.process_time() - start), patience)
+
+    def run(self, first: int, count: int) -> Output:
+        """Play replications ``first .. first + count - 1``. Return their rows, with the device, torch and batches."""
+        with collected_warnings() as warned:
+            rows = self.rows(first, count)
+        batches = [list(batch) for batch in self._batches(first, count)]
+        notes = [f"{self.label}: {line}" for line in warned]
+        return Output(rows, facts={**self._setup(), "batches": batches, "notes": notes})
+
+    def replay(self, logged: pa.Table, replication: int, beside: int = 0) -> Replayed:
+        """Play the batch that holds a replication again, and compare its rows with the log, to the bit.
+
+        No tolerance would help on another device: regret depends on the arms alone, and after one other arm the two
+        plays part for good.
+        """
+        then = facts_of(logged)
+        recorded = tuple((first, size) for first, size in then["batches"])
+        end = next(first + size for first, size in recorded if first <= replication < first + size)
+        job = replace(self, recorded=recorded)
+        replayed = SimulationJob.replay(job, logged, replication, min(beside, end - 1 - replication))
+        if replayed.same or self._setup().items() <= then.items():
+            return replayed
+        return replace(
+            replayed,
+            why=f"it ran on {then['device']} with torch {then['torch']}: elsewhere, rounding can change an action",
+        )
+
+    def _setup(self) -> dict[str, str]:
+        """Return the device and the version of torch, on which the last bits depend."""
+        import torch
+
+        return {"device": describe(torch_device(self.device)), "torch": str(torch.__version__)}
+
+    def _batches(self, first: int, count: int) -> Iterator[tuple[int, int]]:
+        """Yield the batches that hold these replications, as (first, size)."""
+        stop = first + count
+        if self.recorded is not None:
+            yield from ((start, size) for start, size in self.recorded if start < stop and first < start + size)
+            return
+        while first < stop:
+            following = min(stop, (first // self._batch + 1) * self._batch)
+            yield first, following - first
+            first = following
+
+    def _play(self, first: int, size: int, *arguments: Any, **options: Any) -> dict[str, Any]:
+        """Play one batch on the device, with one thread, and with deterministic kernels where there are any."""
+        import torch
+
+        device = torch_device(self.device)
+        play: Callable[[], dict[str, Any]] = partial(super()._play, first, size, *arguments, **options)
+        try:
+            with computing(device, self.gpus), placed(Placement(self.device, self.gpus)):
+                return deterministic(device, play, self.key)
+        except (PlayError, torch.OutOfMemoryError) as error:
+            if not isinstance(error.__cause__ or error, torch.OutOfMemoryError):
+                raise
+            raise PlayError(
+                f"{size} replications at once do not fit into {self.gpus:g} of a GPU: lower at_once in the agent's "
+                "class or give --batch, or raise --gpus-per-job",
+                t=getattr(error, "t", 0),
+            ) from error

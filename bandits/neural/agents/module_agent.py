@@ -1,0 +1,216 @@
+"""A torch module as a contextual bandit: epsilon-greedy on its scores, and gradient steps on replayed rounds."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, ClassVar
+
+import numpy as np
+
+from ... import checks
+from ...errors import PlayError, UnsupportedProblem, in_one_line
+from ..errors import NumericalError, ShapeError
+from .torch_agent import TorchAgent
+
+if TYPE_CHECKING:
+    import torch
+    from torch import Tensor, nn
+
+    from ...numerics.streams import Streams
+    from ...protocol import BoolArray, Feedback, IntArray, Problem
+
+Net = Callable[..., Any]  # the network of one replication
+
+_NOT_VECTORISED = ("vmap", "Batching rule", "BatchedTensor", "doesn't have storage")  # in torch's messages
+
+
+class ModuleAgent(TorchAgent):
+    """Base of neural contextual bandits. A subclass defines `network`, and may replace `loss`, `scores` and `explore`.
+
+    The first three are written for one replication, in plain torch; `torch.func.vmap` runs them for all at once.
+
+    Args:
+        problem: The problem to play, which must have contexts.
+        streams: Random streams of the batch.
+        lr: Learning rate.
+        epsilon: Probability of playing a random arm.
+        batch_size: Replayed rounds in a gradient step.
+        steps: Gradient steps each time that the agent trains.
+        train_every: Number of rewards after which it trains.
+        capacity: Rounds that the replay buffer holds.
+
+    Attributes:
+        vectorised: Set in the class: False loops over the replications, for code that vmap cannot run, such as LSTMs,
+            dropout or ``.item()``. Torch's own generator is then seeded for each replication and round.
+        nets: The `Networks`; ``nets[0]`` is a copy of the first as an ordinary module.
+        memory: The replay buffer, with the fields ``context``, ``action`` and ``reward``.
+
+    Example:
+        >>> from bandits import register_agent
+        >>> from bandits.neural.agents import ModuleAgent
+        >>> @register_agent("linear_greedy")
+        ... class LinearGreedy(ModuleAgent):
+        ...     def network(self):
+        ...         from torch import nn
+        ...
+        ...         return nn.Linear(self.n_features, self.n_arms)
+    """
+
+    vectorised: ClassVar[bool] = True
+    leaves_out_arms = True
+    drawn_from: str | None = "probabilities"
+
+    def __init_subclass__(cls, **keywords: Any) -> None:
+        super().__init_subclass__(**keywords)
+        if {"choose", "act"} & vars(cls).keys() and "drawn_from" not in vars(cls):
+            cls.drawn_from = None  # its arms no longer come from these probabilities
+
+    def __init__(
+        self,
+        problem: Problem,
+        streams: Streams,
+        *,
+        lr: float = 1e-3,
+        epsilon: float = 0.05,
+        batch_size: int = 32,
+        steps: int = 1,
+        train_every: int = 1,
+        capacity: int = 10_000,
+    ) -> None:
+        checks.positive("lr", lr)
+        checks.probability("epsilon", epsilon)
+        checks.count("batch_size", batch_size, 1)
+        checks.count("steps", steps, 1)
+        checks.count("train_every", train_every, 1)
+        if problem.context is None:
+            raise UnsupportedProblem(
+                "needs a context, got none: use a contextual environment, such as linear or classification"
+            )
+        super().__init__(problem, streams)
+        self.lr = lr
+        self.epsilon = epsilon
+        self.batch_size = batch_size
+        self.steps = steps
+        self.train_every = train_every
+        self.probabilities = np.zeros((self.n_arms, self.size))
+        self._absent = problem.absent
+        self.nets = self.networks("network", self.network, shared=self.shared())
+        self.descent = self.optimiser(self.nets, make=self.make_optimiser)
+        context = self.tensor(self._context)[0]
+        self.memory = self.replay(
+            capacity, context=context, action=context.new_zeros(()).long(), reward=context.new_zeros(())
+        )
+
+    def network(self) -> nn.Module:
+        """Return the module of one replication, with fresh weights, on the CPU. Torch's generator is seeded."""
+        raise TypeError(f"{type(self).__name__} does not define network()")
+
+    def scores(self, net: Net, context: Tensor) -> Tensor:
+        """Return the score of each arm, (n, K), for n contexts: (n, d), or (n, K, d) if arms have their own features.
+
+        By default it is the output of the network, which may also be (n, K, 1).
+        """
+        output: Tensor = net(context)
+        return output.flatten(1)
+
+    def loss(self, net: Net, context: Tensor, action: Tensor, reward: Tensor) -> Tensor:
+        """Return the loss, a scalar. By default it is the mean squared error of the played arms' scores.
+
+        Args:
+            net: The network of one replication.
+            context: Contexts of n replayed rounds, as for `scores`.
+            action: Their arms, int64 (n,).
+            reward: Their rewards, (n,).
+        """
+        played = self.scores(net, context).gather(1, action[:, None])[:, 0]
+        return (played - reward).square().mean()
+
+    def explore(self, t: int, scores: Tensor) -> Tensor:
+        """Return the probability of each arm, (B, K), from the scores (B, K) of round t: by default epsilon-greedy.
+
+        A sleeping arm has the score -inf.
+        """
+        awake = scores > -np.inf
+        uniform = awake / awake.sum(1, keepdim=True)
+        greedy = uniform.new_zeros(scores.shape).scatter_(1, scores.argmax(1, keepdim=True), 1.0)
+        return self.epsilon * uniform + (1 - self.epsilon) * greedy
+
+    def make_optimiser(self, parameters: list[Tensor]) -> torch.optim.Optimizer:
+        """Return the optimiser, by default Adam. It must treat every number by itself, as SGD and AdamW do, too."""
+        import torch
+
+        return torch.optim.Adam(parameters, lr=self.lr, fused=True)
+
+    def shared(self) -> nn.Module | None:
+        """Return a frozen part of `network` that all replications share, and that a policy does not save; or None."""
+        return None
+
+    def choose(self, t: int, context: Tensor) -> Tensor:
+        """Draw an arm from the probabilities of `explore`.
+
+        Raises:
+            ShapeError, NumericalError: There is no score for each arm, or one is NaN.
+        """
+        with self.nets.evaluating():
+            scores = self._each(self.scores, "scores", t, context[:, None])
+        if scores.shape[1:] != (1, self.n_arms):
+            raise ShapeError(
+                f"the scores of one context, {(1, *context.shape[1:])}, must have shape (1, {self.n_arms}), got "
+                f"{tuple(scores.shape[1:])}: change the last layer, or define scores(net, context)"
+            )
+        scores = scores[:, 0]
+        if scores.isnan().any():
+            raise NumericalError("the network's score of an arm is NaN: lower the lr, or scale the contexts")
+        if self._absent is not None:
+            scores = scores.masked_fill(self.tensor(self._absent(t)), -np.inf)
+        self.probabilities[:] = self.explore(t, scores).cpu().numpy().T
+        return self.tensor(self._streams.agent.categorical(t, self.probabilities))
+
+    def learn(self, t: int, context: Tensor, action: Tensor, reward: Tensor) -> None:
+        """Store the round, and train on replayed rounds if it is time."""
+        self.memory.add(context=context, action=action, reward=reward)
+        self._train(t, self.memory.count % self.train_every == 0)
+
+    def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
+        """Learn only in the replications where a reward has arrived, ``seen`` (B,)."""
+        if type(self).learn is not ModuleAgent.learn:  # it would be skipped
+            super().update_some(t, action, feedback, seen)
+        where = self.tensor(seen)
+        context = self.tensor(self._context)
+        self.memory.add(where, context=context, action=self.tensor(action), reward=self.tensor(feedback.reward))
+        self._train(t, where & (self.memory.count % self.train_every == 0))
+
+    def _train(self, t: int, due: Tensor) -> None:
+        """Take gradient steps in the replications where ``due`` (B,) is true."""
+        n_due = int(due.sum())
+        if n_due == 0:
+            return
+        where = None if n_due == self.size else due
+        before = {}
+        if where is not None:  # a forward pass changes buffers, such as the statistics of batch normalisation
+            before = {name: buffer[~where] for name, buffer in self.nets.buffers.items()}
+        noise = self.noise(t, "replay")
+        for step in range(self.steps):
+            rounds = self.memory.sample(noise, self.batch_size)
+            self.descent.step(self._each(self.loss, f"loss {step}", t, *rounds.values()), where)
+        for name, values in before.items():
+            self.nets.buffers[name][~due] = values
+
+    def _each(self, function: Callable[..., Tensor], name: str, t: int, *inputs: Tensor) -> Tensor:
+        """Apply ``function(net, *inputs)`` to each replication; a loop seeds torch by the name and the round.
+
+        Raises:
+            PlayError: The function cannot be vectorised.
+        """
+        if not self.vectorised:
+            return self.nets.one_by_one(function, *inputs, seeds=self.noise(t, name).seeds())
+        try:
+            values: Tensor = self.nets.each(function, *inputs)
+        except RuntimeError as error:
+            if not any(words in str(error) for words in _NOT_VECTORISED):
+                raise
+            raise PlayError(
+                f"{type(self).__name__} cannot run under torch.func.vmap ({in_one_line(error, 100)}): set "
+                "vectorised = False in its class"
+            ) from error
+        return values

@@ -1,0 +1,34 @@
+"""The device of torch agents: their job sets it, so that the code that constructs agents need not know of devices."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from typing import NamedTuple
+
+
+class Placement(NamedTuple):
+    """A kind of device, "cpu" or "cuda", and the share of a GPU that may be used."""
+
+    device: str
+    gpus: float
+
+
+_ON_CPU = Placement("cpu", 0.0)
+_current = ContextVar("placement", default=_ON_CPU)
+
+
+def current_placement() -> Placement:
+    """Return the placement of an agent that is constructed now. Outside a job, as in a `Policy`, it is the CPU."""
+    return _current.get()
+
+
+@contextmanager
+def placed(placement: Placement) -> Iterator[None]:
+    """Give this placement to the agents that are constructed inside."""
+    token = _current.set(placement)
+    try:
+        yield
+    finally:
+        _current.reset(token)
