@@ -46,6 +46,7 @@ MODULES: Mapping[str, Sequence[str] | None] = {  # what the page on Python shows
     "bandits.analysis.results.cells": ("CellInfo",),
     "bandits.neural.experiment": None,
     "bandits.neural.batch": None,
+    "bandits.neural.agents": None,
     "bandits.analysis.results.trial_log": None,
     "bandits.analysis.statistics.comparison": ("Comparison",),
     "bandits.analysis.statistics.intervals": None,

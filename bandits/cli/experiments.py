@@ -61,9 +61,6 @@ def _changed_agents(declared: Experiment, changes: Changes, settings: Settings) 
         raise BadParameter("--full works only with neural experiments; others always run at full size")
     if neural := changes.typed("model", "images", "text", "keep"):
         raise BadParameter(f"--{next(iter(neural))} works only with neural experiments")
-    if settings.device == "cuda" or settings.gpus_per_job is not None:
-        option = "device cuda" if settings.device == "cuda" else "gpus-per-job"
-        raise BadParameter(f"--{option} works only with neural experiments; others run on the CPU")
     declared = declared.smoked() if changes.smoke else declared
     declared = adjust(declared, **changes.typed("horizon", "replications", "seed", "checkpoints", "every"))
     if changes.environment:
@@ -83,7 +80,20 @@ def _changed_agents(declared: Experiment, changes: Changes, settings: Settings) 
         declared = declared.replace(block=1)
     if changes.shuffle_arms:
         declared = declared.replace(shuffle_arms=True)
+    _check_gpu_options(declared, settings)
     return declared
+
+
+def _check_gpu_options(declared: Experiment, settings: Settings) -> None:
+    """Refuse options for GPUs if no agent would use one."""
+    if settings.device != "cuda" and settings.gpus_per_job is None:
+        return
+    if not any(getattr(entry.target, "gpus", 0) for spec in declared.agents for entry in spec.entries):
+        option = "device cuda" if settings.device == "cuda" else "gpus-per-job"
+        raise BadParameter(
+            f"--{option} works only with neural experiments, and with torch agents that declare gpus; others run on "
+            "the CPU"
+        )
 
 
 def _changed_trials(declared: NeuralExperiment, changes: Changes, settings: Settings) -> tuple[Any, list[str]]:

@@ -32,16 +32,18 @@ from agent_rules import (
 
 from bandits import Problem, Streams, agent, environment, registry
 from bandits.errors import BadParameter, UnsupportedProblem
+from bandits.neural.agents import TorchAgent
 from bandits.registry import Entry, entries
 from bandits.simulation.experiment import Cell
 from bandits.simulation.specs import Spec
 from bandits.simulation.wrappers.external_optimiser import OptimiserAgent
 
-AGENTS = [
+PRESENTED = [
     entry
     for entry in entries("agent")
     if entry.origin.startswith("bandits.") and not issubclass(entry.target, OptimiserAgent)  # see test_optimisers
 ]
+AGENTS = [entry for entry in PRESENTED if not issubclass(entry.target, TorchAgent)]  # see test_torch_contract
 TESTED_APART = ("click_model", "logged", "logged_pages", "failures")  # made of a log or a pool: see their own tests
 ENVIRONMENTS = [
     environment(entry.name, **parameters)
@@ -179,12 +181,13 @@ def firsts(entry: Entry) -> list[Cell]:
 
 
 every_agent = pytest.mark.parametrize("entry", AGENTS, ids=lambda entry: entry.name)
+torch_agents_too = pytest.mark.parametrize("entry", PRESENTED, ids=lambda entry: entry.name)
 
 
 # --- how it presents itself
 
 
-@every_agent
+@torch_agents_too
 def test_it_has_a_summary_and_a_source_unless_it_is_a_baseline(entry: Entry):
     """A baseline (an agent without parameters) comes from no paper."""
     assert len(entry.summary) > 10
@@ -196,7 +199,7 @@ def keywords(entry: Entry) -> list[inspect.Parameter]:
     return list(inspect.signature(entry.target).parameters.values())[2:]
 
 
-@every_agent
+@torch_agents_too
 def test_its_constructor_takes_problem_and_streams_and_then_documented_keywords_only(entry: Entry):
     assert list(inspect.signature(entry.target).parameters)[:2] == ["problem", "streams"]
     for parameter in keywords(entry):
@@ -206,13 +209,13 @@ def test_its_constructor_takes_problem_and_streams_and_then_documented_keywords_
         assert f"{parameter.name}:" in inspect.getdoc(entry.target), f"{parameter.name} is not documented"
 
 
-@every_agent
+@torch_agents_too
 def test_a_parameter_that_it_does_not_have_is_refused_by_name(entry: Entry):
     with pytest.raises(BadParameter, match="no parameter 'no_such_parameter'"):
         _ = agent(entry.name, no_such_parameter=1).parameters
 
 
-@every_agent
+@torch_agents_too
 def test_a_parameter_of_the_wrong_type_is_refused_by_name(entry: Entry):
     """An object is the right type for none."""
     for spec in declared(entry):

@@ -11,6 +11,7 @@ import pytest
 
 from bandits import Problem, Streams, agent, environment, register_agent, registry
 from bandits.errors import BadParameter, UnsupportedProblem
+from bandits.neural.agents import TorchAgent
 from bandits.registry import entries
 from bandits.simulation.cell import Cell
 from bandits.simulation.delays.masked_update import MaskedUpdate
@@ -21,8 +22,8 @@ HORIZON, SIZE, SEED = 60, 6, 3
 AGENTS = [
     entry
     for entry in entries("agent")
-    if entry.origin.startswith("bandits.") and not issubclass(entry.target, OptimiserAgent)  # see test_optimisers
-]
+    if entry.origin.startswith("bandits.") and not issubclass(entry.target, OptimiserAgent | TorchAgent)
+]  # those have tests of their own: test_optimisers, test_torch_contract
 ENVIRONMENTS = [
     environment(entry.name, **parameters)
     for entry in entries("environment")

@@ -18,7 +18,7 @@ from ...errors import PlayError
 from ...io.store.parts import facts_of
 from ...scheduler.calls import collected_warnings
 from ...scheduler.jobs import Estimate, Output, Replayed
-from ...simulation.job import SimulationJob
+from ...simulation.job import Progress, SimulationJob
 from ...simulation.loop import MIN_LANES
 from ..devices import computing, describe, deterministic, device_for, torch_device
 from .placement import Placement, placed
@@ -104,10 +104,10 @@ class TorchJob(SimulationJob):
             return rough
         return timed._refined(replace(rough, once=time.process_time() - start), patience)
 
-    def run(self, first: int, count: int) -> Output:
+    def run(self, first: int, count: int, progress: Progress = lambda share: None) -> Output:
         """Play replications ``first .. first + count - 1``. Return their rows, with the device, torch and batches."""
         with collected_warnings() as warned:
-            rows = self.rows(first, count)
+            rows = self.rows(first, count, progress)
         batches = [list(batch) for batch in self._batches(first, count)]
         notes = [f"{self.label}: {line}" for line in warned]
         return Output(rows, facts={**self._setup(), "batches": batches, "notes": notes})
@@ -155,7 +155,7 @@ class TorchJob(SimulationJob):
         play: Callable[[], dict[str, Any]] = partial(super()._play, first, size, *arguments, **options)
         try:
             with computing(device, self.gpus), placed(Placement(self.device, self.gpus)):
-                return deterministic(device, play, self.key)
+                return deterministic(device, play, self.cell.agent.name)
         except (PlayError, torch.OutOfMemoryError) as error:
             if not isinstance(error.__cause__ or error, torch.OutOfMemoryError):
                 raise

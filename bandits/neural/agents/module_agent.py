@@ -78,7 +78,7 @@ class ModuleAgent(TorchAgent):
         capacity: int = 10_000,
     ) -> None:
         checks.positive("lr", lr)
-        checks.probability("epsilon", epsilon)
+        checks.within("epsilon", epsilon, "[0, 1]")
         checks.count("batch_size", batch_size, 1)
         checks.count("steps", steps, 1)
         checks.count("train_every", train_every, 1)

@@ -10,6 +10,7 @@ import pytest
 
 from bandits import Context, Policy, Problem, agent, environment, simulate
 from bandits.errors import BadParameter, UnsupportedProblem, UsageError
+from bandits.neural.agents import TorchAgent
 from bandits.registry import entries
 
 COINS = Problem(n_arms=3, reward_range=(0.0, 1.0))
@@ -29,7 +30,7 @@ ENVIRONMENTS = [
     environment("labels", side=8),
     environment("arms", family="poisson", means=[2, 1]),
 ]
-AGENTS = [entry for entry in entries("agent") if entry.origin.startswith("bandits.")]
+AGENTS = [entry for entry in entries("agent") if entry.built_in and not issubclass(entry.target, TorchAgent)]
 
 
 def policies_of(entry) -> list[tuple[Policy, object]]:

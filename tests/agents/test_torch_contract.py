@@ -1,0 +1,64 @@
+"""The rules that every built-in torch agent keeps. Rounds cost more with torch, so each plays one environment."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+import numpy as np
+import pytest
+from agent_rules import (
+    SEED,
+    assert_only_looks_at_what_it_is_lent,
+    build,
+    cell_of,
+    play,
+    valid_actions,
+)
+from environment_examples import EXAMPLES
+
+from bandits import Streams, agent
+from bandits.applications.serving.knowledge import difference, put, take
+from bandits.errors import UnsupportedProblem
+from bandits.neural.agents import TorchAgent
+from bandits.registry import entries
+from bandits.simulation.cell import Cell
+from bandits.simulation.specs import Spec
+
+torch = pytest.importorskip("torch")
+torch.set_num_threads(1)
+
+AGENTS = [
+    agent(entry.name, **parameters)
+    for entry in entries("agent")
+    if entry.built_in and issubclass(entry.target, TorchAgent)
+    for parameters in getattr(entry.target, "examples", ({},))
+]
+
+
+def first_cell(spec: Spec) -> Cell:
+    """The agent on the first example of an environment that it accepts."""
+    for env in EXAMPLES:
+        cell = cell_of(env, spec)
+        with suppress(UnsupportedProblem):
+            cell.build_agent(cell.build_environment(Streams(SEED, 2)), Streams(SEED, 2))
+            return cell
+    raise AssertionError(f"{spec.label} can play no example")
+
+
+def assert_state_is_complete(cell: Cell, expected: np.ndarray):
+    """A new agent that gets the public state after round 20 goes on like the old one."""
+    env, old = build(cell)
+    _, new = build(cell)
+    play(env, old, range(1, 21))
+    put(take(old, public=True), new)
+    assert difference(take(old, public=True), take(new, public=True)) is None
+    assert (play(env, new, range(21, 31)) == expected[20:]).all()
+
+
+def test_each_plays_the_same_again_without_global_randomness_and_from_its_saved_state():
+    before = torch.get_rng_state()
+    for cell in map(first_cell, AGENTS):
+        expected = valid_actions(cell)
+        for check in (assert_only_looks_at_what_it_is_lent, assert_state_is_complete):
+            check(cell, expected)
+        assert torch.equal(torch.get_rng_state(), before), cell.label

@@ -1,0 +1,248 @@
+"""Torch modules as agents: against plain torch for one replication, under delays, and as saved policies."""
+
+from __future__ import annotations
+
+import numpy as np
+import pytest
+import torch
+from torch import nn
+
+from bandits import Context, Feedback, Policy, Problem, Streams, agent, environment, register_agent, simulate
+from bandits.errors import BadParameter, PlayError, UnsupportedProblem, UsageError
+from bandits.neural.agents import ModuleAgent, TorchAgent
+
+PROBLEM = Problem(n_arms=3, context=Context(n_features=4, per_arm=False))
+LINEAR = environment("linear", n_arms=3, n_features=4)
+SMALL = {"lr": 0.05, "epsilon": 0.2, "batch_size": 4, "capacity": 5}
+
+
+class Perceptron(ModuleAgent):
+    def network(self):
+        return nn.Sequential(nn.Linear(4, 8), nn.Tanh(), nn.Linear(8, 3))
+
+
+class Normalised(ModuleAgent):
+    def network(self):
+        return nn.Sequential(nn.Linear(4, 8, bias=False), nn.BatchNorm1d(8), nn.Linear(8, 3))
+
+    def make_optimiser(self, parameters):
+        """Not Adam, which would blow up the rounding errors that are the gradients of a batch of equal rows."""
+        return torch.optim.SGD(parameters, lr=self.lr, momentum=0.9, weight_decay=0.1)
+
+
+class Looped(Normalised):
+    vectorised = False
+
+
+class PerArm(ModuleAgent):
+    def network(self):
+        return nn.Linear(self.n_features, 1)
+
+
+class Recurrent(nn.Module):
+    def __init__(self):
+        super().__init__()
+        self.lstm = nn.LSTM(1, 3, batch_first=True)
+        self.dropout = nn.Dropout(0.5)
+
+    def forward(self, x):
+        return self.dropout(self.lstm(x[..., None])[0][:, -1])
+
+
+def registered(cls, **parameters):
+    register_agent("mine")(cls)
+    return agent("mine", **parameters)
+
+
+def rounds_of(size: int, n: int = 8):
+    """Contexts (4, B), rewards (B,), and whether each reward arrives."""
+    rng = np.random.default_rng(0)
+    return [(rng.normal(size=(4, size)), rng.normal(size=size), rng.random(size) < 0.6) for _ in range(n)]
+
+
+@pytest.mark.parametrize("cls", [Perceptron, Normalised, Looped])
+@pytest.mark.parametrize("some_are_lost", [False, True])
+def test_a_replication_learns_as_a_module_with_an_optimiser_of_its_own(cls, some_are_lost):
+    """The buffer of five overflows. Lost rewards leave weights, statistics and Adam's count of steps as they are."""
+    it = cls(PROBLEM, Streams(1, 3), **SMALL)
+    net = it.nets[1]
+    optimiser = it.make_optimiser(list(net.parameters()))
+    memory = {}
+    count = 0
+    for t, (context, reward, arrives) in enumerate(rounds_of(3), start=1):
+        action = it.act(t, context)
+        x = torch.tensor(context[:, 1], dtype=torch.float32)
+        expected = np.full(3, 0.2 / 3)
+        expected[int(net.eval()(x[None]).argmax())] += 0.8
+        np.testing.assert_allclose(it.probabilities[:, 1], expected, atol=1e-6)
+        feedback = Feedback(reward, np.zeros(3))
+        if some_are_lost and t > 2:
+            it.update_some(t, action, feedback, arrives)
+            if not arrives[1]:
+                continue
+        else:
+            it.update(t, action, feedback)
+        memory[count % 5] = (x, torch.tensor(action[1]), torch.tensor(reward[1], dtype=torch.float32))
+        count += 1
+        chosen = it.noise(t, "replay").integers(len(memory), 4)[1].tolist()
+        xs, arms, rewards = map(torch.stack, zip(*(memory[i] for i in chosen), strict=True))
+        optimiser.zero_grad()
+        nn.functional.mse_loss(net.train()(xs)[range(4), arms], rewards).backward()
+        optimiser.step()
+    assert (count < 8) == some_are_lost
+    torch.testing.assert_close(it.nets[1].state_dict(), net.state_dict(), atol=1e-3, rtol=1e-3)
+
+
+def test_weights_and_draws_depend_on_seed_replication_round_and_name_alone():
+    whole = Perceptron(PROBLEM, Streams(1, 4))
+    last = Perceptron(PROBLEM, Streams(1, 2, first=2))
+    assert torch.equal(whole.nets.weights["0.weight"][2:], last.nets.weights["0.weight"])
+    assert len(whole.nets.weights["0.bias"][:, 0].unique()) == 4
+    noise = whole.noise(3, "a")
+    first = noise.normal(2, 5)
+    assert torch.equal(first[2:], last.noise(3, "a").normal(2, 5))
+    others = [noise, whole.noise(4, "a"), whole.noise(3, "b"), Perceptron(PROBLEM, Streams(2, 4)).noise(3, "a")]
+    assert len(torch.cat([first, *(other.normal(2, 5) for other in others)]).unique()) == 5 * first.numel()
+    draws = noise.integers(torch.tensor([1, 2, 3, 4]), 200)
+    assert [row.unique().tolist() for row in draws] == [[0], [0, 1], [0, 1, 2], [0, 1, 2, 3]]
+
+
+def test_ensembles_targets_and_shared_parts():
+    it = TorchAgent(PROBLEM, Streams(0, 2))
+    body = it.batch.model("body of a test", lambda: nn.Linear(4, 5))
+    nets = it.networks("q", lambda: nn.Sequential(body, nn.Linear(5, 3)), members=4, shared=body)
+    assert {name: tuple(weight.shape) for name, weight in nets.tensors().items()} == {
+        "1.weight": (2, 4, 3, 5),
+        "1.bias": (2, 4, 3),
+    }
+    x = it.noise(1, "x").normal(6, 4)
+    before = nets(x).detach()
+    assert len(before.unique()) == 2 * 4 * 6 * 3
+    torch.testing.assert_close(before[1, 2], nets[1, 2](x[1]))
+    target = nets.frozen()
+    it.optimiser(nets, lr=0.1).step(nets(x).square())
+    assert torch.equal(target(x), before)
+    assert not target(x).requires_grad
+    target.follow(nets, rate=0.25)
+    torch.testing.assert_close(target(x), 0.75 * before + 0.25 * nets(x))  # it is linear in these weights
+    target.follow(nets)
+    assert torch.equal(target(x), nets(x))
+
+
+def test_a_module_that_vmap_cannot_run_is_told_to_loop_and_is_then_seeded():
+    class Sequence(ModuleAgent):
+        def network(self):
+            return Recurrent()
+
+    def weights_after_play(streams):
+        it = Sequence(PROBLEM, streams, **SMALL)
+        for t, (context, reward, _) in enumerate(rounds_of(3, 3), start=1):
+            it.update(t, it.act(t, context[:, streams.first :]), Feedback(reward[streams.first :], np.zeros(3)))
+        return it.nets.weights["lstm.weight_hh_l0"]
+
+    with pytest.raises(PlayError, match=r"Sequence cannot run under torch.func.vmap .*set vectorised = False"):
+        weights_after_play(Streams(0, 3))
+    Sequence.vectorised = False
+    before = torch.get_rng_state()
+    torch.testing.assert_close(weights_after_play(Streams(0, 3))[1:], weights_after_play(Streams(0, 2, first=1)))
+    assert torch.equal(torch.get_rng_state(), before)
+
+
+@pytest.mark.parametrize("env", [LINEAR, LINEAR.late(delay="exponential:3", missing=0.2)], ids=["prompt", "late"])
+def test_it_learns_beside_other_agents(env):
+    agents = [registered(PerArm, lr=0.05), agent("uniform")]
+    regret = simulate(env, agents, horizon=60, replications=4).summary().set_index("agent")["regret"]
+    assert regret["mine(lr=0.05)"] < 0.6 * regret["uniform"]
+
+
+def test_a_saved_policy_goes_on_to_the_bit_and_holds_only_arrays(tmp_path):
+    one = Policy(registered(Normalised, **SMALL), PROBLEM, seed=2)
+    contexts = np.random.default_rng(0).normal(size=(12, 4))
+
+    def serve(policy, contexts):
+        for context in contexts:
+            t, arm = policy.act(context)
+            policy.update(t, context[arm])
+
+    with torch.no_grad():  # as a server may have it
+        serve(one, contexts[:6])
+    pending = one.act(contexts[0]).t
+    one.save(tmp_path / "policy.npz")
+    with np.load(tmp_path / "policy.npz", allow_pickle=False) as file:
+        assert file["agent/nets/0.weight"].shape == (8, 4, 2)
+    other = Policy.load(tmp_path / "policy.npz")
+    for policy in (one, other):
+        policy.update(pending, 1.0)
+        serve(policy, contexts[6:])
+    torch.testing.assert_close(other._agent.nets.tensors(), one._agent.nets.tensors(), rtol=0, atol=0)
+    assert other.exact
+    assert sorted(other.probabilities(contexts[0])) == pytest.approx([0.2 / 3, 0.2 / 3, 0.8 + 0.2 / 3])
+    best = int(other.probabilities(contexts[0]).argmax())
+    without = other.probabilities(contexts[0], absent=[best])
+    assert without[best] == 0
+    assert sorted(without) == pytest.approx([0, 0.1, 0.9])
+
+
+# --- mistakes
+
+
+class Plain:
+    gpus = 0.25
+
+    def __init__(self, problem, streams):
+        self.size = streams.size
+
+    def act(self, t, context=None):
+        return torch.randint(3, (self.size,)).numpy()
+
+    def update(self, t, action, feedback):
+        pass
+
+
+class Unseeded(TorchAgent):
+    def choose(self, t, context):
+        return torch.randint(3, (self.size,))
+
+    def learn(self, t, context, action, reward):
+        pass
+
+
+class Steady(Unseeded):
+    def choose(self, t, context):
+        return self.noise(t, "arm").integers(3)
+
+
+class Diverging(PerArm):
+    def loss(self, net, context, action, reward):
+        return super().loss(net, context, action, reward) / 0
+
+
+def test_a_plain_agent_with_torch_is_told_the_way_out():
+    with (
+        pytest.warns(UserWarning, match="Plain.gpus = 0.25 is ignored: subclass bandits.neural.agents.TorchAgent"),
+        pytest.raises(PlayError, match=r"With torch, subclass bandits.neural.agents.TorchAgent"),
+    ):
+        simulate(LINEAR, registered(Plain), horizon=10, replications=4)
+
+
+@pytest.mark.parametrize(
+    ("cls", "parameters", "env", "error", "words"),
+    [
+        (Unseeded, {}, LINEAR, PlayError, "played twice, .* use self.networks and self.noise"),
+        (Steady, {}, LINEAR.late(missing=0.5), PlayError, "missing or delayed at random: use a constant delay"),
+        (Perceptron, {}, LINEAR, PlayError, r"must have shape \(1, 3\), got \(1, 9\): change the last layer"),
+        (Diverging, {}, LINEAR, PlayError, "round 1: .*training diverged"),
+        (PerArm, {"epsilon": 2}, LINEAR, BadParameter, "epsilon must lie in"),
+        (PerArm, {}, environment("bernoulli", means=[0.5]), UnsupportedProblem, "needs a context"),
+    ],
+)
+def test_a_mistake_gets_one_line(cls, parameters, env, error, words):
+    with pytest.raises(error, match=words) as raised:
+        simulate(env, registered(cls, **parameters), horizon=10, replications=4)
+    assert "\n" not in str(raised.value)
+
+
+def test_without_torch_one_line_names_the_extra(monkeypatch):
+    monkeypatch.setattr("bandits.neural.devices.has_torch", lambda: False)
+    with pytest.raises(UsageError, match=r"agent mine: a neural agent needs PyTorch.*pip install .*\[neural\]"):
+        simulate(LINEAR, registered(PerArm), horizon=10)
