@@ -1,4 +1,4 @@
-"""Play the same problems on this package and on its peers, and write the tables of docs/performance.md.
+"""Play the same problems on this package and on its peers, and write the tables of docs/results/other-packages.md.
 
     python benchmarks/run.py               # all of benchmarks/peers/
     python benchmarks/run.py river coba    # some of them, beside what was measured before
@@ -24,7 +24,7 @@ from typing import Any
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent
-RESULTS, PAGE = HERE / "results.json", ROOT / "docs" / "performance.md"
+RESULTS, PAGE = HERE / "results.json", ROOT / "docs" / "results" / "other-packages.md"
 ALGORITHMS = ("UCB1", "Thompson sampling", "LinUCB")
 WIDE = "LinUCB, d = 384"  # has a table of its own, with the packages whose script plays it
 
@@ -103,7 +103,7 @@ def seconds_of(command: list[Any], **environment: str) -> float:
 
 
 def page(results: Facts) -> str:
-    """docs/performance.md with new tables."""
+    """The page of results, with new tables."""
     working = {name: facts for name, facts in results["packages"].items() if "failed" not in facts}
     ours = working["bandits"]
     speeds = [["package", *ALGORITHMS, "first result, CPU s"]]
