@@ -28,6 +28,7 @@ __all__ = [
     "SupportsBegin",
     "SupportsBestAction",
     "SupportsBestSingleArm",
+    "SupportsContextForms",
     "SupportsEstimate",
     "SupportsGaps",
     "SupportsInformedAction",
@@ -259,6 +260,17 @@ class SupportsBegin(Protocol):
     @abstractmethod
     def begin(self, horizon: int) -> None:
         """Called once, before the first round."""
+
+
+class SupportsContextForms(Protocol):
+    """Set-up: an environment that can show the same rounds in several forms, such as dense and sparse."""
+
+    @abstractmethod
+    def show_contexts(self, form: str) -> None:
+        """Switch to the ``context_form`` of an agent, if there is such a form, and replace ``problem``.
+
+        It is called before the agent is built, and may be called again for another one.
+        """
 
 
 class SupportsWatch(Protocol):

@@ -33,6 +33,11 @@ class Context:
         feature_norm: Largest norm L of a feature vector; None if unknown.
         feature_range: Interval that contains every feature; None if unknown.
         parameter_norm: Largest norm S of the parameter of a linear model; None if unknown, or if means are not linear.
+        sparse: Whether a context lists only its non-zeros: it is an array (m, B) with the fields ``arm``, ``index`` and
+            ``value``, in which a replication's entries end at the first value of 0. ``arm`` is -1 for a feature of the
+            round. With ``per_arm``, arms have entries too, and one without any is absent. d is at most 2**32, and that
+            large if features have names, which are hashed.
+        max_nonzeros: The length m of an environment's sparse contexts. The requests of a `Policy` have any length.
 
     Example:
         >>> from bandits import Context, Problem
@@ -47,6 +52,14 @@ class Context:
     feature_norm: float | None = None
     feature_range: tuple[float, float] | None = None
     parameter_norm: float | None = None
+    sparse: bool = False
+    max_nonzeros: int | None = None
+
+    def n_bytes(self, n_arms: int) -> int:
+        """The size of one replication's context."""
+        if self.sparse:
+            return 16 * (self.max_nonzeros or 1)
+        return 8 * self.n_features * (n_arms if self.per_arm else 1)
 
 
 class Source(NamedTuple):
@@ -80,6 +93,8 @@ class Preparation:
         encoder: Name of the model that embeds texts; None if there are none.
         probe: Its embedding of some fixed texts, by which another model of that name is noticed.
         fills: The value that is imputed for a missing number, by column: the mean of the table's numbers.
+        hashed: For sparse contexts, the columns that are hashed, each as a "category" or a "text". ``sources`` then has
+            only the numbers.
     """
 
     sources: tuple[Source, ...]
@@ -92,6 +107,7 @@ class Preparation:
     encoder: str | None = None
     probe: Sequence[float] = ()
     fills: dict[str, float] = field(default_factory=dict)
+    hashed: dict[str, str] = field(default_factory=dict)
 
     def __call__(self) -> Preparation:
         """Serve as `Problem.preparation`."""
@@ -99,6 +115,8 @@ class Preparation:
 
     def raw_column(self, name: str, context: FloatArray) -> NDArray[Any]:
         """Undo the preparation of one column: see `Problem.raw_column`."""
+        if context.dtype.names:
+            raise UnsupportedProblem(f"column '{name}' cannot be recovered from sparse contexts: read dense ones")
         at = [i for i, source in enumerate(self.sources) if source.column == name]
         if not at:
             names = ", ".join(dict.fromkeys(source.column for source in self.sources))

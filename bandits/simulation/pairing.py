@@ -14,6 +14,7 @@ from ..errors import BadParameter, UnsupportedProblem
 from ..interfaces import (
     SupportsBestAction,
     SupportsBestSingleArm,
+    SupportsContextForms,
     SupportsInformedAction,
     SupportsMortalArms,
     SupportsPendingPlays,
@@ -54,6 +55,7 @@ def build_player(agent: Spec, spec: Spec, environment: Any, streams: Any, *, hor
         raise BadParameter(
             f"the data of {spec.label} hold {most:,} rounds, too few for a horizon of {horizon:,}: shorten the horizon"
         )
+    match_contexts(agent, environment)
     problem = problem_for(agent, environment.problem, horizon)
     problem = problem.replace(**_privileged_fields(can, environment))
     if shuffle_arms and can.knows_neighbours:
@@ -83,6 +85,17 @@ def build_player(agent: Spec, spec: Spec, environment: Any, streams: Any, *, hor
             raise BadParameter(f"the arms of {spec.label} cannot be shuffled: {reason}")
         player = Shuffled(player, problem, streams)
     return player
+
+
+def match_contexts(agent: Spec, environment: Any) -> None:
+    """Let an environment show its contexts in the form that the agent reads."""
+    can = lookup("agent", agent.name).abilities
+    if supports(environment, SupportsContextForms) and _reads_context(can):
+        environment.show_contexts(can.context_form)
+
+
+def _reads_context(can: Abilities) -> bool:
+    return not (can.ignores_context or can.is_oracle)
 
 
 def build_for(agent: Spec, problem: Problem, streams: Any) -> Any:
@@ -155,7 +168,7 @@ def problem_for(agent: Spec, problem: Problem, horizon: int | None) -> Problem:
     """
     can = lookup("agent", agent.name).abilities
     reason = _why_feedback_is_misread(problem, can.learns_from) or _why_graph_is_misread(problem, can)
-    if reason := reason or _why_actions_differ(problem, can):
+    if reason := reason or _why_actions_differ(problem, can) or _why_context_is_misread(problem, can):
         raise UnsupportedProblem(f"agent {agent.label}: {reason}")
     return problem.replace(horizon=horizon if can.uses_horizon else None)
 
@@ -210,6 +223,14 @@ def _why_graph_is_misread(problem: Problem, can: Abilities) -> str | None:
         f"expects the same side observations from every play of an arm, but {problem.why_graph_is_uncertain}: use "
         f"{others}an agent that declares {declaration}"
     )
+
+
+def _why_context_is_misread(problem: Problem, can: Abilities) -> str | None:
+    """Return the reason why an agent cannot read the contexts; None if it can, or does not look at them."""
+    context = problem.context
+    if context is None or not context.sparse or can.context_form == "sparse" or not _reads_context(can):
+        return None
+    return "needs dense contexts, but these are sparse: use hashed_ucb, or give a table with fewer features"
 
 
 def _plays_uncertain_graph(problem: Problem, can: Abilities) -> bool:

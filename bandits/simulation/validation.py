@@ -9,6 +9,7 @@ import numpy as np
 from ..errors import PlayError
 from ..numerics.arrays import IntArray
 from ..numerics.kernels import kernel
+from ..numerics.sparse_rows import ENTRY
 from ..protocol import Feedback, Problem
 
 _INT, _FLOAT = np.dtype(np.int64), np.dtype(np.float64)  # a comparison with these takes a third of the time
@@ -43,15 +44,17 @@ class RoundValidator:
             self._action_shape = (problem.n_places, size)
             self._lowest_arm = -1  # an empty position
         self._context_shape = _context_shape(problem, size)
+        self._context_dtype = ENTRY if problem.context is not None and problem.context.sparse else _FLOAT
         self._costs_shape = None if problem.budgets is None else (len(problem.budgets), size)
         self._action = self._flat_action = self._reward = self._regret = _NOTHING  # the arrays that passed last
 
     def context(self, context: Any, *, last: bool) -> Any:
         """The context, if it has the declared shape; its values are checked if ``last``, at a checkpoint."""
         if (shape := self._context_shape) is not None:
-            if type(context) is not np.ndarray or context.shape != shape or context.dtype != _FLOAT:
-                raise PlayError(f"the environment's context must be float64 of shape {shape}, got {_kind(context)}")
-            if last and not np.isfinite(context).all():
+            dtype = self._context_dtype
+            if type(context) is not np.ndarray or context.shape != shape or context.dtype != dtype:
+                raise PlayError(f"the environment's context must be {dtype} of shape {shape}, got {_kind(context)}")
+            if last and not np.isfinite(context["value"] if dtype.names else context).all():
                 raise PlayError("the environment's context holds a number that is NaN or infinite")
         return context
 
@@ -148,9 +151,11 @@ def _first_repeated(action: IntArray) -> int:
 
 
 def _context_shape(problem: Problem, size: int) -> tuple[int, ...] | None:
-    """Shape of a context, (d, K, B) or (d, B); None where the environment shows none."""
+    """Shape of a context, (d, K, B), (d, B), or (m, B) if it is sparse; None where the environment shows none."""
     if problem.context is None:
         return None
+    if problem.context.sparse:
+        return (problem.context.max_nonzeros or 1, size)
     d = problem.context.n_features
     return (d, problem.n_arms, size) if problem.context.per_arm else (d, size)
 

@@ -17,21 +17,27 @@ from bandits.io.tables.alignment import aligned, index_of, is_default, is_reorde
 from bandits.io.tables.columns import is_number
 from bandits.io.tables.files import is_file, read_table
 from bandits.io.tables.frames import is_frame, pandas_frame
+from bandits.io.tables.hashing import HASHING
 from bandits.io.tables.identifiers import without_identifiers
+from bandits.io.tables.named_features import RowBuilder, named_in_dict
+from bandits.io.tables.sparse_files import SparseFile, keep_rows, read_labelled
 from bandits.io.tables.table import Table, as_text
+from bandits.numerics.sparse_rows import MOST_FEATURES, SparseRows, is_scipy
 from bandits.numerics.streams import Streams
-from bandits.problem import Preparation, Source
+from bandits.problem import Preparation
 from bandits.protocol import Context, FloatArray, IntArray
 from bandits.text.installing import install_command
 from bandits.text.wording import one_line
 
-from ._features import NUMBERS, Encoding, assembled, prepared, with_embedding
-from ._rows import context_of
+from ._features import NUMBERS, Encoding, with_embedding
+from ._forms import column_features, sparse_features, table_features
 from .linear import longest
 
 __all__ = ["OUTCOME", "PROPENSITY", "SHOWN", "Labelled", "labelled", "snake_case", "with_arrays"]
 
 BUILT_IN = ("digits", "breast_cancer", "covertype_like")
+MOST_COLUMNS = 5000  # of a sparse matrix that becomes a dense table: linear agents keep 400 MB for each arm by then
+_MOST_CELLS = 2**25  # of a wider LIBSVM file that still does, for an agent that needs it
 
 # Columns by which a log of shown arms is known: what was shown, how it did, and how likely it was to be shown.
 SHOWN = {
@@ -52,7 +58,7 @@ class Labelled:
     """A data set.
 
     Attributes:
-        features: The prepared features, after them a 1 if asked for: (n, d).
+        features: The prepared features, after them a 1 if asked for: (n, d); or sparse rows.
         labels: Class of each row, 0..K-1, shape (n,).
         context: What agents may know of the features.
         note: What was assumed while the file was read; None if nothing was.
@@ -60,7 +66,7 @@ class Labelled:
         classes: Names of the classes.
     """
 
-    features: FloatArray
+    features: Any
     labels: IntArray
     context: Context
     note: str | None = None
@@ -95,9 +101,13 @@ def _as_frame(given: dict[str, Any]) -> dict[str, Any]:
     import pandas as pd
 
     features = data[0]
+    labels = np.asarray(_in_order_of(features, data[1]))
+    if (rows := _as_sparse_rows(features, given)) is not None:
+        _check_labels(labels, len(rows))
+        name, digest = keep_rows(rows, labels.ravel())
+        return given | {"data": name, "digest": digest}
     if hasattr(features, "toarray"):  # a sparse matrix
         features = features.toarray()
-    labels = np.asarray(_in_order_of(features, data[1]))
     if getattr(features, "ndim", 2) > 2:
         raise ValueError(f"X must have the shape (n, d), got {features.shape}: pass X.reshape(len(X), -1)")
     frame = pandas_frame(features) if is_frame(features) else pd.DataFrame(features).infer_objects()
@@ -109,15 +119,34 @@ def _as_frame(given: dict[str, Any]) -> dict[str, Any]:
     categorical = frame.select_dtypes("category")
     if codes := [name for name in categorical if name in used and is_number(frame[name].cat.categories)]:
         given.setdefault("categories", codes)
-    if labels.dtype.kind == "f" and 2 * len(np.unique(labels)) > max(len(labels), 40):
-        raise ValueError(f"y must hold classes, got {len(np.unique(labels)):,} different numbers: put them into bins")
-    if labels.shape not in ((len(frame),), (len(frame), 1)):
-        raise ValueError(f"y must have one class for each of the {len(frame):,} rows of X, got shape {labels.shape}")
+    _check_labels(labels, len(frame))
     label = next(name for i in count() if (name := f"y{i or ''}") not in map(snake_case, frame.columns))
     return given | {
         "data": pd.concat([frame, pd.Series(labels.ravel(), frame.index, name=label)], axis=1),
         "label": label,
     }
+
+
+def _as_sparse_rows(features: Any, given: Mapping[str, Any]) -> SparseRows | None:
+    """Return X as sparse rows if it must not become a table: a wide matrix, or any matrix or dicts for hashing."""
+    hashing = isinstance(given.get("encoder"), str) and given["encoder"] == HASHING
+    if is_scipy(features) and features.ndim == 2 and (hashing or features.shape[1] > MOST_COLUMNS):
+        if features.shape[1] > MOST_FEATURES:
+            raise ValueError(f"X may have at most 2**32 columns, got {features.shape[1]:,}: hash them into fewer")
+        return SparseRows.of_matrix(features)
+    if hashing and isinstance(features, list | tuple) and all(isinstance(row, Mapping) for row in features):
+        builder = RowBuilder()
+        for row in features:
+            builder.add(named_in_dict(row))
+        return builder.rows()
+    return None
+
+
+def _check_labels(labels: Any, n_rows: int) -> None:
+    if labels.dtype.kind == "f" and 2 * len(np.unique(labels)) > max(len(labels), 40):
+        raise ValueError(f"y must hold classes, got {len(np.unique(labels)):,} different numbers: put them into bins")
+    if labels.shape not in ((n_rows,), (n_rows, 1)):
+        raise ValueError(f"y must have one class for each of the {n_rows:,} rows of X, got shape {labels.shape}")
 
 
 def _in_order_of(features: Any, labels: Any) -> Any:
@@ -137,7 +166,7 @@ def _in_order_of(features: Any, labels: Any) -> Any:
     return labels
 
 
-@lru_cache(maxsize=4)
+@lru_cache(maxsize=6)
 def labelled(
     data: str,
     label: str | None,
@@ -146,34 +175,63 @@ def labelled(
     decimal: str | None = None,
     features: tuple[str, ...] = (),
     encoding: Encoding = NUMBERS,
+    form: str | None = None,
 ) -> Labelled:
-    """Load a data set, and prepare its features; the arguments are those of `Classification`."""
-    if is_file(data):
+    """Load a data set as `Classification` declares it, with contexts in a ``form``, or for None in its own."""
+    if form == "dense" or (form == "sparse" and encoding.encoder == HASHING):  # most often that is its own
+        own = labelled(data, label, digest, intercept, decimal, features, encoding, None)
+        if own.context.sparse == (form == "sparse"):
+            return own
+    notes: list[str | None] = []
+    if data in BUILT_IN:
+        if label is not None or digest is not None:
+            raise ValueError(f"label and digest apply only to a file, but '{data}' is built in: leave them out")
+        _refuse_columns(data, features, encoding)
+        numbers, labels = covertype_like() if data == "covertype_like" else _from_scikit_learn(data)
+        made = column_features(data, numbers, encoding, intercept, form)
+        classes = list(range(labels.max() + 1))
+    elif not is_file(data):
+        raise ValueError(f"data must be {', '.join(BUILT_IN)} or a file, such as flowers.csv, got '{data}'")
+    elif (file := read_labelled(data, digest)) is not None and not _is_read_as_table(file, features, encoding, form):
+        _refuse_columns(data, features, encoding)
+        classes, labels = _choices(file.table, file.table.label_column(label, "classes"))
+        made = sparse_features(data, file.rows)
+        if form not in (None, "sparse") and file.rows.n_features <= MOST_COLUMNS:
+            made = column_features(data, file.rows.dense(), encoding, intercept, form)
+    else:
         table = read_table(data, digest, decimal)
         label = table.label_column(label, "classes")
         names = list(dict.fromkeys(map(table.find, features)))
-        left_out = None
+        notes.append(table.note)
         if not names:
             categories = [*map(table.find, encoding.categories), *table.schema.categories]
             others = table.others(table.find(label))
             names, left_out = without_identifiers(table, others, keep=categories, words=encoding.encoder is None)
+            notes.append(left_out)
         classes, labels = _classes(table, label, names)
-        contexts, preparation, encoded = prepared(table, names, encoding, intercept=intercept)
-        note = " ".join(filter(None, (table.note, left_out, encoded))) or None
-    elif data in BUILT_IN:
-        if label is not None or digest is not None:
-            raise ValueError(f"label and digest apply only to a file, but '{data}' is built in: leave them out")
-        if features or encoding.categories or encoding.text:
-            raise ValueError(f"features, categories and text name columns of a file: leave them out for '{data}'")
-        numbers, labels = covertype_like() if data == "covertype_like" else _from_scikit_learn(data)
-        raw = [(Source(f"x{i}"), column) for i, column in enumerate(numbers.T)]
-        contexts, preparation = assembled(data, raw, encoding.standardise, intercept=intercept)
-        note = None
-        classes = list(range(labels.max() + 1))
-    else:
-        raise ValueError(f"data must be {', '.join(BUILT_IN)} or a file, such as flowers.csv, got '{data}'")
-    context = replace(context_of(contexts), feature_norm=longest(contexts))
-    return Labelled(contexts, labels, context, note, preparation, tuple(map(as_text, classes)))
+        made = table_features(table, names, encoding, intercept, form)
+    context = made.context
+    if isinstance(made.rows, np.ndarray):
+        context = replace(context, feature_norm=longest(made.rows))
+    note = " ".join(filter(None, (*notes, made.note))) or None
+    return Labelled(made.rows, labels, context, note, made.preparation, tuple(map(as_text, classes)))
+
+
+def _refuse_columns(data: str, features: tuple[str, ...], encoding: Encoding) -> None:
+    if features or encoding.categories or encoding.text:
+        raise ValueError(f"features, categories and text name columns of a file: leave them out for '{data}'")
+
+
+def _is_read_as_table(file: SparseFile, features: tuple[str, ...], encoding: Encoding, form: str | None) -> bool:
+    """Whether a LIBSVM file becomes a dense table: if its columns are named or few, or a dense agent can have them."""
+    if not file.is_libsvm:
+        return False
+    if features or encoding.categories:
+        return True
+    n_columns = len(np.unique(file.rows.entries["index"]))
+    if form is None:
+        return n_columns <= MOST_COLUMNS and encoding.encoder != HASHING
+    return form != "sparse" and (n_columns <= MOST_COLUMNS or n_columns * len(file.rows) <= _MOST_CELLS)
 
 
 def _from_scikit_learn(name: str) -> tuple[FloatArray, IntArray]:
@@ -218,11 +276,16 @@ def _classes(table: Table, label: str, names: list[str]) -> tuple[list[Any], Int
         raise ValueError(f"'{label}' is the label, which an agent must not see: remove it from features")
     if not names:
         raise ValueError(f"{table.name} has no column but '{label}'. Add at least one feature column.")
+    classes, labels = _choices(table, label)
+    numeric = table.frame[names].select_dtypes("number").to_numpy(np.float64)
+    _refuse_log(table.name, label, names, any(_are_propensities(column, labels) for column in numeric.T))
+    return classes, labels
+
+
+def _choices(table: Table, label: str) -> tuple[list[Any], IntArray]:
     classes, labels = table.choices(label, "class")
     if len(classes) < 2:
         raise ValueError(f"{table.name}: column '{label}' holds one class, {classes[0]!r}, expected at least two")
-    numeric = table.frame[names].select_dtypes("number").to_numpy(np.float64)
-    _refuse_log(table.name, label, names, any(_are_propensities(column, labels) for column in numeric.T))
     return classes, labels
 
 

@@ -15,7 +15,7 @@ from __future__ import annotations
 import json
 import math
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Literal
@@ -25,10 +25,10 @@ import numpy as np
 from bandits.errors import BadParameter
 from bandits.io.tables.cells import is_missing, numbers_in
 from bandits.io.tables.columns import MOST_CHOICES, is_lists, is_words
-from bandits.io.tables.encoders import load
+from bandits.io.tables.encoders import PROBES, load
 from bandits.io.tables.files import is_file, read_table, with_digest
 from bandits.io.tables.frames import digest_of
-from bandits.io.tables.hashing import BUCKETS, bucket_of
+from bandits.io.tables.hashing import BUCKETS, HASHING, bucket_of, hashed_texts
 from bandits.io.tables.table import YES, Table, as_text, standardised
 from bandits.problem import INDICATORS, Preparation, Source
 from bandits.protocol import FloatArray
@@ -37,7 +37,18 @@ from bandits.text.wording import some
 from ._embeddings import embed, embeddings
 from ._rows import exact_moments, imputed, preparation_of
 
-__all__ = ["NUMBERS", "Encoding", "Standardise", "assembled", "prepared", "with_embedding"]
+__all__ = [
+    "NUMBERS",
+    "Encoding",
+    "Standardise",
+    "assembled",
+    "numbers_of",
+    "prepared",
+    "text_columns",
+    "with_embedding",
+    "word_columns",
+    "words_of",
+]
 
 Standardise = Literal["all", "non_binary", "none"]
 
@@ -67,7 +78,7 @@ def with_embedding(parameters: Mapping[str, Any]) -> dict[str, Any]:
     """
     given = with_digest(parameters)
     known = given.pop("embedding") if isinstance(given.get("embedding"), str) else None
-    if (encoder := given.get("encoder")) is None:
+    if (encoder := given.get("encoder")) is None or (isinstance(encoder, str) and encoder == HASHING):
         return given
     if isinstance(encoder, str) and str(known).startswith(_parameters_hash(given)):
         return given | {"embedding": known}
@@ -80,7 +91,7 @@ def with_embedding(parameters: Mapping[str, Any]) -> dict[str, Any]:
     names = [*map(table.find, features)]
     if not names and "label" in given:
         names = table.others(given["label"])
-    columns = _text_columns(table, names, Encoding(categories, text))
+    columns = text_columns(table, names, Encoding(categories, text))
     given["encoder"], digest = embed(encoder, _texts(table, columns))
     return given | {"embedding": _parameters_hash(given) + digest}
 
@@ -102,6 +113,37 @@ def prepared(
     table: Table, names: Sequence[str], encoding: Encoding, *, intercept: bool = True
 ) -> tuple[FloatArray, Preparation, str | None]:
     """Return the contexts (n, d) from these columns, how they were made, and a note on all but plain numbers."""
+    probe = np.empty(0)
+    texts: dict[str, FloatArray] = {}
+    if encoding.encoder is not None:
+        _check_named_columns(table, names, encoding)
+        columns = text_columns(table, names, encoding)
+        different = _texts(table, columns)
+        if encoding.encoder == HASHING:
+            probe, vectors = hashed_texts(PROBES), hashed_texts(different)
+        else:
+            probe, vectors = embeddings(encoding.encoder, different, str(encoding.embedding).partition("-")[2])
+        at = {text: i for i, text in enumerate(different)}
+        texts = {name: vectors[[at[text] for text in words_of(table, name)]] for name in columns}
+    named = {*map(table.find, encoding.categories), *table.schema.categories}
+    words = word_columns(table, names, encoding, texts)
+    raw: list[tuple[Source, FloatArray]] = []
+    for name in names:
+        if name in words:
+            raw += _indicators(table, name, name in named or encoding.encoder == HASHING)
+        elif name in texts:
+            raw += ((Source(name, "text", i), column) for i, column in enumerate(texts[name].T))
+        else:
+            raw += numbers_of(table, name)
+    contexts, preparation = assembled(table.name, raw, encoding.standardise, intercept=intercept)
+    note = _treatments(names, [source for source, _ in raw])
+    preparation = replace(preparation, encoder=encoding.encoder, probe=probe.ravel().tolist())
+    if not note:
+        return contexts, preparation, None
+    return contexts, preparation, f"{contexts.shape[1]} features; {note}."
+
+
+def _check_named_columns(table: Table, names: Sequence[str], encoding: Encoding) -> None:
     for parameter in ("categories", "text"):
         if others := [name for name in getattr(encoding, parameter) if table.find(name) not in names]:
             raise BadParameter(
@@ -109,14 +151,11 @@ def prepared(
             )
     if encoding.text and encoding.encoder is None:
         raise BadParameter("text needs an encoder, such as encoder='sentence-transformers/all-MiniLM-L6-v2'")
-    probe = np.empty(0)
-    texts: dict[str, FloatArray] = {}
-    if encoding.encoder is not None:
-        columns = _text_columns(table, names, encoding)
-        different = _texts(table, columns)
-        probe, vectors = embeddings(encoding.encoder, different, str(encoding.embedding).partition("-")[2])
-        at = {text: i for i, text in enumerate(different)}
-        texts = {name: vectors[[at[text] for text in _words(table, name)]] for name in columns}
+
+
+def word_columns(table: Table, names: Sequence[str], encoding: Encoding, texts: Collection[str]) -> list[str]:
+    """Return the columns of categories: those that were named, and those of words that are no ``texts``."""
+    _check_named_columns(table, names, encoding)
     named = {*map(table.find, encoding.categories), *table.schema.categories}
     words = [
         name
@@ -125,22 +164,14 @@ def prepared(
     ]
     if words:  # among categories, t and y may be two of them
         words = [name for name in names if name in words or (name not in texts and _merges_words(table, name))]
-    raw: list[tuple[Source, FloatArray]] = []
-    for name in names:
-        if name in words:
-            raw += _indicators(table, name, name in named)
-        elif name in texts:
-            raw += ((Source(name, "text", i), column) for i, column in enumerate(texts[name].T))
-        elif is_lists(table.column(name)):
-            raw += ((Source(name, "list", i), column) for i, column in enumerate(table.vectors(name).T))
-        else:
-            raw += imputed(name, _quantities(table, name)).items()
-    contexts, preparation = assembled(table.name, raw, encoding.standardise, intercept=intercept)
-    note = _treatments(names, [source for source, _ in raw])
-    preparation = replace(preparation, encoder=encoding.encoder, probe=probe.ravel().tolist())
-    if not note:
-        return contexts, preparation, None
-    return contexts, preparation, f"{contexts.shape[1]} features; {note}."
+    return words
+
+
+def numbers_of(table: Table, name: str) -> list[tuple[Source, FloatArray]]:
+    """Return the raw features, each (n,), of a column of numbers or of lists of them."""
+    if is_lists(table.column(name)):
+        return [(Source(name, "list", i), column) for i, column in enumerate(table.vectors(name).T)]
+    return list(imputed(name, _quantities(table, name)).items())
 
 
 def _treatments(names: Sequence[str], sources: Sequence[Source]) -> str:
@@ -201,7 +232,7 @@ def _quantities(table: Table, name: str) -> FloatArray:
         raise
 
 
-def _words(table: Table, name: str) -> list[str]:
+def words_of(table: Table, name: str) -> list[str]:
     """The cells of a column as they were written, such as 007; an empty one is ""."""
     column = table.as_written(name)
     return ["" if empty else as_text(cell) for cell, empty in zip(column.tolist(), column.isna(), strict=True)]
@@ -209,7 +240,7 @@ def _words(table: Table, name: str) -> list[str]:
 
 def _texts(table: Table, names: Sequence[str]) -> list[str]:
     """The different texts of these columns, in order."""
-    return sorted({text for name in names for text in _words(table, name)})
+    return sorted({text for name in names for text in words_of(table, name)})
 
 
 def _holds_words(table: Table, name: str) -> bool:
@@ -227,7 +258,7 @@ def _mixes_numbers_and_words(table: Table, name: str) -> bool:
     """Whether a column has few values, as 1, 2, 3 and "more", and every word among them repeats, unlike a mistake."""
     if is_lists(column := table.column(name)) or not is_words(column):
         return False
-    rows = Counter(word for word in _words(table, name) if not is_missing(word))
+    rows = Counter(word for word in words_of(table, name) if not is_missing(word))
     if len(rows) > _FEW:
         return False
     words = [word for word in rows if numbers_in([word]) is None]
@@ -238,7 +269,7 @@ def _merges_words(table: Table, name: str) -> bool:
     """Whether different words would get the same number if they were read as yes and no."""
     if is_lists(column := table.column(name)) or not is_words(column):
         return False
-    words = {word.lower() for word in _words(table, name)}
+    words = {word.lower() for word in words_of(table, name)}
     return words <= YES.keys() and len({word[0] for word in words}) > len({YES[word] for word in words})
 
 
@@ -251,16 +282,23 @@ def _are_categories(words: Sequence[str], most: float = math.inf) -> bool:
     return not sentences and len(different) <= min(most, len(words) / _ROWS_EACH)
 
 
+def _are_phrases(cells: Sequence[str]) -> bool:
+    """Whether most different cells have several words, and do not repeat as categories do."""
+    different = set(cells)
+    several = sum(" " in cell or not cell.isascii() for cell in different)  # some scripts have no spaces
+    return 2 * several > len(different) and not _are_categories(cells)
+
+
 def _indicators(table: Table, name: str, named: bool) -> Iterator[tuple[Source, FloatArray]]:
     """The one-hot or hashed encoding of a column, which was ``named`` as categories or must look like them."""
-    words = _words(table, name)
+    words = words_of(table, name)
     at = {word: i for i, word in enumerate(sorted(set(words)))}
     where = f"{table.name}: column '{name}'"
     if not named and not _are_categories(words):
         raise BadParameter(
             f"{where} is not made of numbers, and has {len(at):,} different values in {len(words):,} rows, such as "
             f"{words[0][:40]!r}. If they are identifiers, leave it out of features; if text, give an encoder and name "
-            "it in text; if categories, name it in categories"
+            "it in text (encoder='hashing' needs no model); if categories, name it in categories"
         )
     if len(at) > MOST_CHOICES:
         buckets = np.array([bucket_of(word, BUCKETS) for word in words])
@@ -269,7 +307,7 @@ def _indicators(table: Table, name: str, named: bool) -> Iterator[tuple[Source, 
     return ((Source(name, "word", word), (codes == i).astype(np.float64)) for word, i in at.items())
 
 
-def _text_columns(table: Table, names: Sequence[str], encoding: Encoding) -> list[str]:
+def text_columns(table: Table, names: Sequence[str], encoding: Encoding) -> list[str]:
     """The columns to embed: those that were named, or else the only one of these that can be meant."""
     named = set(map(table.find, encoding.categories))
     if columns := list(dict.fromkeys(map(table.find, encoding.text))):
@@ -279,9 +317,11 @@ def _text_columns(table: Table, names: Sequence[str], encoding: Encoding) -> lis
         return columns
     named.update(table.schema.categories)
     words = [name for name in names if name not in named and _holds_words(table, name)]
+    if encoding.encoder == HASHING:  # it takes any number of texts, and identifiers as categories
+        return [name for name in words if _are_phrases(words_of(table, name))]
     if len(words) == 1:
         return words
-    free = [name for name in words if not _are_categories(_words(table, name), MOST_CHOICES)]
+    free = [name for name in words if not _are_categories(words_of(table, name), MOST_CHOICES)]
     if len(free) == 1:
         return free
     if not words:

@@ -15,6 +15,7 @@ from bandits.numerics.streams import Stream
 from bandits.protocol import IntArray
 
 PASSES = 64  # a position is left untouched with probability 2^-PASSES
+_AHEAD = 64  # positions that `RowOrder.in_turn` follows at once
 
 
 @kernel
@@ -26,6 +27,21 @@ def _follow(key: Key, pivots: IntArray, n: int, position: IntArray, row: IntArra
             partner = pivots[i, b] - row[b] + (n if pivots[i, b] < row[b] else 0)
             coin, _ = block(key, b, max(row[b], partner), i, philox.BERNOULLI_TABLE, 0)
             row[b] = partner if unit(coin) < 0.5 else row[b]
+
+
+@kernel
+def _follow_run(key: Key, pivots: IntArray, n: int, first: int, rows: IntArray) -> None:
+    """The rows (B, m) at m consecutive positions. They are independent, so the loop over them is vectorised."""
+    for b in range(len(rows)):
+        row = rows[b]
+        for j in range(row.size):
+            row[j] = (first + j) % n
+        for i in range(pivots.shape[0]):
+            pivot = pivots[i, b]
+            for j in range(row.size):
+                partner = pivot - row[j] + (n if pivot < row[j] else 0)
+                coin, _ = block(key, b, max(row[j], partner), i, philox.BERNOULLI_TABLE, 0)
+                row[j] = partner if unit(coin) < 0.5 else row[j]
 
 
 class RowOrder:
@@ -40,6 +56,19 @@ class RowOrder:
         self._key = stream.key
         self._n_rows = n_rows
         self._pivots = (stream.uniforms(0, PASSES) * n_rows).astype(np.int64)
+        self._run = -1  # the number of the run of positions whose rows are known
+        self._rows = np.empty((0, 0), dtype=np.int64)
+
+    def in_turn(self, position: int) -> IntArray:
+        """Like `at`, for one position in all replications; faster if positions follow each other."""
+        run, within = divmod(position, _AHEAD)
+        if run != self._run:
+            rows = np.empty((self._pivots.shape[1], _AHEAD), dtype=np.int64)
+            _follow_run(self._key, self._pivots, self._n_rows, run * _AHEAD, rows)
+            self._rows = np.ascontiguousarray(rows.T)
+            self._run = run
+        row: IntArray = self._rows[within]
+        return row
 
     def at(self, position: IntArray) -> IntArray:
         """The row at a position of each replication's order, both (B,). After n positions the order repeats."""

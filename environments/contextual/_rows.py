@@ -5,20 +5,22 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Callable, Iterable
+from typing import Any
 
 import numpy as np
 
 from bandits.errors import BadParameter
 from bandits.io.tables.hashing import BUCKETS
 from bandits.numerics.kernels import kernel
+from bandits.numerics.sparse_rows import ENTRY, SparseRows, show_sparse_rows
 from bandits.numerics.streams import Streams
 from bandits.problem import Preparation, Source
-from bandits.protocol import Context, FloatArray, IntArray
+from bandits.protocol import Context, FloatArray, IntArray, Problem
 
 from .._base import FromTable
 from ._row_order import RowOrder
 
-__all__ = ["DrawnRows", "context_of", "imputed", "show_rows"]
+__all__ = ["DrawnRows", "TableRows", "context_of", "empty_context", "imputed", "show"]
 
 
 @kernel
@@ -51,9 +53,9 @@ def preparation_of(
     moments: Callable[[FloatArray], tuple[float, float]] = exact_moments,
     *,
     intercept: bool = True,
-    keeps: Callable[[FloatArray], bool] = lambda column: column.min() < column.max(),
+    keeps: Callable[[FloatArray], bool] | None = lambda column: column.min() < column.max(),
 ) -> Preparation:
-    """Record how raw columns (n,) are standardised. Only those that it ``keeps`` become features."""
+    """Record how raw columns (n,) are standardised. Those that vary and that it ``keeps`` become features, or all."""
     sources = []
     figures = []
     lengths = Counter[str]()
@@ -70,10 +72,10 @@ def preparation_of(
             fills[source.column] = mean
         elif source.kind == "missing":  # the very number that was `imputed`, from which the mean may differ by rounding
             fills[source.column] = float(numbers[source.column][column.argmax()])
-        if sd > 0 and keeps(column):
+        if keeps is None or (sd > 0 and keeps(column)):
             sources.append(source)
             figures.append((mean, sd, column.min(), column.max()))
-    means, sds, low, high = np.array(figures).T
+    means, sds, low, high = np.array(figures).reshape(-1, 4).T
     return Preparation(tuple(sources), means, sds, low, high, intercept, dict(lengths), fills=fills)
 
 
@@ -89,8 +91,23 @@ def imputed(name: str, numbers: FloatArray) -> dict[Source, FloatArray]:
     return {Source(name): np.where(missing, mean, numbers), Source(name, "missing"): missing.astype(np.float64)}
 
 
+def empty_context(features: FloatArray | SparseRows, size: int) -> Any:
+    """Return the array that `show` fills for a batch of this size."""
+    if isinstance(features, SparseRows):
+        return np.zeros((features.longest, size), ENTRY)
+    return np.empty((features.shape[1], size))
+
+
+def show(features: FloatArray | SparseRows, row: IntArray, context: Any) -> None:
+    """Write the dense or sparse features of each lane's row (B,) into the context."""
+    if isinstance(features, np.ndarray):
+        show_rows(features, row, context)
+    else:
+        show_sparse_rows(features.starts, features.entries, row, context)
+
+
 class DrawnRows(FromTable):
-    """Each round draws one of n rows uniformly, and shows its features (n, d), if there are any.
+    """Each round draws one of n rows uniformly, and shows its features, if there are any.
 
     Without ``replacement``, each replication passes once over the rows, in a random order of its own.
 
@@ -98,11 +115,13 @@ class DrawnRows(FromTable):
         row: The row of each lane in the round that was observed last, (B,).
     """
 
-    def __init__(self, streams: Streams, n_rows: int, features: FloatArray | None, replacement: bool = True) -> None:
+    def __init__(
+        self, streams: Streams, n_rows: int, features: FloatArray | SparseRows | None, replacement: bool = True
+    ) -> None:
         self._stream = streams.context
         self._n_rows = n_rows
         self._features = features
-        self._context = np.empty((0 if features is None else features.shape[1], streams.size))
+        self._context = np.empty((0, streams.size)) if features is None else empty_context(features, streams.size)
         self._one_pass = None if replacement else RowOrder(streams.context, n_rows)
         self.most_rounds = None if replacement else n_rows
         self.row = np.zeros(streams.size, dtype=np.int64)
@@ -111,7 +130,7 @@ class DrawnRows(FromTable):
         if self._one_pass is None:
             self.row = self._stream.integers(t, self._n_rows)
         elif t <= self._n_rows:
-            self.row = self._one_pass.at(np.full(self.row.size, t - 1))
+            self.row = self._one_pass.in_turn(t - 1)
         else:
             raise BadParameter(
                 f"one pass over the table has {self._n_rows:,} rounds, and this is round {t:,}: play fewer, or use "
@@ -119,5 +138,27 @@ class DrawnRows(FromTable):
             )
         if self._features is None:
             return None
-        show_rows(self._features, self.row, self._context)
-        return self._context
+        show(self._features, self.row, self._context)
+        context: FloatArray = self._context
+        return context
+
+
+class TableRows(DrawnRows):
+    """`DrawnRows` whose contexts have several forms.
+
+    Attributes:
+        _forms: Returns the data set in a form, or for None in its own. It has ``features``, ``context`` and
+            ``preparation``.
+    """
+
+    problem: Problem
+    _forms: Callable[[str | None], Any]
+
+    def show_contexts(self, form: str) -> None:
+        """Show the same rows in the form that an agent reads."""
+        if self._features is None:
+            return
+        dataset = self._forms(form)
+        self._features = dataset.features
+        self._context = empty_context(dataset.features, self.row.size)
+        self.problem = self.problem.replace(context=dataset.context, preparation=dataset.preparation)

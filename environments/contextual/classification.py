@@ -6,7 +6,8 @@ after an error (bandit feedback). A matrix of ``rewards`` makes it cost-sensitiv
 
 The comparator knows the label, so by default regret is the number of errors. Even the best linear classifier then has
 linear regret, unless it makes no errors. Numbers are standardised over all rows, categories are one-hot encoded, texts
-are embedded, features that do not vary are left out, and a constant 1 is added.
+are embedded, features that do not vary are left out, and a constant 1 is added. An agent that reads sparse contexts,
+such as `hashed_ucb`, gets the same rows with their zeros kept and their words hashed.
 
 References:
     [1] Dudik, Langford and Li, "Doubly Robust Policy Evaluation and Learning", ICML 2011, Section 5.
@@ -18,10 +19,12 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping, Sequence
+from functools import partial
 from typing import Any
 
 import numpy as np
 
+from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
@@ -30,18 +33,31 @@ from bandits.text.wording import some
 from ._class_rewards import ClassRewards
 from ._data import labelled, with_arrays
 from ._features import Encoding, Standardise
-from ._rows import DrawnRows
+from ._rows import TableRows
 
 __all__ = ["Classification"]
 
 
+@kernel
+def look_up(
+    labels: IntArray, row: IntArray, means: FloatArray, best: FloatArray, action: IntArray,
+    reward: FloatArray, regret: FloatArray,
+) -> None:  # fmt: skip  # arguments in rows that belong together
+    """Write the mean reward and the regret (B,) of each lane's arm on the class of its row; means is (C, K)."""
+    for b in range(row.size):
+        label = labels[row[b]]
+        reward[b] = means[label, action[b]]
+        regret[b] = best[label] - reward[b]
+
+
 @register_environment("classification", source="Dudik, Langford and Li (2011), Sect. 5")
-class Classification(DrawnRows):
+class Classification(TableRows):
     """Classification as a contextual bandit: the classes of a labelled data set are the arms.
 
     Args:
         data: "digits" or "breast_cancer" (of scikit-learn), "covertype_like" (synthetic, drawn once and for all, with
-            the shape of UCI's Covertype), a file (CSV, Parquet, ARFF, LIBSVM), a data frame, or arrays ``(X, y)``.
+            the shape of UCI's Covertype), a file (CSV, Parquet, ARFF, LIBSVM, Vowpal Wabbit), a data frame, or arrays
+            ``(X, y)``. X may be a matrix of SciPy, or with ``encoder="hashing"`` a list of dicts of named features.
         label: Column of the file with the right class of every row, as numbers or words. Arms are numbered in the order
             of the classes. A log of clicks has no such column and is refused. A LIBSVM file needs none.
         digest: Hash of the file's content, filled in when the environment is declared. It is part of what identifies a
@@ -53,7 +69,7 @@ class Classification(DrawnRows):
             missing number becomes its column's mean, and gets an indicator. Indicators stay 0 and 1.
         categories: Columns to one-hot encode although they hold numbers, or words that seldom repeat.
         encoder: Name or folder of a sentence-transformers model that embeds text. In Python also a function from a list
-            of texts to an array.
+            of texts to an array. "hashing" needs no model: it hashes words and categories into sparse contexts.
         text: Columns that the encoder embeds; needed only if more than one could be meant.
         embedding: Hash of the embeddings, filled in like ``digest``.
         standardise: The numbers that are centred and scaled: "all", "non_binary" (columns of 0 and 1 stay), or "none".
@@ -89,7 +105,8 @@ class Classification(DrawnRows):
         replacement: bool = True,
     ) -> None:
         encoding = Encoding(tuple(categories), tuple(text), encoder, embedding, standardise)
-        dataset = labelled(data, label, digest, intercept, decimal, tuple(features), encoding)
+        self._forms = partial(labelled, data, label, digest, intercept, decimal, tuple(features), encoding)
+        dataset = self._forms(None)
         super().__init__(streams, len(dataset.labels), dataset.features, replacement)
         self.note = dataset.note
         self._labels = dataset.labels
@@ -116,12 +133,12 @@ class Classification(DrawnRows):
 
     def step(self, t: int, action: IntArray) -> Feedback:
         """The reward of the arm on the row's class; regret compares its mean with the best one for that class."""
-        labels = self._labels[self.row]
-        mean = self._rewards.means[labels, action]
-        reward = mean
+        reward = np.empty(action.size)
+        regret = np.empty(action.size)
+        look_up(self._labels, self.row, self._rewards.means, self._best, action, reward, regret)
         if self._rewards.random:
-            reward = self._rewards.drawn(labels, action, self._noise.uniform(t))
-        return Feedback(reward, self._best[labels] - mean)
+            reward = self._rewards.drawn(self._labels[self.row], action, self._noise.uniform(t))
+        return Feedback(reward, regret)
 
     def best_action(self, t: int) -> IntArray:
         """For the oracle: the best arm for the class of the row that was observed last, shape (B,)."""

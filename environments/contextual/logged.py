@@ -44,7 +44,7 @@ from ._click_features import log_preparation
 from ._click_rates import features_of, held_out_rates
 from ._clicks import click_log
 from ._replay import Replay
-from ._rows import show_rows
+from ._rows import show
 
 __all__ = ["Logged"]
 
@@ -145,7 +145,7 @@ class Logged(FromTable):
 
     def _shown(self) -> FloatArray | None:
         if self._context is not None and self._log.features is not None:
-            show_rows(self._log.features, self._replay.row, self._context)
+            show(self._log.features, self._replay.row, self._context)
         return self._context
 
     def step(self, t: int, action: IntArray) -> Feedback:

@@ -16,7 +16,7 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass
-from functools import lru_cache
+from functools import lru_cache, partial
 from pathlib import Path
 from typing import Any
 
@@ -24,15 +24,18 @@ import numpy as np
 
 from bandits.interfaces import SupportsPhases, SupportsRecommendation, supports
 from bandits.io.tables.files import is_file, read_table
+from bandits.io.tables.hashing import HASHING
+from bandits.numerics.sparse_rows import SparseRows
 from bandits.numerics.streams import Streams
 from bandits.problem import Preparation
-from bandits.protocol import Abilities, Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import Abilities, Context, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 from bandits.text.numbers import count_text
 
-from ._features import NUMBERS, Encoding, Standardise, prepared, with_embedding
+from ._features import NUMBERS, Encoding, Standardise, with_embedding
+from ._forms import table_features
 from ._row_order import RowOrder
-from ._rows import DrawnRows, context_of
+from ._rows import TableRows
 
 __all__ = ["Scored"]
 
@@ -45,23 +48,24 @@ class ScoreTable:
     """The columns of a table that `Scored` plays.
 
     Attributes:
-        features: Features of the rows, the last one always 1, (n, d); None if there are none.
+        features: Features of the rows, the last one always 1, (n, d), or sparse rows; None if there are none.
         scores: Score of each arm in each row, (n, K).
         costs: Cost of each arm in each row, (n, K); None if the table does not say.
         arms: Names of the arms.
         note: What was assumed while the file was read; None if nothing was.
-        preparation: How the features were made; None if there are none.
+        preparation, context: How the features were made, and their description; None if there are none.
     """
 
-    features: FloatArray | None
+    features: FloatArray | SparseRows | None
     scores: FloatArray
     costs: FloatArray | None
     arms: tuple[str, ...]
     note: str | None
     preparation: Preparation | None = None
+    context: Context | None = None
 
 
-@lru_cache(maxsize=4)
+@lru_cache(maxsize=6)
 def score_table(
     data: str,
     scores: tuple[str, ...],
@@ -70,8 +74,11 @@ def score_table(
     digest: str | None,
     decimal: str | None,
     encoding: Encoding = NUMBERS,
+    form: str | None = None,
 ) -> ScoreTable:
-    """Read a table; the arguments are those of `Scored`, and ``costs`` is empty unless it names columns."""
+    """Read a table, with contexts in a ``form`` or in its own. ``costs`` is empty unless it names columns."""
+    if form == ("sparse" if encoding.encoder == HASHING else "dense"):
+        return score_table(data, scores, features, costs, digest, decimal, encoding, None)
     if data != BUILT_IN and not is_file(data):
         raise ValueError(f"data must be a file, such as answers.csv, or {BUILT_IN}, got '{data}'")
     path = data
@@ -91,16 +98,16 @@ def score_table(
         )
     if not features and (named := encoding.categories + encoding.text):
         raise ValueError(f"'{named[0]}' is not among the features: add it, as in features=['{named[0]}']")
-    contexts = preparation = encoded = None
+    contexts = context = preparation = encoded = None
     if features:
-        contexts, preparation, encoded = prepared(table, features, encoding)
+        contexts, context, preparation, encoded = table_features(table, features, encoding, True, form)
     paid = table.matrix(costs, "costs") if costs else None
     note = " ".join(filter(None, (table.note, encoded))) or None
-    return ScoreTable(contexts, table.matrix(scores, "scores"), paid, scores, note, preparation)
+    return ScoreTable(contexts, table.matrix(scores, "scores"), paid, scores, note, preparation, context)
 
 
 @register_environment("scored", source="this project")
-class Scored(DrawnRows):
+class Scored(TableRows):
     """Contextual bandit from a table with every arm's score in every row, as in language model routing.
 
     Args:
@@ -117,7 +124,7 @@ class Scored(DrawnRows):
         decimal: The decimal mark, "," or ".", where a number such as 1,250 does not show it.
         categories: Columns to one-hot encode although they hold numbers, or words that seldom repeat.
         encoder: Name or folder of a sentence-transformers model that embeds text. In Python also a function from a list
-            of texts to an array.
+            of texts to an array. "hashing" needs no model: it hashes words and categories into sparse contexts.
         text: Columns that the encoder embeds; needed only if more than one could be meant.
         embedding: Hash of the embeddings, filled in like ``digest``.
         standardise: The numbers that are centred and scaled: "all", "non_binary" (columns of 0 and 1 stay), or "none".
@@ -151,7 +158,8 @@ class Scored(DrawnRows):
     ) -> None:
         encoding = Encoding(tuple(categories), tuple(text), encoder, embedding, standardise)
         named = tuple(entry for entry in costs or () if isinstance(entry, str))
-        table = score_table(data, tuple(scores), tuple(features), named, digest, decimal, encoding)
+        self._forms = partial(score_table, data, tuple(scores), tuple(features), named, digest, decimal, encoding)
+        table = self._forms(None)
         n_arms = table.scores.shape[1]
         cost = table.costs
         if cost is None:
@@ -175,13 +183,12 @@ class Scored(DrawnRows):
         self._gaps = alone[single] - alone
         # any arm can get any score once it is live, also those that it has not got in the table
         reward_range = float(table.scores.min() - cost.max()), float(table.scores.max() - cost.min())
-        context = None if table.features is None else context_of(table.features)
         self.problem = Problem(
             n_arms=n_arms,
             arm_names=table.arms,
             reward_range=reward_range,
             n_items=len(table.scores),
-            context=context,
+            context=table.context,
             preparation=table.preparation,
         )
         self._order = RowOrder(streams.reward, len(table.scores))

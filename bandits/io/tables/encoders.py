@@ -24,6 +24,7 @@ from numpy.typing import ArrayLike, NDArray
 
 from ...errors import BadParameter, in_one_line
 from ...text.installing import import_of_extra
+from .hashing import HASHING, hashed_texts
 
 Encode = Callable[[Sequence[str]], NDArray[Any]]
 
@@ -56,6 +57,8 @@ def load(encoder: Any) -> Encode:
             raise BadParameter(f"encoder must be a model's name, a folder or a function of texts, got {encoder!r:.80}")
         return partial(_checked, function)
     name = str(encoder)
+    if name == HASHING:
+        return hashed_texts
     if name.startswith(_FUNCTION) and name not in _functions:
         raise BadParameter(
             f"the encoder is the {name}, which files do not keep: pass it again, as in Policy.load(path, encoder=...)"

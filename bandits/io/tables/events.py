@@ -92,36 +92,43 @@ def frame_of_events(read: Callable[[], Iterator[Event | str]], costs: bool) -> t
         rows.append((shown, event.outcome, event.propensity, event.pdrop))
     frame = pd.DataFrame(rows, columns=["action", "reward", "propensity", "pdrop"])
     pdrop = frame.pop("pdrop").to_numpy()
-    if costs and set(frame["reward"]) <= {0.0, 1.0}:
-        remarks.append("a cost of 0 counts as a click, and one of 1 as none")
-        frame["reward"] = 1 - frame["reward"]
-    elif costs:
-        frame["reward"] = 0.0 - frame["reward"]
+    frame["reward"] = rewards_of(frame["reward"], costs, remarks)
     context = {}
     for name, column in features.named().items():
         if name in frame:  # a feature may be called "reward"
             name = f"{name}_of_visitor"
         context[name] = column
     frame = pd.DataFrame({**frame, **context})
-    if pdrop.min() < pdrop.max():
-        frame = frame[_thinned(pdrop, frame["action"].factorize()[0])].reset_index(drop=True)
-        remarks.append(
-            f"kept a sample of {len(frame):,} of {n:,} events, as if all had the largest pdrop, {pdrop.max():g}"
-        )
+    if not (kept := thinned(pdrop, frame["action"], remarks)).all():
+        frame = frame[kept].reset_index(drop=True)
     return frame, remarks
 
 
-def _thinned(pdrop: Any, arm: Any) -> Any:
+def rewards_of(outcomes: Any, costs: bool, remarks: list[str]) -> Any:
+    """Convert a column of outcomes, which may be ``costs``, and add a remark if these count as clicks."""
+    if costs and set(outcomes) <= {0.0, 1.0}:
+        remarks.append("a cost of 0 counts as a click, and one of 1 as none")
+        return 1 - outcomes
+    return 0.0 - outcomes if costs else outcomes
+
+
+def thinned(pdrop: Any, action: Any, remarks: list[str]) -> Any:
     """Return a mask of the events to keep, so that each was as likely to remain as those with the largest ``pdrop``.
 
     An event stands for 1 / (1 - pdrop) events. Repeating it so often would claim data that the log does not have. This
     is a systematic sample, in a seeded random order within each arm and pdrop.
     """
+    if pdrop.min() == pdrop.max():
+        return np.ones(len(pdrop), bool)
+    arm = action.factorize()[0]
     chance = (1 - pdrop.max()) / (1 - pdrop)
     place, start = Streams(seed=0xD809, size=len(pdrop)).instance.uniforms(0, 2)
     order = np.lexsort((place, arm, -pdrop))
     kept = np.empty(len(pdrop), bool)
     kept[order] = np.diff(np.floor(start[0] + np.cumsum(chance[order])), prepend=0) > 0
+    remarks.append(
+        f"kept a sample of {kept.sum():,} of {len(kept):,} events, as if all had the largest pdrop, {pdrop.max():g}"
+    )
     return kept
 
 

@@ -101,7 +101,8 @@ def read_table(data: Any, digest: str | None = None, decimal: str | None = None)
     return table
 
 
-def _read(path: str, digest: str | None, decimal: str | None) -> Table:
+def checked_content(path: str, digest: str | None) -> bytes:
+    """Read a file, and refuse it if it is empty or has another digest."""
     content = content_of(path)
     if digest is not None and digest_of(content) != digest:
         raise BadParameter(
@@ -110,6 +111,11 @@ def _read(path: str, digest: str | None, decimal: str | None) -> Table:
         )
     if not content[:1000].strip() and not content.strip():
         raise BadParameter(f"{path} is empty")
+    return content
+
+
+def _read(path: str, digest: str | None, decimal: str | None) -> Table:
+    content = checked_content(path, digest)
     with reading(path):
         return clean_table(path, raw_table(unpacked(content), decimal), decimal)
 

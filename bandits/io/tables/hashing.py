@@ -1,6 +1,7 @@
-"""Feature hashing of categories: a column with many values becomes a fixed number of indicators.
+"""Feature hashing: a category, a word of a text or a named feature becomes an index.
 
-Saved policies and the keys of cells rely on this hash, so it must never change. Python's own differs between processes.
+Saved policies and the keys of cells rely on this hash, on the words of a text and on the spelling of names, so these
+must never change. Python's own hash differs between processes.
 
 References:
     [1] Weinberger, Dasgupta, Langford, Smola and Attenberg, "Feature Hashing for Large Scale Multitask Learning",
@@ -9,12 +10,68 @@ References:
 
 from __future__ import annotations
 
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from functools import lru_cache
 from hashlib import blake2b
 
-BUCKETS = 256  # of a column; linear agents take time that grows with the square
+import numpy as np
+
+from ...numerics.arrays import FloatArray
+from ...numerics.sparse_rows import MOST_FEATURES, SparseRows
+
+HASHING = "hashing"  # the encoder that needs no model
+BUCKETS = 256  # of a column in dense contexts; linear agents take time that grows with the square
+
+# Chinese and Japanese have no spaces: each ideograph is a word. So is each mark, such as £ or ?.
+_IDEOGRAPHS = "\u3400-\u9fff"
+_WORD = re.compile(rf"[^\W{_IDEOGRAPHS}]+|\S")
 
 
 def bucket_of(word: str, n_buckets: int) -> int:
     """The bucket of a category, from 0 to ``n_buckets - 1``: the same on any machine."""
     digest = blake2b(word.encode(errors="surrogatepass"), digest_size=8).digest()
     return int.from_bytes(digest, "little") % n_buckets
+
+
+@lru_cache(maxsize=2**16)
+def index_of_name(name: str) -> int:
+    """The index of a named feature in a sparse context."""
+    return bucket_of(name, MOST_FEATURES)
+
+
+def words_in(text: str) -> Iterable[str]:
+    """The different words of a text, in lower case."""
+    return dict.fromkeys(_WORD.findall(text.lower()))
+
+
+def hashed_texts(texts: Sequence[str]) -> FloatArray:
+    """The encoder "hashing" for dense contexts: bags of words at length 1, (n, `BUCKETS`)."""
+    vectors = np.zeros((len(texts), BUCKETS))
+    for row, text in enumerate(texts):
+        vectors[row, [index_of_name(word) % BUCKETS for word in words_in(text)]] = 1.0
+    return np.asarray(vectors / np.sqrt(np.maximum(vectors.sum(axis=1, keepdims=True), 1.0)))
+
+
+def hashed_table(numbers: FloatArray, cells: Mapping[str, Sequence[str]], kinds: Mapping[str, str]) -> SparseRows:
+    """The sparse contexts of n rows of a table, or of n requests.
+
+    Args:
+        numbers: The scaled numbers, (n, d), whose indices are 0..d-1.
+        cells: The n cells of each column that is hashed.
+        kinds: For each of these, "category" if a cell is one feature, or "text" if each of its words is.
+    """
+    rows = []
+    indices = []
+    for column, kind in kinds.items():
+        for row, cell in enumerate(cells[column]):
+            for word in words_in(cell) if kind == "text" else (cell,):
+                rows.append(row)
+                indices.append(index_of_name(f"{column}={word}"))
+    row_of_number, index_of_number = np.nonzero(numbers)
+    return SparseRows.of_entries(
+        (len(numbers), MOST_FEATURES),
+        np.append(row_of_number, rows),
+        np.append(index_of_number, indices),
+        np.append(numbers[row_of_number, index_of_number], np.ones(len(rows))),
+    )

@@ -31,14 +31,12 @@ def is_libsvm(content: bytes) -> bool:
     return most_features > 1
 
 
-def frame_of_libsvm(content: bytes) -> Any:
-    """Return a dense table: the `LABEL`, and a column for each feature that occurs.
+def matrix_of_libsvm(content: bytes) -> tuple[Any, Any]:
+    """Return the features as a matrix of SciPy, whose columns are the file's indices, and the labels.
 
     Raises:
-        ValueError: scikit-learn is missing, a line is broken, or the table does not fit into the memory.
+        ValueError: scikit-learn is missing, or a line is broken.
     """
-    import pandas as pd
-
     try:
         from sklearn.datasets import load_svmlight_file
     except ImportError as error:
@@ -49,9 +47,21 @@ def frame_of_libsvm(content: bytes) -> Any:
         features, labels = load_svmlight_file(io.BytesIO(content), zero_based=True)  # keeps the file's indices
     except ValueError as error:
         raise ValueError(f"it is a LIBSVM file with a broken line: {error}") from error
+    are_classes = (labels % 1 == 0).all() and np.abs(labels).max() < 2**53
+    return features, labels.astype(np.int64) if are_classes else labels
+
+
+def frame_of_libsvm(content: bytes) -> Any:
+    """Return a dense table: the `LABEL`, and a column for each feature that occurs.
+
+    Raises:
+        ValueError: It cannot be read, or the table does not fit into the memory.
+    """
+    import pandas as pd
+
+    features, labels = matrix_of_libsvm(content)
     used = np.unique(features.indices)
     check_size(len(content), len(labels) * len(used))
     frame = pd.DataFrame(features[:, used].toarray(), columns=[f"x{index}" for index in used])
-    are_classes = (labels % 1 == 0).all() and np.abs(labels).max() < 2**53
-    frame.insert(0, LABEL, labels.astype(np.int64) if are_classes else labels)
+    frame.insert(0, LABEL, labels)
     return frame

@@ -41,6 +41,12 @@ def frame_of_log(content: bytes) -> tuple[Any, list[str]] | None:
     """A table and remarks from a log of another program; None if it is a table, or something else."""
     if is_arrays(content):
         return _from_arrays(content), []
+    log = events_of(content)
+    return None if log is None else frame_of_events(*log)
+
+
+def events_of(content: bytes) -> tuple[Callable[[], Iterator[Event | str]], bool] | None:
+    """A function that reads the events of a log, and whether their outcomes are costs; None for any other file."""
     begin = content[:SAMPLE].decode(errors="replace").lstrip()
     reader: Callable[[Sequence[str]], Iterator[Event | str]]
     if YAHOO.match(begin):
@@ -56,7 +62,7 @@ def frame_of_log(content: bytes) -> tuple[Any, list[str]] | None:
         return None
     check_size(LOG_TIMES * len(content))
     lines = [line.decode() for line in content.splitlines()]
-    return frame_of_events(lambda: reader(lines), costs)
+    return lambda: reader(lines), costs
 
 
 def _yahoo(lines: Sequence[str]) -> Iterator[Event | str]:

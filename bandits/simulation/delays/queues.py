@@ -189,7 +189,7 @@ class RandomDelayQueue:
         if notes:
             values = np.concatenate([values, *map(_bits, notes)])
         if len(self._notes) < len(notes):
-            ends = np.cumsum([3, *(note.size // reward.size for note in notes)]).tolist()
+            ends = np.cumsum([3, *(len(_bits(note)) for note in notes)]).tolist()
             rows = [slice(*both) for both in pairwise(ends)]
             self._notes = [(own, note.dtype, note.shape) for own, note in zip(rows, notes, strict=True)]
         first = 0
@@ -224,11 +224,15 @@ class RandomDelayQueue:
 
 
 def _bits(note: NDArray[Any]) -> IntArray:
-    """Numbers (.., B) as the bits of (n, B)."""
+    """Numbers or sparse entries (.., B) as the bits of (n, B)."""
     rows = np.ascontiguousarray(note).reshape(-1, note.shape[-1])
+    if rows.dtype.names:  # an entry has several words, which all belong to its lane
+        return np.ascontiguousarray(rows.T).view(np.int64).T
     return (rows if rows.itemsize == 8 else rows.astype(np.float64)).view(np.int64)
 
 
 def _value(bits: IntArray, dtype: np.dtype[Any]) -> NDArray[Any]:
     """The inverse of `_bits`."""
+    if dtype.names:
+        return np.ascontiguousarray(np.ascontiguousarray(bits.T).view(dtype).T)
     return bits.view(dtype) if dtype.itemsize == 8 else bits.view(np.float64).astype(dtype)

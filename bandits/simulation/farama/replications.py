@@ -51,6 +51,8 @@ class Replications:
             raise BadParameter(f"{spec.label} delays or loses rewards, but a step returns its own: leave that out")
         if supports(self._environment, SupportsRejection) and self.problem.context is not None:
             raise BadParameter(f"{spec.label} rejects actions, which a step cannot do: for a log, use click_model")
+        if self.problem.context is not None and self.problem.context.sparse:
+            raise BadParameter(f"{spec.label} has sparse contexts, which fit no space of Gymnasium: use a dense table")
         self._horizon = int(horizon)
         self._knows_regret = not traits.regret_unknown
         self._t = self._horizon + 1  # the round to play next

@@ -1,0 +1,192 @@
+"""The four diagonal Bayesian regressions of `hashed_ucb`: prediction and update for one replication, lane b.
+
+The slot of a weight is the hash of its feature of the context, plus an offset: 0 for the shared weight, and 1 + k for
+the one that is crossed with feature k of an arm. So the weights of numbered arms are neighbours in memory.
+"""
+
+from __future__ import annotations
+
+import math
+
+import numpy as np
+
+from bandits.numerics.kernels import inline, kernel, lean_kernel
+from bandits.numerics.sparse_rows import SHARED, Entries
+from bandits.protocol import FloatArray, IntArray
+
+from ._hashed_weights import N_MODELS, Keys, Table, claim_row, find_row, scatter
+from ._stack import restack
+
+__all__ = ["LEVEL_VARIANCE", "learn", "rows_needed", "score_arms"]
+
+# Prior variances, as multiples of that of a crossed weight.
+NOISE_VARIANCES = (0.1, 3.0, 3.0, 30.0)  # of each model
+SHARED_VARIANCES = (0.0, 0.0, 0.5, 0.5)
+LEVEL_VARIANCE = 10.0
+CONSTANT_SQUARE = 0.05  # of the constant feature, which carries the weights of the arms' features alone
+
+_CONSTANT_INDEX = -2  # which no feature has
+
+
+@inline
+def n_entries(context: Entries, b: int) -> int:
+    """Return the number of entries of lane b."""
+    n = 0
+    while n < len(context) and context[n, b]["value"] != 0.0:
+        n += 1
+    return n
+
+
+@inline
+def rows_needed(context: Entries, b: int, arm: int) -> int:
+    """Return an upper bound on the weights that a reward of this arm changes."""
+    n_shared = 0
+    n_own = 0
+    for i in range(n_entries(context, b)):
+        n_shared += context[i, b]["arm"] == SHARED
+        n_own += context[i, b]["arm"] == arm
+    return (n_shared + 1) * (max(n_own, 1) + 1)
+
+
+@kernel
+def shared_features(context: Entries, b: int) -> tuple[IntArray, FloatArray]:
+    """Return the hashes and the values of x: the shared features at length 1, and the constant."""
+    length = n_entries(context, b)
+    hashes = np.empty(length + 1, np.int64)
+    x = np.empty(length + 1)
+    n = 0
+    square = 0.0
+    for i in range(length):
+        if context[i, b]["arm"] == SHARED:
+            hashes[n] = scatter(context[i, b]["index"])
+            x[n] = context[i, b]["value"]
+            square += x[n] * x[n]
+            n += 1
+    if square == 0.0:  # the constant is all of x
+        n = 0
+    for j in range(n):
+        x[j] /= math.sqrt(square)
+    hashes[n] = scatter(_CONSTANT_INDEX)
+    x[n] = math.sqrt(CONSTANT_SQUARE) if n else 1.0
+    return hashes[: n + 1], x[: n + 1]
+
+
+@lean_kernel
+def add_moments(
+    keys: Keys, table: Table, mask: int, b: int, hashes: IntArray, x: FloatArray, offset: int, z: float,
+    moments: FloatArray, at: int,
+) -> None:  # fmt: skip  # arguments in rows that belong together
+    """Add each model's mean and variance of x crossed with one feature of value z to row ``at`` of (.., 2 models)."""
+    m0 = m1 = m2 = m3 = v0 = v1 = v2 = v3 = 0.0  # in registers: this loop is most of the agent's time
+    for j in range(x.size):
+        row = find_row(keys, b, (hashes[j] + offset) & mask)
+        u = x[j]
+        m0 += u * table[row, b, 0]
+        m1 += u * table[row, b, 1]
+        m2 += u * table[row, b, 2]
+        m3 += u * table[row, b, 3]
+        v0 += u * u * (1.0 - table[row, b, 4])
+        v1 += u * u * (1.0 - table[row, b, 5])
+        v2 += u * u * (1.0 - table[row, b, 6])
+        v3 += u * u * (1.0 - table[row, b, 7])
+    for e, (mean, variance) in enumerate(((m0, v0), (m1, v1), (m2, v2), (m3, v3))):
+        moments[at, e] += z * mean
+        moments[at, N_MODELS + e] += z * z * max(variance, 0.0)
+
+
+@lean_kernel
+def condition(
+    keys: Keys, table: Table, n_filled: IntArray, mask: int, b: int, hashes: IntArray, x: FloatArray, offset: int,
+    z: tuple[float, ...], errors: FloatArray, precisions: FloatArray,
+) -> None:  # fmt: skip  # arguments in rows that belong together
+    """Update the weights of x crossed with one feature; its value z, e and 1 / S are given for each model."""
+    for j in range(x.size):
+        row = claim_row(keys, n_filled, b, (hashes[j] + offset) & mask)
+        for e in range(N_MODELS):
+            gain = (1.0 - table[row, b, N_MODELS + e]) * x[j] * z[e]
+            table[row, b, e] += gain * errors[e] * precisions[e]
+            table[row, b, N_MODELS + e] += gain * gain * precisions[e]
+
+
+@kernel
+def score_arms(
+    context: Entries, b: int, per_arm: bool, keys: Keys, table: Table, mask: int, stack: FloatArray, unit: FloatArray,
+    scores: FloatArray,
+) -> FloatArray:  # fmt: skip  # arguments in rows that belong together
+    """Write the upper confidence bounds (K,), without the terms that all arms share; return the arms' lengths (K,)."""
+    hashes, x = shared_features(context, b)
+    moments = np.zeros((scores.size, 2 * N_MODELS))
+    lengths = np.zeros(scores.size)
+    if per_arm:
+        for i in range(n_entries(context, b)):
+            entry = context[i, b]
+            if 0 <= entry["arm"] < scores.size:
+                add_moments(keys, table, mask, b, hashes, x, 1 + entry["index"], entry["value"], moments, entry["arm"])
+                lengths[entry["arm"]] += entry["value"] * entry["value"]
+    else:
+        for a in range(scores.size):
+            add_moments(keys, table, mask, b, hashes, x, 1 + a, 1.0, moments, a)
+            lengths[a] = 1.0
+    for a in range(scores.size):
+        score = 0.0
+        for e in range(N_MODELS):
+            score += stack[e, b] * (moments[a, e] + math.sqrt(unit[e, b] * moments[a, N_MODELS + e]))
+        lengths[a] = math.sqrt(lengths[a])
+        scores[a] = score / lengths[a] if lengths[a] > 0.0 else 0.0  # the bound is linear in the length of z
+    return lengths
+
+
+@kernel
+def arm_features(context: Entries, b: int, per_arm: bool, arm: int) -> tuple[IntArray, FloatArray]:
+    """Return the offsets and the values of z: the features of an arm at length 1, or its indicator."""
+    if not per_arm:
+        return np.full(1, 1 + arm), np.ones(1)
+    length = n_entries(context, b)
+    offsets = np.empty(length, np.int64)
+    z = np.empty(length)
+    n = 0
+    square = 0.0
+    for i in range(length):
+        if context[i, b]["arm"] == arm:
+            offsets[n] = 1 + context[i, b]["index"]
+            z[n] = context[i, b]["value"]
+            square += z[n] * z[n]
+            n += 1
+    if square == 0.0:
+        n = 0
+    for k in range(n):
+        z[k] /= math.sqrt(square)
+    return offsets[:n], z[:n]
+
+
+@kernel
+def learn(
+    context: Entries, b: int, per_arm: bool, arm: int, reward: float,
+    keys: Keys, table: Table, n_filled: IntArray, mask: int,
+    count: float, level: FloatArray, unit: FloatArray, products: FloatArray, stack: FloatArray,
+) -> None:  # fmt: skip  # arguments in rows that belong together
+    """Teach all models the ``count``-th reward, and stack them anew. The table must have room."""
+    hashes, x = shared_features(context, b)
+    offsets, z = arm_features(context, b, per_arm, arm)
+    moments = np.zeros((2, 2 * N_MODELS))  # of the shared weights, and of the crossed ones
+    add_moments(keys, table, mask, b, hashes, x, 0, 1.0, moments, 0)
+    for k in range(z.size):
+        add_moments(keys, table, mask, b, hashes, x, offsets[k], z[k], moments, 1)
+
+    # A shared weight is stored with a prior variance of 1, like a crossed one, and its feature is scaled instead.
+    s0, s1, s2, s3 = SHARED_VARIANCES
+    shared = (math.sqrt(s0), math.sqrt(s1), math.sqrt(s2), math.sqrt(s3))
+    errors = np.empty(N_MODELS)
+    precisions = np.empty(N_MODELS)
+    for e in range(N_MODELS):
+        errors[e] = reward - level[0, e, b] - shared[e] * moments[0, e] - moments[1, e]
+        of_weights = SHARED_VARIANCES[e] * moments[0, N_MODELS + e] + moments[1, N_MODELS + e]
+        precisions[e] = 1.0 / (NOISE_VARIANCES[e] + level[1, e, b] + of_weights)
+        unit[e, b] += (errors[e] * errors[e] * precisions[e] - unit[e, b]) / count
+        level[0, e, b] += level[1, e, b] * errors[e] * precisions[e]
+        level[1, e, b] -= level[1, e, b] * level[1, e, b] * precisions[e]
+
+    condition(keys, table, n_filled, mask, b, hashes, x, 0, shared, errors, precisions)
+    for k in range(z.size):
+        condition(keys, table, n_filled, mask, b, hashes, x, offsets[k], (z[k], z[k], z[k], z[k]), errors, precisions)
+    restack(errors, count, products, stack, b)

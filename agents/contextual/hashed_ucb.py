@@ -1,0 +1,227 @@
+"""Hashed UCB: a contextual bandit for sparse features and changing pools, whose cost follows the non-zeros.
+
+The context x and the features z of an arm are sparse vectors, each scaled to length 1. An arm without features is its
+own indicator. x also gets a constant feature. The mean reward is
+
+    level  +  sum_j x[j] shared[j]  +  sum_jk x[j] z[k] crossed[j, k]
+
+so the pool of arms may differ in every round, and a new arm starts from what is known of its features. The weights are
+hashed [2]. Each has a mean m and a variance v, and learns by assumed-density filtering [1]: the exact Gaussian update,
+of which only the diagonal is kept. With the features u of the weights, and the error e of the prediction,
+
+    S = noise + sum v u^2        m += v u e / S        v -= (v u)^2 / S
+
+The noise is unknown, and so is whether the context moves all arms alike. Four such models therefore run side by side,
+and are stacked with weights s (`_stack.py`). The agent plays the arm with the largest
+
+    sum over models of  s (mean + sqrt(unit * sum v u^2)),        unit = mean of e^2 / S so far,
+
+where the inner sum is over the crossed weights. Play is uniform until two rewards have differed. It does not change,
+except by rounding, if rewards are shifted or multiplied by a positive number.
+
+A choice takes time O(non-zeros of x times those of all arms), an update O(non-zeros of x times those of one arm).
+
+Provenance: the rule is this project's own and has no regret bound.
+
+References:
+    [1] Graepel, Quinonero Candela, Borchert and Herbrich, "Web-Scale Bayesian Click-Through Rate Prediction for
+        Sponsored Search Advertising in Microsoft's Bing Search Engine", ICML 2010; from memory.
+    [2] Weinberger, Dasgupta, Langford, Smola and Attenberg, "Feature Hashing for Large Scale Multitask Learning",
+        ICML 2009.
+"""
+
+from __future__ import annotations
+
+import math
+from typing import Any
+
+import numpy as np
+
+from bandits import checks
+from bandits.numerics.kernels import inline, kernel
+from bandits.numerics.sparse_rows import ENTRY, SHARED, Entries
+from bandits.numerics.streams import Streams
+from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
+from bandits.registry import register_agent
+
+from .._requirements import known_context
+from ._hashed_model import LEVEL_VARIANCE, learn, rows_needed, score_arms
+from ._hashed_weights import N_MODELS, HashedWeights, Keys, Table
+
+__all__ = ["HashedUCB"]
+
+
+@kernel
+def list_nonzeros(dense: FloatArray, per_arm: bool, context: Entries) -> None:
+    """Write a dense context, (d, K, B) or (d, 1, B), as a sparse one."""
+    for b in range(dense.shape[2]):
+        n = 0
+        for a in range(dense.shape[1]):
+            for j in range(dense.shape[0]):
+                context[n, b]["arm"] = a if per_arm else SHARED
+                context[n, b]["index"] = j
+                context[n, b]["value"] = dense[j, a, b]
+                n += dense[j, a, b] != 0.0
+
+
+@inline
+def draw(scores: FloatArray, epsilon: float, uniform: float, probabilities: FloatArray, b: int) -> int:
+    """Write the probabilities (K, B) of lane b, and draw an arm. The score (K,) of an absent arm is -inf."""
+    best = -np.inf
+    for score in scores:
+        best = max(best, score)
+    n_best = 0
+    n_available = 0
+    for score in scores:
+        n_best += score == best
+        n_available += score > -np.inf
+    arm = 0
+    for a in range(scores.size):
+        p = (1.0 - epsilon) / n_best if scores[a] == best else 0.0
+        if scores[a] > -np.inf:
+            p += epsilon / n_available
+        probabilities[a, b] = p
+        if p > 0.0 and uniform > 0.0:
+            arm = a
+        uniform -= p
+    return arm
+
+
+@kernel
+def choose(
+    context: Entries, per_arm: bool, pooled: bool, absent: BoolArray, keys: Keys, table: Table, mask: int,
+    stack: FloatArray, unit: FloatArray, epsilon: float, uniform: FloatArray, probabilities: FloatArray,
+    action: IntArray,
+) -> None:  # fmt: skip  # arguments in rows that belong together
+    """Score the arms and draw one in each lane. If arms are ``pooled``, those without entries are absent."""
+    scores = np.empty(len(probabilities))
+    for b in range(action.size):
+        lengths = score_arms(context, b, per_arm, keys, table, mask, stack, unit, scores)
+        for a in range(scores.size):
+            if absent[a, min(b, absent.shape[1] - 1)] or (pooled and lengths[a] == 0.0):
+                scores[a] = -np.inf
+        action[b] = draw(scores, epsilon, uniform[b], probabilities, b)
+
+
+@kernel
+def learn_where(
+    seen: BoolArray, context: Entries, per_arm: bool, action: IntArray, reward: FloatArray,
+    keys: Keys, table: Table, n_filled: IntArray, mask: int,
+    count: FloatArray, first: FloatArray, level: FloatArray, unit: FloatArray, products: FloatArray, stack: FloatArray,
+) -> int:  # fmt: skip  # arguments in rows that belong together
+    """Learn in the lanes that are ``seen``, and return 0; or, if the table is too small, return the rows it needs."""
+    needed = 0
+    for b in range(seen.size):
+        if seen[b]:
+            needed = max(needed, 2 * (n_filled[b] + rows_needed(context, b, action[b])))
+    if min(needed, mask + 1) > len(keys):
+        return needed
+    for b in range(seen.size):
+        if seen[b]:
+            count[b] += 1.0
+            if count[b] == 1.0:
+                first[b] = reward[b]
+            target = reward[b] - first[b]
+            learn(
+                context,
+                b,
+                per_arm,
+                action[b],
+                target,
+                keys,
+                table,
+                n_filled,
+                mask,
+                count[b],
+                level,
+                unit,
+                products,
+                stack,
+            )
+    return 0
+
+
+@register_agent("hashed_ucb", source="this project; after Graepel et al. (2010)")
+class HashedUCB:
+    """Hashed UCB: contextual bandits with sparse features, such as words and identifiers, and changing pools.
+
+    It has nothing to tune, and also takes dense contexts. Values within a context should be of one order. Its rule is
+    this project's own, and has no regret bound.
+
+    Args:
+        bits: There are at most 2^bits weights, of 36 bytes each in every replication; pairs of features that collide
+            share one. Memory grows with the pairs that were played.
+        epsilon: Probability of a uniform choice. Above 0, every available arm has a propensity, so that the log can
+            evaluate other policies.
+
+    Attributes:
+        weights: The shared and crossed weights.
+        count, first: The number of rewards, and the first one, which is subtracted from all, (B,).
+        level: Mean and variance of each model's level, (2, models, B).
+        unit: The factor of each model's variances, (models, B); 0 while all rewards were equal.
+        products, stack: Mean products of the models' errors, (models, models, B), and their weights, (models, B).
+    """
+
+    context_form = "sparse"
+    leaves_out_arms = True
+    drawn_from = "_probabilities"
+    remembers = ("_context",)
+    remembers_played_arm_only = True
+
+    def __init__(self, problem: Problem, streams: Streams, *, bits: int = 22, epsilon: float = 0.0) -> None:
+        checks.whole("bits", bits, 4, 30)
+        self._epsilon = float(checks.within("epsilon", epsilon, "[0, 1]"))
+        context = known_context(problem)
+        size = streams.size
+        self.weights = HashedWeights(bits, size)
+        self.count = np.zeros(size)
+        self.first = np.zeros(size)
+        self.level = np.zeros((2, N_MODELS, size))
+        self.level[1] = LEVEL_VARIANCE
+        self.unit = np.zeros((N_MODELS, size))
+        self.products = np.zeros((N_MODELS, N_MODELS, size))
+        self.stack = np.full((N_MODELS, size), 1.0 / N_MODELS)
+        self._problem = problem
+        self._stream = streams.agent
+        self._mask = 2**bits - 1
+        self._per_arm = context.per_arm
+        self._pooled = context.per_arm and context.sparse
+        self._context = np.zeros((0, size), ENTRY)
+        self._nobody_absent = np.zeros((problem.n_arms, 1), np.bool_)
+        self._all_lanes = np.ones(size, np.bool_)
+        self._probabilities = np.zeros((problem.n_arms, size))
+        self._action = np.zeros(size, np.int64)
+
+    @staticmethod
+    def state_size(problem: Problem) -> int:
+        """Bytes of a usual table. Lanes take turns, so small batches are as fast as large ones, and save memory."""
+        return 2**20
+
+    def act(self, t: int, context: Any = None) -> IntArray:
+        self._context = context if context.dtype.names else self._as_sparse(context)
+        absent = self._nobody_absent if self._problem.absent is None else self._problem.absent(t)
+        weights = self.weights
+        choose(
+            self._context, self._per_arm, self._pooled, absent, weights.keys, weights.table, self._mask,
+            self.stack, self.unit, self._epsilon, self._stream.uniform(t), self._probabilities, self._action,
+        )  # fmt: skip  # arguments in rows that belong together
+        return self._action
+
+    def _as_sparse(self, dense: FloatArray) -> Entries:
+        size = dense.shape[-1]
+        context = np.zeros((math.prod(dense.shape[:-1]), size), ENTRY)
+        list_nonzeros(dense.reshape(len(dense), -1, size), self._per_arm, context)
+        return context
+
+    def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
+        self.update_some(t, action, feedback, self._all_lanes)
+
+    def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
+        """Learn where ``seen`` (B,) is true."""
+        weights = self.weights
+        while needed := learn_where(
+            seen, self._context, self._per_arm, action, feedback.reward,
+            weights.keys, weights.table, weights.n_filled, self._mask,
+            self.count, self.first, self.level, self.unit, self.products, self.stack,
+        ):  # fmt: skip  # arguments in rows that belong together
+            weights.grow(needed)

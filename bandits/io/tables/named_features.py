@@ -1,0 +1,93 @@
+"""Named features as sparse rows: from dicts, and from the features of Vowpal Wabbit's formats.
+
+Both spell a feature alike: ``{"user": {"city": "Graz", "age": 0.3}}`` is ``|user city=Graz age:0.3``.
+"""
+
+from __future__ import annotations
+
+from array import array
+from collections.abc import Iterable, Iterator, Mapping
+from numbers import Real
+from typing import Any
+
+import numpy as np
+
+from ...errors import BadParameter
+from ...numerics.sparse_rows import MOST_FEATURES, SHARED, SparseRows
+from .events import Feature
+from .hashing import index_of_name
+from .table import as_text
+
+Named = Iterable[tuple[Any, float]]  # names or indices, with their values
+
+
+def named_in_dict(features: Mapping[Any, Any], namespace: str = "") -> Iterator[tuple[Any, float]]:
+    """Yield the features of a dict: a number, a category, a list of either, or a dict, which is a namespace.
+
+    None and NaN are missing, and give no feature. A key that is a whole number is an index.
+    """
+    for key, value in features.items():
+        name = f"{namespace}^{key}" if namespace else key
+        if isinstance(value, str):
+            yield f"{name}={value}", 1.0
+        elif isinstance(value, Real | np.bool_):
+            if value == value:
+                yield name, float(value)
+        elif isinstance(value, Mapping):
+            yield from named_in_dict(value, str(key))
+        elif isinstance(value, list | tuple | set | np.ndarray):
+            for i, item in enumerate(value):
+                yield from named_in_dict({key if isinstance(item, str) else f"{key} {i}": item}, namespace)
+        elif value is not None:
+            raise BadParameter(
+                f"feature {key!r} must be a number, a word, or a list or dict of them, got {value!r:.60}"
+            )
+
+
+def named_in_wabbit(features: Iterable[Feature]) -> Iterator[tuple[str, float]]:
+    """Yield the features of a line or an object of Vowpal Wabbit."""
+    for namespace, key, value, is_word in features:
+        name = f"{namespace}^{key}" if namespace else key
+        if is_word and value is not True:
+            yield f"{name}={as_text(value)}", 1.0
+        else:
+            yield name, float(value)
+
+
+class RowBuilder:
+    """Collects features into `SparseRows`, one row after the other.
+
+    Args:
+        n_features: Number of features. Names are hashed, which needs all `MOST_FEATURES`.
+    """
+
+    def __init__(self, n_features: int = MOST_FEATURES) -> None:
+        self._n_features = n_features
+        self._n_rows = 0
+        self._rows = array("q")
+        self._arms = array("q")
+        self._indices = array("q")
+        self._values = array("d")
+
+    def add(self, shared: Named, arms: Iterable[Named] = ()) -> None:
+        """Add a row with the features of the round, and those of each arm of its pool."""
+        for arm, features in enumerate((shared, *arms), start=SHARED):
+            for key, value in features:
+                self._indices.append(self._index(key))
+                self._values.append(value)
+                self._arms.append(arm)
+                self._rows.append(self._n_rows)
+        self._n_rows += 1
+
+    def _index(self, key: Any) -> int:
+        if isinstance(key, str) and self._n_features == MOST_FEATURES:
+            return index_of_name(key)
+        if isinstance(key, int | np.integer) and 0 <= key < self._n_features:
+            return int(key)
+        remedy = "; for names, declare n_features=2**32" if isinstance(key, str) else ""
+        raise BadParameter(f"features are numbered from 0 to {self._n_features - 1}, got {key!r:.60}{remedy}")
+
+    def rows(self) -> SparseRows:
+        """Return the rows that were added."""
+        shape = (self._n_rows, self._n_features)
+        return SparseRows.of_entries(shape, self._rows, self._indices, self._values, self._arms)
