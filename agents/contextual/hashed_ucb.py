@@ -121,23 +121,10 @@ def learn_where(
             count[b] += 1.0
             if count[b] == 1.0:
                 first[b] = reward[b]
-            target = reward[b] - first[b]
             learn(
-                context,
-                b,
-                per_arm,
-                action[b],
-                target,
-                keys,
-                table,
-                n_filled,
-                mask,
-                count[b],
-                level,
-                unit,
-                products,
-                stack,
-            )
+                context, b, per_arm, action[b], reward[b] - first[b], keys, table, n_filled, mask,
+                count[b], level, unit, products, stack,
+            )  # fmt: skip  # arguments in rows that belong together
     return 0
 
 
