@@ -115,7 +115,8 @@ def assert_no_leak(cell: Cell, expected: np.ndarray):
 
     def lent(context):
         mine = context.copy()
-        mine[..., 2] *= -1.0
+        values = mine["value"] if mine.dtype.names else mine  # a sparse context has fields
+        values[..., 2] *= -1.0
         return mine
 
     others = np.arange(SIZE) != 2
