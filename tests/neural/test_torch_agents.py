@@ -8,7 +8,7 @@ import torch
 from torch import nn
 
 from bandits import Context, Feedback, Policy, Problem, Streams, agent, environment, register_agent, simulate
-from bandits.errors import BadParameter, PlayError, UnsupportedProblem, UsageError
+from bandits.errors import BadParameter, PlayError, PolicyFileError, UnsupportedProblem, UsageError
 from bandits.neural.agents import ModuleAgent, TorchAgent
 
 PROBLEM = Problem(n_arms=3, context=Context(n_features=4, per_arm=False))
@@ -181,6 +181,32 @@ def test_a_saved_policy_goes_on_to_the_bit_and_holds_only_arrays(tmp_path):
     without = other.probabilities(contexts[0], absent=[best])
     assert without[best] == 0
     assert sorted(without) == pytest.approx([0, 0.1, 0.9])
+
+
+def test_modules_and_tensors_of_its_own_are_saved_unless_the_constructor_lacks_them(tmp_path):
+    class Own(TorchAgent):
+        def __init__(self, problem, streams, *, late: bool = False):
+            super().__init__(problem, streams)
+            with self.seeded(0, "weights", lane=0):
+                self.module = nn.Linear(4, 3)
+            self.total = None if late else torch.zeros(self.size, dtype=torch.bfloat16)
+
+        def choose(self, t, context):
+            return self.module(context).argmax(1)
+
+        def learn(self, t, context, action, reward):
+            self.total = reward.bfloat16()
+            self.module.bias.data += 1.0
+
+    one, late = (Policy(registered(Own, late=late), PROBLEM) for late in (False, True))
+    for policy in (one, late):
+        policy.update(policy.act(np.ones(4)).t, 0.75)
+    one.save(tmp_path / "policy.npz")
+    loaded = Policy.load(tmp_path / "policy.npz")._agent
+    assert loaded.total.tolist() == [0.75, 0.75]
+    assert torch.equal(loaded.module.bias, one._agent.module.bias)
+    with pytest.raises(PolicyFileError, match=r"'total/tensor' .* tensors that its constructor creates"):
+        late.save(tmp_path / "policy.npz")
 
 
 # --- mistakes

@@ -212,7 +212,7 @@ class ServedAgent:
             raise PolicyFileError(
                 f"agent {self.spec.label} cannot be saved or copied: its attribute '{path}' "
                 f"({type(knowledge.get(path)).__name__}) cannot be restored in a new agent. Keep what it learns in "
-                "arrays"
+                "arrays, or in tensors that its constructor creates"
             )
         return knowledge, new
 

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping
 
+import numpy as np
 import torch
 from torch import Tensor
 
@@ -28,8 +30,7 @@ class Replay:
     def __init__(self, size: int, capacity: int, examples: Mapping[str, Tensor], device: torch.device) -> None:
         self.capacity = capacity
         self.fields = {
-            name: torch.zeros(size, capacity, *example.shape, dtype=example.dtype, device=device)
-            for name, example in examples.items()
+            name: _zeros((size, capacity, *example.shape), example.dtype, device) for name, example in examples.items()
         }
         self.count = torch.zeros(size, dtype=torch.int64, device=device)
         self._lane = torch.arange(size, device=device)
@@ -54,3 +55,11 @@ class Replay:
         position = noise.integers(self.count.clamp(max=self.capacity), n)
         lane = self._lane[:, None]
         return {name: field[lane, position] for name, field in self.fields.items()}
+
+
+def _zeros(shape: tuple[int, ...], dtype: torch.dtype, device: torch.device) -> Tensor:
+    """Return zeros. On the CPU they are NumPy's, which take memory only once they are written: most runs are short."""
+    if device.type != "cpu" or 0 in shape:
+        return torch.zeros(shape, dtype=dtype, device=device)
+    memory = np.zeros(math.prod(shape) * dtype.itemsize, dtype=np.uint8)
+    return torch.from_numpy(memory).view(dtype).reshape(shape)

@@ -187,20 +187,25 @@ class TorchAgent:
         )
 
     def view_of_state(self, value: Any) -> Any:
-        """Show tensors, networks and optimisers as arrays in their own memory: see `SupportsStateViews`."""
+        """Show tensors, networks and optimisers as arrays in their own memory: see `SupportsStateViews`.
+
+        Of an ordinary module, the weights that are trained count as state, with its buffers; a frozen one has none.
+        """
         import torch
 
         from ..training.networks import Networks
         from .optimiser import Optimiser
 
         if isinstance(value, Networks | Optimiser):
-            return value.tensors()
-        if not isinstance(value, torch.Tensor) or value.device.type != "cpu":
+            tensors = value.tensors()
+        elif isinstance(value, torch.nn.Module) and any(weight.requires_grad for weight in value.parameters()):
+            tensors = {name: weight for name, weight in value.named_parameters() if weight.requires_grad}
+            tensors |= dict(value.named_buffers())
+        elif isinstance(value, torch.Tensor):
+            tensors = {"tensor": value}  # one level down, so that no array is ever restored in the place of a tensor
+        else:
             return value
-        tensor = torch.atleast_1d(value.detach())  # type: ignore[no-untyped-call]  # torch leaves it without types
-        if tensor.dtype == torch.bfloat16:  # NumPy has no such type
-            tensor = tensor.view(torch.int16)
-        return np.moveaxis(tensor.numpy(), 0, -1)
+        return {name: _as_array(tensor) for name, tensor in tensors.items() if tensor.device.type == "cpu"}
 
     @classmethod
     def job(cls, cell: Cell, settings: Settings, batch: int | None) -> SimulationJob:
@@ -208,3 +213,15 @@ class TorchAgent:
         from .job import torch_job
 
         return torch_job(cell, settings, cls.gpus, batch or cls.at_once)
+
+
+def _as_array(tensor: Tensor) -> np.ndarray[Any, Any]:
+    """View a tensor of the CPU as an array whose last axis is the tensor's first, the replication."""
+    import torch
+
+    tensor = tensor.detach()
+    if tensor.ndim == 0:
+        tensor = tensor[None]
+    if tensor.dtype == torch.bfloat16:  # NumPy has no such type
+        tensor = tensor.view(torch.int16)
+    return np.moveaxis(tensor.numpy(), 0, -1)
