@@ -121,8 +121,9 @@ def score_arms(
         for i in range(n_entries(context, b)):
             entry = context[i, b]
             if 0 <= entry["arm"] < scores.size:
-                add_moments(keys, table, mask, b, hashes, x, 1 + entry["index"], entry["value"], moments, entry["arm"])
-                lengths[entry["arm"]] += entry["value"] * entry["value"]
+                a = np.int64(entry["arm"])  # as below, so that add_moments is compiled once
+                add_moments(keys, table, mask, b, hashes, x, 1 + entry["index"], entry["value"], moments, a)
+                lengths[a] += entry["value"] * entry["value"]
     else:
         for a in range(scores.size):
             add_moments(keys, table, mask, b, hashes, x, 1 + a, 1.0, moments, a)

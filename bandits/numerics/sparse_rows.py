@@ -18,7 +18,7 @@ from .arrays import FloatArray, IntArray
 from .kernels import kernel
 
 # The value of feature ``index`` of an ``arm``, or of the round if that is `SHARED`.
-ENTRY = np.dtype([("arm", np.int32), ("index", np.uint32), ("value", np.float64)], align=True)
+ENTRY = np.dtype([("arm", np.int32), ("index", np.uint32), ("value", np.float64)])
 SHARED = -1
 MOST_FEATURES = 2**32
 

@@ -10,6 +10,7 @@ import numpy as np
 
 from bandits.io.tables.columns import is_lists, is_number
 from bandits.io.tables.files import is_file, read_table
+from bandits.io.tables.identifiers import numeric_ids
 from bandits.io.tables.table import Table
 from bandits.io.tables.times import clock
 from bandits.problem import Preparation, Source
@@ -19,7 +20,7 @@ from bandits.text.wording import count, some
 from ._data import OUTCOME, PROPENSITY, snake_case
 from ._rows import imputed, preparation_of
 
-__all__ = ["described", "imputation_note", "standard_columns"]
+__all__ = ["as_numbers", "described", "imputation_note", "reason_to_leave_out", "standard_columns"]
 
 MOST_WORDS = 20  # of a column of words that becomes features
 YEAR = 360  # days
@@ -38,10 +39,10 @@ def described(
     names = rest if asked is None else map(log.find, asked)
     for name in names:
         column = log.column(name)
-        if asked is None and (reason := _reason_to_leave_out(log, name, column, reward)) is not None:
+        if asked is None and (reason := reason_to_leave_out(log, name, reward)) is not None:
             left_out.append(f"{name} ({reason})")
             continue
-        numbers = _as_numbers(log, name, column)
+        numbers = as_numbers(log, name, column)
         varying = {what: [part for part in parts.values() if _varies(part)] for what, parts in numbers.items()}
         varying = {what: parts for what, parts in varying.items() if parts}
         if not varying:
@@ -91,7 +92,7 @@ def _preparation(data: str, digest: str | None, decimal: str | None, used: tuple
     # A feature is a column, or a part of its times, such as "hour of visited_at".
     columns = [what if what in log.frame.columns else what.partition(" of ")[2] for what in used]
     for name in dict.fromkeys(columns):
-        numbers |= _as_numbers(log, name, log.column(name))
+        numbers |= as_numbers(log, name, log.column(name))
     return preparation_of((part for what in used for part in numbers[what].items()), _rounded_moments, keeps=_varies)
 
 
@@ -103,7 +104,7 @@ def _rounded_moments(column: FloatArray) -> tuple[float, float]:
     return float(f"{column.mean():.10g}"), float(f"{column.std():.10g}")
 
 
-def _as_numbers(log: Table, name: str, column: Any) -> dict[str, dict[Source, FloatArray]]:
+def as_numbers(log: Table, name: str, column: Any) -> dict[str, dict[Source, FloatArray]]:
     """Numbers by what they describe: those of a column, of its lists, of its times, or one for each of its words."""
     if is_lists(column):
         return {name: {Source(name, "list", i): x for i, x in enumerate(np.ascontiguousarray(log.vectors(name).T))}}
@@ -129,8 +130,9 @@ def _as_numbers(log: Table, name: str, column: Any) -> dict[str, dict[Source, Fl
     return {name: {Source(name, "word", word): (texts == word).astype(np.float64) for word in words}}
 
 
-def _reason_to_leave_out(log: Table, name: str, column: Any, reward: FloatArray) -> str | None:
-    """Return the reason why a column is no feature of the context; None if it may be one."""
+def reason_to_leave_out(log: Table, name: str, reward: FloatArray, *, hashing: bool = False) -> str | None:
+    """Return the reason why a column is no feature; None if it may be one. ``hashing`` takes any number of words."""
+    column = log.column(name)
     if snake_case(name) in OUTCOME | PROPENSITY:
         return "known only afterwards, by its name"
     if column.isna().all():
@@ -143,6 +145,8 @@ def _reason_to_leave_out(log: Table, name: str, column: Any, reward: FloatArray)
         times = log.times(name) is not None
     except ValueError as error:
         return str(error).partition("holds ")[2]
+    if hashing and not times and (not is_number(column) or numeric_ids(log, [name])):
+        return None
     if (times or is_number(column)) and (missing := int(column.isna().sum())):
         remedy = "" if times else ": name it with --features to impute its mean"
         return f"empty in {count(missing, 'row')}{remedy}"

@@ -28,7 +28,7 @@ from ._click_values import arm_values, periods
 from ._data import OUTCOME, PROPENSITY, SHOWN, snake_case
 from ._rows import context_of
 
-__all__ = ["BUILT_IN", "ClickLog", "click_log", "news_like"]
+__all__ = ["BUILT_IN", "ClickLog", "click_log", "log_of_table", "news_like", "roles_of"]
 
 BUILT_IN = "news_like"
 ARM = SHOWN | {"item_id", "page"}  # usual names of the column with the arms
@@ -153,11 +153,25 @@ def click_log(
         return news_like()
     if not is_file(data):
         raise ValueError(f"data must be a file, such as visits.csv, or {BUILT_IN}, got '{data}'")
-    log = read_table(data, digest, decimal)
+    return log_of_table(read_table(data, digest, decimal), action, reward, propensity, features, changing_pool)
+
+
+def roles_of(log: Table, action: str, reward: str, propensity: str | None) -> tuple[str, str, str | None]:
+    """Return the columns of the action, the reward and the propensity: as they were named, or by their usual names."""
+    return (
+        _column_for_role(log, action, "action", ARM),
+        _column_for_role(log, reward, "reward", OUTCOME | SOLD, EARNED),
+        _column_for_role(log, propensity, None, PROPENSITY),
+    )
+
+
+def log_of_table(
+    log: Table, action: str, reward: str, propensity: str | None, features: tuple[str, ...] | None, changing_pool: bool
+) -> ClickLog:
+    """Check a table, and take its columns as a log; the other arguments are those of `Logged`."""
+    data = log.name
     asked = action, reward, propensity
-    action = _column_for_role(log, action, "action", ARM)
-    reward = _column_for_role(log, reward, "reward", OUTCOME | SOLD, EARNED)
-    propensity = _column_for_role(log, propensity, None, PROPENSITY)
+    action, reward, propensity = roles_of(log, *asked)
     roles = zip(("what was shown", "the reward", "its probability"), asked, (action, reward, propensity), strict=True)
     taken = [f"'{name}' is {role}" for role, before, name in roles if name not in (before, "propensity")]
     notes = [log.note]

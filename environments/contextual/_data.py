@@ -18,7 +18,7 @@ from bandits.io.tables.columns import is_number
 from bandits.io.tables.files import is_file, read_table
 from bandits.io.tables.frames import is_frame, pandas_frame
 from bandits.io.tables.hashing import HASHING
-from bandits.io.tables.identifiers import without_identifiers
+from bandits.io.tables.identifiers import numeric_ids, without_identifiers
 from bandits.io.tables.named_features import RowBuilder, named_in_dict
 from bandits.io.tables.sparse_files import SparseFile, keep_rows, read_labelled
 from bandits.io.tables.table import Table, as_text
@@ -206,6 +206,8 @@ def labelled(
         if not names:
             categories = [*map(table.find, encoding.categories), *table.schema.categories]
             others = table.others(table.find(label))
+            if encoding.encoder == HASHING:
+                categories += numeric_ids(table, others)
             names, left_out = without_identifiers(table, others, keep=categories, words=encoding.encoder is None)
             notes.append(left_out)
         classes, labels = _classes(table, label, names)

@@ -29,6 +29,7 @@ from bandits.io.tables.encoders import PROBES, load
 from bandits.io.tables.files import is_file, read_table, with_digest
 from bandits.io.tables.frames import digest_of
 from bandits.io.tables.hashing import BUCKETS, HASHING, bucket_of, hashed_texts
+from bandits.io.tables.identifiers import numeric_ids
 from bandits.io.tables.table import YES, Table, as_text, standardised
 from bandits.problem import INDICATORS, Preparation, Source
 from bandits.protocol import FloatArray
@@ -157,6 +158,8 @@ def word_columns(table: Table, names: Sequence[str], encoding: Encoding, texts: 
     """Return the columns of categories: those that were named, and those of words that are no ``texts``."""
     _check_named_columns(table, names, encoding)
     named = {*map(table.find, encoding.categories), *table.schema.categories}
+    if encoding.encoder == HASHING:
+        named.update(numeric_ids(table, names))
     words = [
         name
         for name in names

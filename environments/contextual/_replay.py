@@ -66,14 +66,20 @@ def score_halves(key: Key, row: IntArray, reward: FloatArray, total: FloatArray,
 class Replay:
     """The position of each replication of a batch in a replayed log.
 
+    Args:
+        log: The log.
+        streams: Random streams of the batch.
+        shown: The arm of each row as agents number it, (n,), if that is not the log's number.
+
     Attributes:
         row: The row that each has before it, (B,).
         half_total: Sum of its rewards on each of 64 random halves of the log, (64, B).
         half_rounds: Number of the rounds in these sums, (64, B).
     """
 
-    def __init__(self, log: ClickLog, streams: Streams) -> None:
+    def __init__(self, log: ClickLog, streams: Streams, shown: IntArray | None = None) -> None:
         self._log = log
+        self._shown = log.action if shown is None else shown
         self._key = streams.context.key
         self._half_key = streams.instance.key._replace(first=np.uint64(0))  # the same halves in every batch
         self._no_arm = np.full(streams.size, -1)
@@ -83,7 +89,7 @@ class Replay:
     def advance(self, action: IntArray | None = None, skip: bool = False) -> int:
         """Take the next row in every lane, or where the present one does not show ``action``: see `next_rows`."""
         wanted = self._no_arm if action is None else action
-        return next_rows(self._key, *self._log.copies, self._log.action, wanted, skip, self._read, self.row)
+        return next_rows(self._key, *self._log.copies, self._shown, wanted, skip, self._read, self.row)
 
     def score(self, reward: FloatArray) -> None:
         """Add the rewards (B,) of the present rows to the halves that contain them."""

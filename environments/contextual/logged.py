@@ -29,22 +29,25 @@ References:
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import Any
+from collections.abc import Callable, Sequence
+from typing import Any, Literal
 
 import numpy as np
 
 from bandits.errors import BadParameter
+from bandits.numerics.sparse_rows import SparseRows
 from bandits.numerics.streams import Streams
-from bandits.protocol import Abilities, Feedback, FloatArray, IntArray, Problem
+from bandits.problem import Preparation
+from bandits.protocol import Abilities, BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
 from .._base import FromTable
 from ._click_features import log_preparation
 from ._click_rates import features_of, held_out_rates
 from ._clicks import click_log
+from ._hashed_log import hashed_log
 from ._replay import Replay
-from ._rows import show
+from ._rows import empty_context, show
 
 __all__ = ["Logged"]
 
@@ -67,10 +70,13 @@ class Logged(FromTable):
         decimal: The decimal mark, "," or ".", where a number such as 1,250 does not show it.
         changing_pool: Whether some arms were absent in some rows. Such a log is for `evaluate_policy`: it cannot be
             replayed.
+        encoder: "hashing" makes sparse contexts, for `hashed_ucb`: words, texts and identifiers are hashed. Of a log of
+            Vowpal Wabbit it keeps all events, each with its own pool and the features of its arms. An arm is then a
+            position in the pool.
     """
 
     examples = ({"data": "news_like"},)
-    later_parameters = ("decimal", "changing_pool")
+    later_parameters = ("decimal", "changing_pool", "encoder")
     regret_unknown = True
     note = (
         "logged: all replications replay one log. Intervals include its error, which more replications do not reduce."
@@ -88,29 +94,50 @@ class Logged(FromTable):
         digest: str | None = None,
         decimal: str | None = None,
         changing_pool: bool = False,
+        encoder: Literal["hashing"] | None = None,
     ) -> None:
         chosen = None if features is None else tuple(features)
-        log = click_log(data, action, reward, propensity, chosen, digest, decimal, changing_pool)
-        self._changing_pool = changing_pool
-        self._add_to_note(log.note)
-        self._log = log
-        self._replay = Replay(log, streams)
-        size = streams.size
-        self._rates: FloatArray | None = None  # fitted in the first round, for that takes a while
-        self._refused = 0
-        self._agent_ignores_context = False
-        self._context = None if log.features is None else np.empty((log.features.shape[1], size))
-        self._feedback = Feedback(np.empty(size), np.full(size, np.nan))
-        self._total, self._used, self._fitted = np.zeros((3, size))
-        self.most_rounds = int(log.rounds)
-        preparation = log_preparation(data, digest, decimal, log.used)
+        arguments = (data, action, reward, propensity, chosen, digest, decimal, changing_pool)
+        self._features: FloatArray | SparseRows | None
+        preparation: Callable[[], Preparation] | None
+        if encoder is None:
+            log = click_log(*arguments)
+            self._features = log.features
+            context = log.context
+            preparation = log_preparation(data, digest, decimal, log.used)
+            position = note = None
+        else:
+            log, (self._features, context, preparation, note), position = hashed_log(*arguments)
         self.problem = Problem(
             n_arms=len(log.arms),
             arm_names=log.arms,
             reward_range=log.reward_range,
-            context=log.context,
+            context=context,
             preparation=preparation,
         )
+        self._add_to_note(log.note, note)
+        self._log = log
+        self._changing_pool = changing_pool and position is None  # else each row has its pool
+        self._replay = Replay(log, streams, position)
+        if position is not None and isinstance(self._features, SparseRows):
+            self._use_pools(self._features.pool_sizes())
+        size = streams.size
+        self._rates: FloatArray | None = None  # fitted in the first round, for that takes a while
+        self._refused = 0
+        self._agent_ignores_context = False
+        self._context = None if self._features is None else empty_context(self._features, size)
+        self._feedback = Feedback(np.empty(size), np.full(size, np.nan))
+        self._total, self._used, self._fitted = np.zeros((3, size))
+        self.most_rounds = int(log.rounds)
+
+    def _use_pools(self, sizes: IntArray) -> None:
+        """Let the arms be positions in the pool of each row, which has one of these sizes (n,)."""
+        self._pool_sizes = sizes
+        absent = self._beyond_pool if sizes.min() < sizes.max() else None
+        self.problem = self.problem.replace(n_arms=int(sizes.max()), arm_names=None, absent=absent)
+
+    def _beyond_pool(self, t: int) -> BoolArray:
+        return np.arange(self.problem.n_arms)[:, None] >= self._pool_sizes[self._replay.row]
 
     def begin(self, horizon: int) -> None:
         """Refuse to replay a changing pool: an agent that chose an absent arm would skip the row, which biases it."""
@@ -120,8 +147,8 @@ class Logged(FromTable):
             )
 
     def watch(self, agent: Any) -> None:
-        """Record whether the agent ignores the context."""
-        self._agent_ignores_context = Abilities.of(agent).ignores_context
+        """Record whether the agent ignores the context; none ignores which arms a row has."""
+        self._agent_ignores_context = Abilities.of(agent).ignores_context and self.problem.absent is None
 
     def observe(self, t: int) -> FloatArray | None:
         """Features of the next visitors: (d, B), or None."""
@@ -144,8 +171,8 @@ class Logged(FromTable):
         return self._shown()
 
     def _shown(self) -> FloatArray | None:
-        if self._context is not None and self._log.features is not None:
-            show(self._log.features, self._replay.row, self._context)
+        if self._context is not None and self._features is not None:
+            show(self._features, self._replay.row, self._context)
         return self._context
 
     def step(self, t: int, action: IntArray) -> Feedback:
@@ -183,7 +210,7 @@ class Logged(FromTable):
             Arms have numbers, and no features but these.
         """
         log = self._log
-        n_arms = self.problem.n_arms
+        n_arms = len(log.arms)
         return {
             "n_rounds": len(log.action),
             "n_actions": n_arms,

@@ -15,12 +15,15 @@ from ...io.tables.alignment import index_of
 from ...io.tables.files import is_file, read_table
 from ...io.tables.frames import is_frame, pandas_frame
 from ...io.tables.logs import frame_of_feedback
+from ...io.tables.sparse_files import has_events, read_events
 from ...io.tables.table import Table
 from ...numerics.arrays import FloatArray, IntArray
+from ...numerics.sparse_rows import SparseRows
 from ...numerics.streams import Streams
 from ...simulation.specs import Spec, environment
 from ..design.design import Design
 from ..design.questions import Reading
+from ..serving.policy import Policy
 from .log_design import ask_for_action, check_roles, log_design, rewritten
 
 
@@ -33,7 +36,7 @@ class FixedLog:
         feedback: Its arrays, from `Logged.bandit_feedback`.
         rows: A data frame of what was known before each arm was chosen, cleaned as tables are.
         raw: The same with the user's own cells, if the log was given as a data frame; of a file, codes as texts.
-        contexts: The contexts that came with the log as an array, (n, d); None for a table.
+        contexts: The contexts that came with the log as an array, (n, d), or as sparse rows; None for a table.
         numbered: Whether its arms are known by number, as those of an environment are.
         table: The table as it was read; None for a built-in log.
         design: Its units and strata; None if they were not looked for.
@@ -45,7 +48,7 @@ class FixedLog:
     feedback: Mapping[str, Any]
     rows: Any
     raw: Any
-    contexts: FloatArray | None
+    contexts: FloatArray | SparseRows | None
     numbered: bool
     table: Table | None = None
     design: Design | None = None
@@ -92,6 +95,14 @@ def declared(log: Any, options: Mapping[str, Any]) -> dict[str, Any]:
     return {"data": log, **given}
 
 
+def has_events_for(policy: Any, data: Any) -> bool:
+    """Whether a policy takes named features, and the log is one of Vowpal Wabbit, whose events have them."""
+    if not isinstance(policy, Policy) or not is_file(data) or policy.problem.preparation is not None:
+        return False
+    context = policy.problem.context
+    return context is not None and context.sparse and has_events(data)
+
+
 def read_log(parameters: Mapping[str, Any], numbered: bool) -> FixedLog:
     """Read a log, and test its propensities."""
     import pandas as pd
@@ -101,7 +112,8 @@ def read_log(parameters: Mapping[str, Any], numbered: bool) -> FixedLog:
     if isinstance(data, str) and not is_file(data):
         rows = pd.DataFrame(feedback["context"][:, :-1], columns=about["features"])
         return FixedLog(about, feedback, rows, rows, feedback["context"], numbered=True)
-    table = read_table(data, decimal=parameters.get("decimal"))
+    events = read_events(data) if isinstance(data, str) and parameters.get("encoder") else None
+    table = read_table(data, decimal=parameters.get("decimal")) if events is None else events.table
     if "action" not in parameters and "action" not in table.frame.columns:
         ask_for_action(table, table.find(about["action"]))
     if np.ptp(feedback["reward"]) == 0:
@@ -115,7 +127,9 @@ def read_log(parameters: Mapping[str, Any], numbered: bool) -> FixedLog:
         raw = frame[[name for name in frame.columns if str(name).strip() in rows.columns]]
     else:
         raw = rows.assign(**{name: table.as_written(name) for name in rows.columns if _holds_codes(table, name)})
-    contexts = table.matrix(names) if names else None
+    contexts: FloatArray | SparseRows | None = table.matrix(names) if names else None
+    if events is not None:
+        contexts = events.rows
     return FixedLog(about, feedback, rows, raw, contexts, numbered, table, index=index_of(data))
 
 

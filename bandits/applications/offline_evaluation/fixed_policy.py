@@ -9,12 +9,13 @@ import numpy as np
 
 from ...analysis.statistics.intervals import check_level
 from ...errors import BadParameter
+from ...io.tables.hashing import HASHING
 from ...simulation.specs import Spec
 from ...text.wording import some
 from ..design.questions import Reading
 from ..serving.observed import check_whole
 from .estimators import estimate
-from .fixed_log import FixedLog, declared, read_log, with_design
+from .fixed_log import FixedLog, declared, has_events_for, read_log, with_design
 from .policy_value import PolicyValue, doubts
 from .reward_model import cross_fitted
 from .targets import Target, target_of
@@ -58,7 +59,8 @@ def evaluate_policy(
         folds: Number of folds for cross-fitting.
         arms: Names in the log of the policy's arms 0..K-1. Default: the names that a `Policy` has from its table;
             else the log's in ascending order, if they are numbers or the log is an environment.
-        contexts: For a `Policy` that takes arrays, its context in each row. Default: the rows, or ``obp``'s context.
+        contexts: For a `Policy` that takes arrays or sparse contexts, its context in each row. Default: the rows,
+            ``obp``'s context, or the features and pools in a log of Vowpal Wabbit.
         absent: For a `Policy` on the log of a changing pool, its arms that were unavailable in each row, as for
             `Policy.act_many`. For other policies, declare the log as ``environment("logged", changing_pool=True)``.
         draws: Simulated choices for each row, if a `Policy` has no exact probabilities. Default: 3 to 100, by the
@@ -89,6 +91,8 @@ def evaluate_policy(
     parameters = declared(log, options)
     if absent is not None:
         parameters["changing_pool"] = True
+    if contexts is None and has_events_for(policy, parameters["data"]):
+        parameters["encoder"] = HASHING
     plain = read_log(parameters, numbered=isinstance(log, Spec))
     read = with_design(plain, parameters, Reading(columns or {}, goal="max"))  # which leaves the rewards as they are
     target = target_of(policy, plain, arms, contexts, draws, absent)

@@ -12,6 +12,7 @@ from ...errors import BadParameter
 from ...io.tables.alignment import aligned, index_of, is_default, is_reordering
 from ...io.tables.frames import is_frame, pandas_frame
 from ...numerics.arrays import BoolArray, FloatArray, IntArray
+from ...numerics.sparse_rows import SparseRows, is_scipy
 from ...simulation.specs import Spec
 from ...text.wording import count, one_line, shortened, some
 from ..serving.arms import absent_masks
@@ -170,7 +171,7 @@ def _target_of_policy(
     if contexts is None:
         contexts = _contexts_for(policy, log)
     else:
-        got = len(contexts) if isinstance(contexts, Sized) else 1
+        got = _n_rows(contexts)
         if got != n:
             raise BadParameter(f"contexts must have an entry for each of the log's {n:,} rows, got {got:,}")
     masks = None
@@ -197,6 +198,12 @@ def _target_of_policy(
     )
 
 
+def _n_rows(contexts: Any) -> int:
+    if is_scipy(contexts):  # which has no length
+        return int(contexts.shape[0])
+    return len(contexts) if isinstance(contexts, Sized) else 1
+
+
 def _check_shown_arms_were_there(absent: BoolArray, names: Sequence[Any], log: FixedLog) -> None:
     """Refuse masks (n, K) of the policy's arms that call a logged arm absent: rows or arms are mixed up then."""
     of_log, _ = Target(names, absent.astype(np.float64)).on(log.arms)
@@ -215,8 +222,14 @@ def _contexts_for(policy: Policy, log: FixedLog) -> Any:
         return len(log.rows)
     if policy.problem.preparation is not None:
         return log.rows
-    if log.contexts is not None and log.contexts.shape[1] == context.n_features and not context.per_arm:
+    if isinstance(log.contexts, SparseRows) and context.sparse:
         return log.contexts
+    if isinstance(log.contexts, np.ndarray) and log.contexts.shape[1] == context.n_features and not context.per_arm:
+        return log.contexts
+    if context.sparse:
+        raise BadParameter(
+            "the policy takes sparse contexts, not the rows of this log: pass contexts=, one for each row"
+        )
     shape: tuple[int, ...] = (len(log.rows), context.n_features)
     if context.per_arm:
         shape += (policy.problem.n_arms,)

@@ -33,17 +33,23 @@ class Absence:
 
     def follow(self, agent: Any) -> None:
         """Give the twin the agent's state, but not its switches, which say whether arms can be absent."""
-        put({path: value for path, value in take(agent).items() if _is_state(value)}, self.twin)
+        if agent is not self.twin:
+            put({path: value for path, value in take(agent).items() if _is_state(value)}, self.twin)
 
     def mark(self, absent: BoolArray) -> None:
         """Let the twin leave out these arms, (K,)."""
         self._away[:] = absent[:, None]
+
+    def clear(self) -> None:
+        """Let the twin choose among all arms again."""
+        self._away[:] = False
 
     def choose(self, agent: Any, t: int, context: Any, absent: BoolArray) -> Any:
         """Return the agent's choice in round t without the absent arms, (K,). The agent does not change."""
         self.mark(absent)
         self.follow(agent)
         action = self.twin.act(t, context)
+        self.clear()
         if np.isin(action, listed := np.flatnonzero(absent)).any():
             raise BadParameter(f"absent leaves too few arms to fill a slate, got {listed.tolist()}")
         return action
@@ -145,8 +151,16 @@ def with_more_arms(problem: Problem, n_arms: int) -> Problem:
     return problem.replace(n_arms=int(n_arms), arm_names=names, noise_sd=noise)
 
 
-def with_room(knowledge: Mapping[str, Any], current: Mapping[str, Any]) -> dict[str, NDArray[Any]]:
+def with_room(
+    knowledge: Mapping[str, Any], current: Mapping[str, Any], former: Mapping[str, Any]
+) -> dict[str, NDArray[Any]]:
     """Pad an agent's arrays to the shapes of an agent with more arms, with the entries that this one has.
+
+    Args:
+        knowledge: The state of the agent.
+        current: That of a new agent with more arms.
+        former: That of a new agent with as many arms, if its arrays grow as it learns. Those whose first shape does not
+            depend on the arms stay as they are.
 
     Raises:
         UnsupportedProblem: One of them has another shape altogether.
@@ -155,6 +169,9 @@ def with_room(knowledge: Mapping[str, Any], current: Mapping[str, Any]) -> dict[
     for path, value in knowledge.items():
         new = current.get(path)
         if not isinstance(value, np.ndarray) or not isinstance(new, np.ndarray):
+            continue
+        if path in former and np.shape(former[path]) == new.shape:
+            grown[path] = value
             continue
         if value.ndim != new.ndim or any(a > b for a, b in zip(value.shape, new.shape, strict=True)):
             raise UnsupportedProblem(

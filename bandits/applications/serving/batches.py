@@ -14,6 +14,7 @@ import numpy as np
 
 from ...errors import BadParameter
 from ...io.tables.alignment import aligned
+from ...numerics.sparse_rows import SparseRows
 from ...protocol import BoolArray, FloatArray, IntArray, Problem
 from .observed import arms_of, check_reward, check_whole, context_of, observed, repeated, spent
 from .rows import Rows
@@ -32,10 +33,10 @@ class Choices(NamedTuple):
 
 @dataclass(frozen=True)
 class Requests:
-    """A batch of n requests, with their contexts, (n, d) or (n, d, K), and their absent arms, (n, K), if any."""
+    """A batch of n requests, with their contexts, (n, d), (n, d, K) or sparse, and absent arms, (n, K), if any."""
 
     n: int
-    contexts: FloatArray | None
+    contexts: FloatArray | SparseRows | None
     absent: BoolArray | None = None
 
     def __len__(self) -> int:
@@ -77,7 +78,8 @@ def contexts_of(rows: Rows, problem: Problem, given: Contexts, expected: int | N
     if problem.context is None:
         instead = "the number of requests" if expected is None else "None"
         raise BadParameter(f"the problem has no context: pass {instead} as contexts, got a {type(given).__name__}")
-    if isinstance(given, np.ndarray) and given.dtype != object and given.ndim != 2 + problem.context.per_arm:
+    is_dense = isinstance(given, np.ndarray) and given.dtype != object and not problem.context.sparse
+    if is_dense and given.ndim != 2 + problem.context.per_arm:
         axes = str(problem.context.n_features)
         if problem.context.per_arm:
             axes += f", {problem.n_arms}"

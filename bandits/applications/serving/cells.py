@@ -107,7 +107,7 @@ class Cells:
                     "differ. Pass that one, as in Policy.load(path, encoder=...), or train the policy again"
                 )
             self._encode = encode
-        texts = [_tidy(cell) for cell in cells]
+        texts = [tidy(cell) for cell in cells]
         different = list(dict.fromkeys(texts))
         vectors = dict(zip(different, self._encode(different), strict=True))
         return [vectors[text] for text in texts]
@@ -121,7 +121,7 @@ def _mark_words(name: str, cells: Sequence[Any], at: Mapping[Any, int], values: 
             i = _position(cells[row], at)
         if i < 0:
             known = ", ".join(map(repr, at))
-            warn(f"word {name}", f"column '{name}' is {_tidy(cells[row])!r:.80}, and counts as none of {known:.300}")
+            warn(f"word {name}", f"column '{name}' is {tidy(cells[row])!r:.80}, and counts as none of {known:.300}")
         else:
             values[row, i] = 1.0
 
@@ -129,13 +129,13 @@ def _mark_words(name: str, cells: Sequence[Any], at: Mapping[Any, int], values: 
 def _mark_buckets(cells: Sequence[Any], n_buckets: int, at: Mapping[Any, int], values: FloatArray) -> None:
     """Set the indicator of each row's hashed word; ``at`` has the position of each bucket that the table used."""
     for row, cell in enumerate(cells):
-        if (i := at.get(bucket_of(_tidy(cell), n_buckets))) is not None:
+        if (i := at.get(bucket_of(tidy(cell), n_buckets))) is not None:
             values[row, i] = 1.0
 
 
 def _position(cell: Any, at: Mapping[Any, int]) -> int:
     """The position for a cell that is not spelt as in the table, or -1. The number 7 matches the code 007."""
-    for word in (_tidy(cell), str(cell)):
+    for word in (tidy(cell), str(cell)):
         if word in at:
             return at[word]
     if not isinstance(cell, int | float | np.number):
@@ -193,7 +193,7 @@ def _angles(name: str, cell: Any) -> dict[str, float]:
     return {part: 2 * math.pi * turn for part, turn in turns.items()}
 
 
-def _tidy(cell: Any) -> str:
+def tidy(cell: Any) -> str:
     """A cell as the text that a table has for it."""
     if _is_empty(cell):
         return ""

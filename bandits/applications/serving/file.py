@@ -26,6 +26,7 @@ from ...io.store.disk import Disk
 Arrays = Mapping[str, NDArray[Any]]
 
 FORMAT = 1
+_LARGE = 2**15  # bytes of an array
 _FACTS, _CHECKSUM = "facts", "sha256"
 
 
@@ -39,7 +40,12 @@ def write(path: str | os.PathLike[str], facts: Mapping[str, Any], arrays: Arrays
     members: dict[str, Any] = {_FACTS: np.frombuffer(text.encode(), dtype=np.uint8), **arrays}
     members[_CHECKSUM] = _checksum(members)
     data = io.BytesIO()
-    np.savez(data, **members)
+    with zipfile.ZipFile(data, "w") as archive:  # as `numpy.savez` does, which would compress all arrays or none
+        for name, array in members.items():
+            member = io.BytesIO()
+            np.save(member, array, allow_pickle=False)
+            method = zipfile.ZIP_DEFLATED if _is_mostly_zeros(array) else zipfile.ZIP_STORED
+            archive.writestr(zipfile.ZipInfo(f"{name}.npy"), member.getbuffer(), method, compresslevel=1)
     try:
         disk = Disk()
         target = Path(path).resolve()  # a link stays one
@@ -48,6 +54,11 @@ def write(path: str | os.PathLike[str], facts: Mapping[str, Any], arrays: Arrays
         disk.settle()
     except OSError as error:
         raise StoreError(f"cannot write {path}: {error.strerror}") from error
+
+
+def _is_mostly_zeros(array: NDArray[Any]) -> bool:
+    """Whether an array is worth the time to compress it, as a hash table or a buffer with room to spare is."""
+    return array.nbytes >= _LARGE and 2 * np.count_nonzero(array) <= array.size
 
 
 def read(path: str | os.PathLike[str]) -> tuple[dict[str, Any], dict[str, NDArray[Any]]]:

@@ -12,7 +12,7 @@ from ...errors import BadParameter
 from ...protocol import FloatArray, Problem
 from ...simulation.loop import MIN_LANES
 
-_MOST = 1e6  # of a feature: sums of squares of larger ones have no digits left for the others
+LARGEST_FEATURE = 1e6  # sums of squares of larger ones have no digits left for the others
 
 
 def check_whole(name: str, value: Any, least: int) -> None:
@@ -58,8 +58,10 @@ def context_of(problem: Problem, context: ArrayLike | None) -> FloatArray | None
     features = _floats(context, "context must be an array of numbers")
     if features.shape != shape:
         raise BadParameter(f"context must have the shape {shape}, got {features.shape}")
-    if not (np.abs(features) <= _MOST).all():
-        raise BadParameter(f"context holds NaN or a number beyond {_MOST:g}: remove that feature, or scale it")
+    if not (np.abs(features) <= LARGEST_FEATURE).all():
+        raise BadParameter(
+            f"context holds NaN or a number beyond {LARGEST_FEATURE:g}: remove that feature, or scale it"
+        )
     return repeated(features)
 
 

@@ -27,6 +27,7 @@ from ...numerics.arrays import FloatArray
 from ...numerics.streams import STREAM_VERSION, Streams
 from ...protocol import Abilities, Problem
 from ...simulation.loop import MIN_LANES
+from ...simulation.pairing import match_contexts
 from ...simulation.specs import Spec
 from ...version import __version__
 from .arms import absent_mask, absent_masks, is_per_request, with_more_arms, with_room
@@ -36,8 +37,9 @@ from .file import read, write
 from .knowledge import difference, is_array, is_plain, put, renamed, saved_agent, take
 from .observed import arms_of, budgets_of, check_reward, check_whole, observed, repeated, spent
 from .problem import check, check_training, described, of_known_noise, problem_of
-from .rows import Row, has_table_for, with_encoder
+from .rows import Request, has_table_for, with_encoder
 from .served import ServedAgent
+from .sparse_requests import check_pools, logged_events
 
 
 class Choice(NamedTuple):
@@ -98,17 +100,24 @@ class Policy(ServedAgent):
             raise BadParameter(f"the first argument must be an agent, declared with agent(...), got {agent!r:.80}")
         if isinstance(problem, Spec) and problem.kind != "environment":
             raise BadParameter(f"the problem must be a Problem or declared with environment(...), got {problem.label}")
-        stated: Problem = problem.build(Streams(seed, MIN_LANES)).problem if isinstance(problem, Spec) else problem
+        if isinstance(problem, Spec):
+            world = problem.build(Streams(seed, MIN_LANES))
+            match_contexts(agent, world)
+            stated: Problem = world.problem
+        else:
+            stated = problem
         check(agent, stated)
         super().__init__(agent, stated, horizon, int(seed), int(most_waiting))
 
-    def act(self, context: ArrayLike | Row | None = None, *, arm: Any = None, absent: Iterable[int] = ()) -> Choice:
+    def act(self, context: Request = None, *, arm: Any = None, absent: Iterable[int] = ()) -> Choice:
         """Choose an arm for the next request. Once a budget has no unit left, that is the last arm: skip the round.
 
         Args:
             context: Features of the round: shape (d, K), or (d,) if all arms share them. None if there are none, or if
                 they never change. If the problem is from a table: a raw row, such as ``{"age": 20}``, which is prepared
-                as the table was. An array is taken as it is.
+                as the table was. An array is taken as it is. A sparse context is a dict of named features, a row of a
+                SciPy matrix, or an example of Vowpal Wabbit; with features of arms, a pair of it and a list of theirs.
+                The arm is then a position in this list.
             arm: Use this arm instead of the agent's choice, for example to learn from past data. Agents that divide by
                 the probability of their own choice cannot.
             absent: Sleeping arms: those unavailable for this request, such as sold-out items. Index policies, Thompson
@@ -117,7 +126,11 @@ class Policy(ServedAgent):
         if arm is not None:
             self._check_learns_from_others(f"arm={arm}")
             arm = arms_of(self.problem, arm)
-        arm = self._choose(self._rows.context(context), arm, absent_mask(absent, self.problem.n_arms))
+        seen = self._rows.context(context)
+        mask = absent_mask(absent, self.problem.n_arms)
+        if seen is not None and seen.dtype.names:
+            check_pools(self.problem, seen.T[:1], None if mask is None else mask[None], None if arm is None else [arm])
+        arm = self._choose(seen, arm, mask)
         return Choice(self.t, arm)
 
     def update(
@@ -141,8 +154,8 @@ class Policy(ServedAgent):
         """Choose an arm for each of n requests: the same arms as n calls of `act`, with a draw for each request.
 
         Args:
-            contexts: An array (n, d) or (n, d, K), or raw rows: a data frame or a list of dicts. If `act` needs no
-                context, the number n.
+            contexts: An array (n, d) or (n, d, K), a SciPy matrix, raw rows as a data frame, or a list of contexts. If
+                `act` needs no context, the number n.
             absent: Arms that are unavailable: one list for all requests, a list for each, or booleans (n, K). A pandas
                 object is matched to a data frame of contexts by its index.
 
@@ -208,6 +221,14 @@ class Policy(ServedAgent):
         requests = contexts_of(self._rows, self.problem, contexts, len(shown))
         self._learn_logged(requests, shown, outcomes_of(self.problem, shown, rewards, observations, costs))
 
+    def learn_log(self, path: str | os.PathLike[str]) -> None:
+        """Warm start a policy with sparse contexts from a log of Vowpal Wabbit, in text or dsjson, as `learn` does.
+
+        Costs become rewards as in the environment `logged`. Actions 1..K of single lines are the arms 0..K-1, unless
+        the problem has ``arm_names``.
+        """
+        self.learn(*logged_events(self.problem, os.fspath(path)))
+
     def with_arms(self, n_arms: int) -> Policy:
         """Return a copy with more arms: it knows what it knew of the others, and nothing of the new ones.
 
@@ -243,7 +264,8 @@ class Policy(ServedAgent):
     def _changed(self, problem: Problem, horizon: int | None) -> Policy:
         """A policy for another problem that knows what this one does."""
         new = Policy(self.spec, problem, horizon=horizon, seed=self.seed, most_waiting=self.most_waiting)
-        put(with_room(take(self._agent, public=True), take(new._agent, public=True)), new._agent)
+        former = take(self._new_agent(), public=True) if self._in_place else {}
+        put(with_room(take(self._agent, public=True), take(new._agent, public=True), former), new._agent)
         new.t = self.t
         new._learnt = self._learnt
         new._reminded = True
@@ -258,6 +280,8 @@ class Policy(ServedAgent):
             )
         check_whole("rounds", rounds, 0)
         world = environment.build(Streams(self.seed, MIN_LANES))
+        if not self._in_place or (self.problem.context is not None and self.problem.context.sparse):
+            match_contexts(self.spec, world)  # not for a sparse agent that was declared with dense contexts
         check_training(environment, world, self.problem)
         if self.t == 0 and has_table_for(world.problem, self.problem):  # the scale is that of what it learns from
             names = self.problem.arm_names or world.problem.arm_names
@@ -299,9 +323,7 @@ class Policy(ServedAgent):
         """Whether `probabilities` are exact: the agent computes them to draw an arm, or it draws no random numbers."""
         return Chances(self._agent, Streams(self.seed, MIN_LANES)).exact
 
-    def probabilities(
-        self, context: ArrayLike | Row | None = None, *, absent: Iterable[int] = (), draws: int = 1000
-    ) -> FloatArray:
+    def probabilities(self, context: Request = None, *, absent: Iterable[int] = (), draws: int = 1000) -> FloatArray:
         """Probability of each arm in the next round, shape (K,). Asking changes nothing.
 
         They are exact if `exact` says so. Otherwise they are estimated from ``draws`` simulated choices: with 1000, the
@@ -336,7 +358,11 @@ class Policy(ServedAgent):
         arrays["waiting/t"] = np.array(list(self._waiting), dtype=np.int64)
         arrays["waiting/arm"] = np.array([arm for arm, _ in self._waiting.values()], dtype=np.int64)
         for i, notes in enumerate(zip(*(own for _, own in self._waiting.values()), strict=True)):
-            arrays[f"waiting/notes/{i}"] = np.stack(notes)
+            if notes[0].dtype.names:  # sparse contexts differ in length
+                arrays[f"waiting/notes/{i}"] = np.concatenate(notes)
+                arrays[f"waiting/ends/{i}"] = np.cumsum([len(note) for note in notes])
+            else:
+                arrays[f"waiting/notes/{i}"] = np.stack(notes)
         facts = {
             "version": __version__,
             "streams": STREAM_VERSION,
@@ -392,7 +418,10 @@ class Policy(ServedAgent):
         if policy.left is not None:
             policy.left[:] = facts["left"]
         policy._reminded = True  # what the agent computed for its last choice was scratch
-        notes = [array for name, array in arrays.items() if name.startswith("waiting/notes/")]
+        notes: list[Any] = [array for name, array in arrays.items() if name.startswith("waiting/notes/")]
+        for i, joined in enumerate(notes):
+            if (ends := arrays.get(f"waiting/ends/{i}")) is not None:
+                notes[i] = np.split(joined, ends[:-1])
         for t, arm, *own in zip(arrays["waiting/t"].tolist(), arrays["waiting/arm"].tolist(), *notes, strict=True):
             policy._waiting[t] = (tuple(arm) if isinstance(arm, list) else arm, own)
         return policy

@@ -11,6 +11,7 @@ import numpy as np
 from ...errors import BadParameter, UnsupportedProblem
 from ...feedback_graph import FeedbackGraph
 from ...interfaces import SupportsMortalArms, SupportsRejection, supports
+from ...numerics.sparse_rows import MOST_FEATURES
 from ...problem import Preparation, Source, lists_of
 from ...protocol import Context, Problem
 from ...registry import lookup
@@ -40,10 +41,12 @@ def described(problem: Problem) -> dict[str, Any]:
     context = {field.name: getattr(problem.context, field.name) for field in dataclasses.fields(Context)}
     if context["features"] is not None:
         context["features"] = context["features"][..., :1]
+    if not context["sparse"]:  # as files have it that know no sparse contexts
+        del context["sparse"], context["max_nonzeros"]
     table = None
     if problem.preparation is not None and not problem.context.per_arm:
         table = problem.preparation()
-    if table is not None and len(table.sources) + table.intercept == problem.context.n_features:  # else it was replaced
+    if table is not None and _fits(table, problem.context):
         facts["preparation"] = {name: getattr(table, name).tolist() for name in _FIGURES} | {
             "sources": [list(source) for source in table.sources],
             "intercept": table.intercept,
@@ -52,7 +55,14 @@ def described(problem: Problem) -> dict[str, Any]:
         }
         if table.encoder is not None:
             facts["preparation"] |= {"encoder": table.encoder, "probe": list(table.probe)}
+        if table.hashed:
+            facts["preparation"]["hashed"] = table.hashed
     return facts | {"context": plain(context)}
+
+
+def _fits(table: Preparation, context: Context) -> bool:
+    """Whether the contexts are those of the table, and were not replaced."""
+    return context.sparse or len(table.sources) + table.intercept == context.n_features
 
 
 def problem_of(facts: Mapping[str, Any]) -> Problem:
@@ -117,7 +127,13 @@ def check(agent: Spec, problem: Problem) -> None:
             f"agent {agent.label}: learns only from arms that it chose, but a policy overrides its choice when a "
             "budget is spent. Use thompson_lp"
         )
-    if problem.absent is not None:
+    context = problem.context
+    if context is not None and context.sparse and not 1 <= context.n_features <= MOST_FEATURES:
+        raise BadParameter(f"sparse contexts have from 1 to 2**32 features, got n_features={context.n_features}")
+    has_pools = context is not None and context.sparse and context.per_arm  # each request says which arms it has
+    if has_pools and can.context_form != "sparse":
+        raise UnsupportedProblem(f"agent {agent.label}: cannot read the pool of a sparse context. Use hashed_ucb")
+    if problem.absent is not None and not has_pools:
         raise UnsupportedProblem(
             f"agent {agent.label}: a policy takes sleeping arms with each request. Leave absent out of the problem, "
             "and use act(absent=...)"
@@ -157,7 +173,7 @@ def check_training(environment: Spec, world: Any, problem: Problem) -> None:
     if supports(world, SupportsRejection):
         raise BadParameter(
             f"{environment.label} replays a log, which has the reward of only one arm in each round: train the "
-            "policy on its rows with learn(contexts, arms, rewards)"
+            "policy on its rows with learn(contexts, arms, rewards), or on a file of Vowpal Wabbit with learn_log"
         )
     if supports(world, SupportsMortalArms):
         raise BadParameter(

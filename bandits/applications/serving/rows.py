@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import dataclasses
 import math
+import re
 import warnings
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 import numpy as np
@@ -14,12 +16,16 @@ import numpy as np
 from ...errors import BadParameter
 from ...io.tables.encoders import name_of, same_encoder
 from ...io.tables.frames import is_frame, pandas_frame
+from ...io.tables.hashing import hashed_table
+from ...numerics.sparse_rows import ENTRY, Entries, SparseRows, is_scipy
 from ...problem import INDICATORS, Preparation, Source
 from ...protocol import FloatArray, Problem
-from .cells import Cells
-from .observed import context_of
+from .cells import Cells, tidy
+from .observed import context_of, repeated
+from .sparse_requests import checked, sparse_rows
 
 Row = Mapping[str, Any]
+Request = Any  # the context of a request: None, an array, a `Row`, or a sparse one in any form
 
 _RARE = math.log(1e-6)  # the probability below which a prepared row does not look raw by chance
 
@@ -31,17 +37,24 @@ class Rows:
         self._problem = problem
         self._table = None if problem.preparation is None else problem.preparation()
         self._cells = None if self._table is None else Cells(self._table)
-        self._columns = self._cells.columns if self._cells else {}
+        self._columns: dict[str, Any] = {}  # in the order of the table
+        if self._table and self._cells:
+            self._columns = {**self._cells.columns, **self._table.hashed}
+        self._sparse = problem.context is not None and problem.context.sparse
         self._warned: set[str] = set()
 
     def context(self, given: Any) -> FloatArray | None:
         """The context as the agent gets it: see `context_of`."""
         table = self._table
+        if self._sparse:
+            return repeated(self._sparse_context(given))
+        if is_scipy(given):
+            return repeated(self.contexts(_one_row(given))[0])
         if table is None:
             if isinstance(given, Mapping) and self._problem.context is not None:
                 raise BadParameter(
                     "context is a row with names, but the policy has no table to prepare it by: pass an array, or "
-                    "declare the policy with the environment of the table"
+                    "declare the policy with the environment of the table, or with Context(sparse=True)"
                 )
             return context_of(self._problem, given)
         if (row := self._as_row(table, given)) is not None:
@@ -56,15 +69,57 @@ class Rows:
             self._warn("scale", f"context is not on the scale that the policy learnt: {reason}. {self._advice()}")
         return seen
 
-    def contexts(self, given: Any) -> FloatArray:
+    def _sparse_context(self, given: Any) -> Entries:
+        """The entries of one request."""
+        if isinstance(given, np.ndarray) and given.dtype == ENTRY and given.ndim == 1:  # as an environment shows it
+            entries: Entries = given[given["value"] != 0]
+            return entries
+        if self._table is not None and (is_scipy(given) or isinstance(given, np.ndarray)):
+            requests = _one_row(given)
+        else:
+            requests = [given._asdict() if hasattr(given, "_asdict") else given]
+        return next(iter(self._sparse_contexts(requests)))
+
+    def _sparse_contexts(self, given: Any) -> SparseRows:
+        """The entries of n requests: of their features, or of raw rows if there is a table."""
+        table = self._table
+        if table is None or self._cells is None or isinstance(given, SparseRows):
+            return sparse_rows(self._problem, given)
+        columns = self._numbered_columns(given)
+        if columns is None and is_frame(given):
+            columns = self._as_columns(pandas_frame(given))
+        elif columns is None and isinstance(given, list | tuple):
+            columns = self._as_columns([dict(row.items()) if hasattr(row, "iloc") else row for row in given])
+        if columns is None:
+            raise BadParameter(f"the policy hashes the rows of a table, and takes no prepared ones. {self._advice()}")
+        numbers = _standardised(table, self._cells.values(columns, self._warn))
+        words = {name: [*map(tidy, columns[name])] for name in table.hashed}
+        return checked(self._problem, hashed_table(numbers, words, table.hashed))
+
+    def _numbered_columns(self, given: Any) -> Mapping[str, Any] | None:
+        """The raw columns of a matrix, if the table was made from one, as their names x0, x1 and so on show."""
+        is_matrix = (is_scipy(given) or isinstance(given, np.ndarray)) and given.ndim == 2
+        if not is_matrix or not self._columns or not all(re.fullmatch(r"x\d+", name) for name in self._columns):
+            return None
+        indices = [int(name[1:]) for name in self._columns]
+        if max(indices) >= given.shape[1]:
+            raise BadParameter(f"the policy's table has a column x{max(indices)}, but the rows have {given.shape[1]}")
+        used = given.tocsr()[:, indices].toarray() if is_scipy(given) else given[:, indices]
+        return dict(zip(self._columns, np.asarray(used).T, strict=True))
+
+    def contexts(self, given: Any) -> FloatArray | SparseRows:
         """The contexts of n requests, (n, d) or (n, d, K): each is what `context` makes of it, without replications.
 
         Args:
-            given: A data frame, a list of rows, or an array with the requests on its first axis.
+            given: A data frame, a list of rows, a sparse matrix, or an array with the requests on its first axis.
         """
         facts = self._problem.context
         if facts is None:
             raise BadParameter("the problem has no context: describe it with Problem(context=Context(...))")
+        if self._sparse:
+            return self._sparse_contexts(given)
+        if is_scipy(given):
+            given = self._as_dense(given)
         if is_frame(given):
             given = pandas_frame(given)
         elif isinstance(given, str | Mapping) or not isinstance(given, Collection) or getattr(given, "ndim", 1) == 0:
@@ -83,6 +138,18 @@ class Rows:
             self.context(array[i])
         return array
 
+    def _as_dense(self, matrix: Any) -> Any:
+        """A sparse matrix for dense contexts: raw rows if the table was made from a matrix, else an array."""
+        if (columns := self._numbered_columns(matrix)) is not None:
+            import pandas as pd
+
+            return pd.DataFrame(columns)
+        assert self._problem.context is not None  # `contexts` has checked it
+        if matrix.ndim != 2 or matrix.shape[1] != self._problem.context.n_features:  # before it takes any memory
+            d = self._problem.context.n_features
+            raise BadParameter(f"contexts must have the shape (n, {d}) for n requests, got {matrix.shape}")
+        return matrix.toarray()
+
     def rescaler(self, other: Problem, label: str) -> Callable[[FloatArray], FloatArray]:
         """A function that brings the contexts (d,) of an environment to the scale of the policy's table."""
         mine = self._table
@@ -91,6 +158,8 @@ class Rows:
         theirs = other.preparation()
         if mine.encoder and theirs.encoder and not same_encoder(mine.probe, theirs.probe):
             raise BadParameter(f"{label} has another encoder than the policy: declare it with '{mine.encoder}'")
+        if mine.hashed != theirs.hashed:
+            self._warn(f"hashed {label}", f"{label} hashes other columns than the policy's table, or in another way")
         at = {source: i for i, source in enumerate(theirs.sources)}
         encoded = {(source.column, source.kind) for source in at if source.kind in INDICATORS}
         encoded |= {(source.column, "missing") for source in at if source.kind == "number"}
@@ -109,7 +178,7 @@ class Rows:
             raw = np.append(x[: len(at)] * theirs.sd + theirs.mean, 0.0)
             return _standardised(mine, np.where(raw[gaps] > 0.5, fills, raw[own]))
 
-        return rescaled
+        return partial(_rescaled_entries, rescaled, len(at)) if self._sparse else rescaled
 
     def _as_row(self, table: Preparation, given: Any) -> dict[str, Any] | None:
         """The cells by the policy's names of the columns; None for an array.
@@ -196,6 +265,22 @@ def _standardised(table: Preparation, values: FloatArray) -> FloatArray:
     context = np.ones((*values.shape[:-1], len(table.sources) + table.intercept))
     np.divide(values - table.mean, table.sd, out=context[..., : len(table.sources)])
     return context
+
+
+def _rescaled_entries(rescaled: Callable[[FloatArray], FloatArray], n_numbers: int, entries: Entries) -> Entries:
+    """Apply a function of dense numbers to a sparse context of a table, whose first indices are its numbers."""
+    entries = entries[entries["value"] != 0]
+    is_number = entries["index"] < n_numbers
+    numbers = np.zeros(n_numbers)
+    numbers[entries["index"][is_number]] = entries["value"][is_number]
+    return np.concatenate([SparseRows.of_matrix(rescaled(numbers)[None]).entries, entries[~is_number]])
+
+
+def _one_row(row: Any) -> Any:
+    """A row of a sparse or dense matrix, in the shape (1, d)."""
+    if row.ndim not in (1, 2) or row.shape[:-1] not in ((), (1,)):
+        raise BadParameter(f"context must be one row, got the shape {row.shape}: for several, use act_many")
+    return row.reshape((1, -1))
 
 
 def _cells_of(column: Any) -> Any:

@@ -15,8 +15,10 @@ from numpy.typing import NDArray
 from ...errors import BadParameter, PolicyFileError, UnsupportedProblem
 from ...interfaces import SupportsPendingPlays, supports
 from ...numerics.arrays import BoolArray, FloatArray, IntArray
+from ...numerics.sparse_rows import ENTRY
 from ...numerics.streams import Streams
 from ...protocol import Abilities, Feedback, Problem
+from ...registry import lookup
 from ...simulation.delays.round_state import RoundState
 from ...simulation.loop import MIN_LANES
 from ...simulation.pairing import build_for, problem_for
@@ -30,6 +32,7 @@ from .knowledge import difference, put, take, wipe
 from .observed import budgets_of, repeated
 from .problem import described, problem_of
 from .rows import Rows
+from .sparse_requests import check_pools, of_arm
 
 Waiting = tuple[Any, Sequence[NDArray[Any]]]  # a round without a reward: its arm, and notes to remind the agent
 
@@ -51,13 +54,16 @@ class ServedAgent:
         """Set up an agent that knows nothing yet."""
         self.problem = problem_of(described(problem))
         self._rows = Rows(self.problem)
-        self._agent = self._new_agent()
+        self._absence: Absence | None = None
+        can = lookup("agent", self.spec.name).abilities
+        # The weights of a sparse agent are too many to copy for a request, so it is asked itself, and is its own twin.
+        self._in_place = can.context_form == "sparse" and can.leaves_out_arms
+        self._agent = self._without().twin if self._in_place else self._new_agent()
         wipe(self._agent, self._new_agent())
         self._validator = RoundValidator(self.problem, MIN_LANES)
         self._round_state = RoundState(self._agent, self.problem)
         self._reminded = False  # whether the agent was reminded of another round than the last
         self._waiting: OrderedDict[int, Waiting] = OrderedDict()  # a dict looks long for its first entry
-        self._absence: Absence | None = None
         self._bulk = Bulk.of(self._agent, self.spec, self.problem, self.seed)
 
     def _check_learns_from_others(self, what: str) -> None:
@@ -97,6 +103,8 @@ class ServedAgent:
             arm = chosen
         arm = tuple(arm) if isinstance(arm, list) else arm
         notes = [np.array(note[..., 0]) for note in self._round_state.notes(seen, repeated(arm))]
+        if self._in_place and self._round_state.played_arm_only and isinstance(arm, int):
+            notes = [of_arm(note, arm) if note.dtype == ENTRY else note for note in notes]
         if supports(self._agent, SupportsPendingPlays):
             self._agent.played(t, repeated(arm))
         self.t = t
@@ -115,7 +123,9 @@ class ServedAgent:
         if requests.absent is None:
             return
         absence = self._without()
-        if self.problem.n_places is not None and len(requests):
+        if self.problem.context is not None and self.problem.context.sparse and self.problem.context.per_arm:
+            check_pools(self.problem, requests.contexts, requests.absent)
+        elif self.problem.n_places is not None and len(requests):
             seen = next(iter(requests))
             for absent in np.unique(requests.absent, axis=0):
                 absence.choose(self._agent, self.t + 1, seen, absent)
@@ -144,7 +154,7 @@ class ServedAgent:
         n = len(requests)
         contexts = requests.contexts
         self._check_absent(requests)
-        if self._bulk is None or contexts is None or not self._bulk.chooses(n):
+        if self._bulk is None or not isinstance(contexts, np.ndarray) or not self._bulk.chooses(n):
             chosen = [self._choose(seen, None, requests.absent_in(i)) for i, seen in enumerate(requests)]
             arms = np.array(chosen, dtype=np.int64)
             return arms if self.problem.n_places is None else arms.reshape(-1, self.problem.n_places)
@@ -171,7 +181,8 @@ class ServedAgent:
         """Play rounds with the given arms, and learn from each at once."""
         n = len(requests)
         contexts = requests.contexts
-        if self._bulk is None or contexts is None or not self._bulk.learns(n):
+        check_pools(self.problem, contexts, None, arms)
+        if self._bulk is None or not isinstance(contexts, np.ndarray) or not self._bulk.learns(n):
             for seen, arm, reward, shown, paid in zip(requests, arms, *outcomes, strict=True):
                 self._choose(seen, arm)
                 self._learn(self.t, reward, shown, paid)
@@ -189,8 +200,14 @@ class ServedAgent:
             draws = 1
         self._check_absent(requests)
         t = self.t + 1
-        if self._bulk is not None and requests.contexts is not None and self._bulk.chooses(len(requests) * draws):
-            return self._bulk.probabilities(self.problem, t, requests.contexts, requests.absent, draws)
+        contexts = requests.contexts
+        if self._bulk is not None and isinstance(contexts, np.ndarray) and self._bulk.chooses(len(requests) * draws):
+            return self._bulk.probabilities(self.problem, t, contexts, requests.absent, draws)
+        if self._in_place and Abilities.of(self._agent).drawn_from:
+            self._reminded = True  # it is asked about other rounds than the last
+            found = Chances(self._agent, streams).of_each(t, requests, self.problem.n_arms, draws, self._without())
+            self._without().clear()
+            return found
         _, asked = self._copied(streams)
         absence = None
         if requests.absent is not None:

@@ -66,6 +66,11 @@ def without_identifiers(
     return features, " ".join(notes) or None
 
 
+def numeric_ids(table: Table, names: Sequence[str]) -> list[str]:
+    """Return the columns of whole numbers that are called an id, such as user_id: hashing takes them as words."""
+    return [name for name in names if ID_NAME.fullmatch(phrase(name)) and _holds_whole_numbers(table.frame[name])]
+
+
 def counts_up(column: Any) -> bool:
     """Whether a long column rises by 1 in every row, from any start."""
     return len(column) > FEW_ROWS and _holds_whole_numbers(column) and bool((np.diff(column.to_numpy()) == 1).all())

@@ -14,9 +14,10 @@ import numpy as np
 
 from ...errors import BadParameter
 from ...numerics.sparse_rows import MOST_FEATURES, SHARED, SparseRows
-from .events import Feature
+from .events import Arm, Feature
 from .hashing import index_of_name
 from .table import as_text
+from .wabbit import features_in, parts_of_block
 
 Named = Iterable[tuple[Any, float]]  # names or indices, with their values
 
@@ -35,8 +36,8 @@ def named_in_dict(features: Mapping[Any, Any], namespace: str = "") -> Iterator[
                 yield name, float(value)
         elif isinstance(value, Mapping):
             yield from named_in_dict(value, str(key))
-        elif isinstance(value, list | tuple | set | np.ndarray):
-            for i, item in enumerate(value):
+        elif isinstance(value, list | tuple | np.ndarray):
+            for i, item in enumerate(value):  # words keep no position
                 yield from named_in_dict({key if isinstance(item, str) else f"{key} {i}": item}, namespace)
         elif value is not None:
             raise BadParameter(
@@ -52,6 +53,29 @@ def named_in_wabbit(features: Iterable[Feature]) -> Iterator[tuple[str, float]]:
             yield f"{name}={as_text(value)}", 1.0
         else:
             yield name, float(value)
+
+
+def named_in_request(text: str, per_arm: bool) -> tuple[Named, list[Named]]:
+    """Return the features of the round and of each arm in an example of Vowpal Wabbit. Its label is ignored."""
+    lines = [(number, line) for number, line in enumerate(text.splitlines(), start=1) if line.strip()]
+    if not per_arm and len(lines) > 1:
+        raise BadParameter("context has a line for each arm, but the problem does not: declare Context(per_arm=True)")
+    try:
+        if not per_arm:
+            return named_in_wabbit(features_in(text.partition("|")[2])), []
+        shared, arms, _ = parts_of_block(lines)
+    except ValueError as error:
+        raise BadParameter(f"context is no example of Vowpal Wabbit: {error}") from None
+    return named_in_wabbit(shared), named_in_pool(arms)
+
+
+def named_in_pool(arms: Iterable[Arm]) -> list[Named]:
+    """Return the features of each arm. One that has none is known by its tag, or else by its position."""
+    pool: list[Named] = []
+    for position, arm in enumerate(arms):
+        features = [(name, value) for name, value in named_in_wabbit(arm.features) if value != 0]
+        pool.append(features or [(f"id={arm.tag or position}", 1.0)])
+    return pool
 
 
 class RowBuilder:

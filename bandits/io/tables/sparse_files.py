@@ -5,7 +5,7 @@ from __future__ import annotations
 import io
 import re
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -19,7 +19,7 @@ from .formats import Raw, unpacked
 from .frames import digest_of, path_in_cache
 from .libsvm import LABEL, SAMPLE, is_libsvm, matrix_of_libsvm
 from .logs import events_of
-from .named_features import Named, RowBuilder, named_in_wabbit
+from .named_features import RowBuilder, named_in_pool, named_in_wabbit
 from .table import Schema, Table
 from .wabbit import features_in
 
@@ -100,6 +100,13 @@ def _read_multiclass(path: str, content: bytes) -> SparseFile:
     return SparseFile(_label_table(path, labels), builder.rows())
 
 
+def has_events(path: str) -> bool:
+    """Whether `read_events` can read a file."""
+    content = checked_content(path, None)
+    with reading(path):
+        return events_of(unpacked(content)) is not None
+
+
 def read_events(path: str, digest: str | None = None) -> SparseFile | None:
     """Read a log of Vowpal Wabbit or Yahoo with all its events and features; None for any other file.
 
@@ -117,7 +124,7 @@ def read_events(path: str, digest: str | None = None) -> SparseFile | None:
         outcomes = []
         for event in _with_pools(read, skipped):
             shared = (feature for feature in event.context if feature[:2] != ("", "Timestamp"))
-            builder.add(named_in_wabbit(shared), [_features_of(arm, k) for k, arm in enumerate(event.arms)])
+            builder.add(named_in_wabbit(shared), named_in_pool(event.arms))
             outcomes.append((event.shown, event.outcome, event.propensity, event.pdrop))
         if not outcomes:
             raise ValueError("the log has no event with both an action and an outcome")
@@ -129,7 +136,7 @@ def read_events(path: str, digest: str | None = None) -> SparseFile | None:
         return SparseFile(table, builder.rows()[kept])
 
 
-def _with_pools(read: Any, skipped: Counter[str]) -> Iterator[Event]:
+def _with_pools(read: Callable[[], Iterator[Event | str]], skipped: Counter[str]) -> Iterator[Event]:
     """Yield the usable events, and count the others. If any has a pool, all get one, and show a position in it."""
     names: set[str] = set()
     has_pools = False
@@ -145,11 +152,6 @@ def _with_pools(read: Any, skipped: Counter[str]) -> Iterator[Event]:
             continue
         if has_pools and isinstance(event.shown, str):
             arms = tuple(event.arms or all_arms)
-            event = event._replace(arms=arms, shown=[arm.tag for arm in arms].index(event.shown))
-        yield event
-
-
-def _features_of(arm: Arm, position: int) -> Named:
-    """The features of an arm. One that has none is known by its tag, or else by its position."""
-    features = [(name, value) for name, value in named_in_wabbit(arm.features) if value != 0]
-    return features or [(f"id={arm.tag or position}", 1.0)]
+            yield event._replace(arms=arms, shown=[arm.tag for arm in arms].index(event.shown))
+        else:
+            yield event

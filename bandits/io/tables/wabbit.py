@@ -93,7 +93,8 @@ def _event_of_line(line: Line) -> Event | str:
     return Event(features_in(line[1].partition("|")[2]), arm, cost, probability, arms)
 
 
-def _event_of_block(block: Sequence[Line]) -> Event | str:
+def parts_of_block(block: Sequence[Line]) -> tuple[list[Feature], list[Arm], list[tuple[int, float, float]]]:
+    """Return the shared features of an event with a line for each arm, its arms, and its labels."""
     context: list[Feature] = []
     arms: list[Arm] = []
     shown: list[tuple[int, float, float]] = []
@@ -105,6 +106,11 @@ def _event_of_block(block: Sequence[Line]) -> Event | str:
         _, labels, tag = _head(line)
         shown += [(len(arms), cost, probability) for _, cost, probability in labels]
         arms.append(Arm(tuple(features), tag))
+    return context, arms, shown
+
+
+def _event_of_block(block: Sequence[Line]) -> Event | str:
+    context, arms, shown = parts_of_block(block)
     if not shown:
         return UNLABELLED
     index, cost, probability = _single_label(shown, block[0])

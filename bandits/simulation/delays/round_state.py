@@ -22,13 +22,16 @@ class RoundState:
     Args:
         agent: The agent.
         problem: The problem that it plays.
+
+    Attributes:
+        played_arm_only: Whether the agent learns from the entries of the played arm alone.
     """
 
     def __init__(self, agent: Agent, problem: Problem) -> None:
         self._agent = agent
         self._n_arms = problem.n_arms
         can = Abilities.of(agent)
-        self._played_arm_only = can.remembers_played_arm_only
+        self.played_arm_only = can.remembers_played_arm_only
         self._names = can.remembers
         if self._names is None and problem.context is None:
             self._names = ()
@@ -50,7 +53,7 @@ class RoundState:
         if self._names is None:
             return [context]
         notes = [getattr(holder, name) for holder, name in self._where]
-        if action is None or not self._played_arm_only:
+        if action is None or not self.played_arm_only:
             return notes
         return [self._of_arm(note, action) for note in notes]
 

@@ -1,0 +1,79 @@
+"""A click log with sparse contexts: all events of a log of Vowpal Wabbit, or a table with its words hashed."""
+
+from __future__ import annotations
+
+from functools import lru_cache
+from typing import NamedTuple
+
+from bandits.io.tables.files import is_file, read_table
+from bandits.io.tables.hashing import HASHING
+from bandits.io.tables.sparse_files import read_events
+from bandits.protocol import IntArray
+from bandits.text.wording import some
+
+from ._click_features import MOST_WORDS, as_numbers, reason_to_leave_out
+from ._clicks import ClickLog, log_of_table, roles_of
+from ._features import Encoding, words_of
+from ._forms import Features, hashed_features, hashed_kinds, sparse_features
+
+__all__ = ["HashedLog", "hashed_log"]
+
+
+class HashedLog(NamedTuple):
+    """A log of n rows.
+
+    Attributes:
+        log: Its arms and rewards, and the few dense features of its reward model.
+        features: Its sparse contexts.
+        position: The position of the arm shown in each row's pool, (n,); None if the arms have no features.
+    """
+
+    log: ClickLog
+    features: Features
+    position: IntArray | None = None
+
+
+@lru_cache(maxsize=4)
+def hashed_log(
+    data: str,
+    action: str,
+    reward: str,
+    propensity: str | None,
+    features: tuple[str, ...] | None,
+    digest: str | None,
+    decimal: str | None,
+    changing_pool: bool,
+) -> HashedLog:
+    """Read a log; the arguments are those of `Logged`."""
+    if not is_file(data):
+        raise ValueError(f"encoder='hashing' needs a file or a data frame as data, got '{data}'")
+    if (events := read_events(data, digest)) is not None:
+        if features is not None:
+            raise ValueError(f"encoder='hashing' takes all features of the events in {data}: leave out features")
+        made = sparse_features(data, events.rows)
+        pooled = made.context.per_arm
+        log = log_of_table(events.table, action, reward, propensity, (), changing_pool or pooled)
+        return HashedLog(log, made, events.table.frame["action"].to_numpy("int64") if pooled else None)
+
+    table = read_table(data, digest, decimal)
+    roles = roles_of(table, action, reward, propensity)
+    left_out = {}
+    if features is None:
+        rewards = table.numbers(roles[1], "rewards")
+        reasons = {name: reason_to_leave_out(table, name, rewards, hashing=True) for name in table.others(*roles)}
+        left_out = {name: reason for name, reason in reasons.items() if reason}
+        features = tuple(name for name in reasons if name not in left_out)
+        few = None
+    else:
+        features = tuple(map(table.find, features))
+        few = features
+    without_times = [name for name in features if table.times(name) is None]
+    kinds = hashed_kinds(table, without_times, Encoding(encoder=HASHING))
+    numbers = [as_numbers(table, name, table.column(name)) for name in features if name not in kinds]
+    raw = [part for column in numbers for parts in column.values() for part in parts.items()]
+    made = hashed_features(data, raw, {name: words_of(table, name) for name in kinds}, kinds, "all")
+    if left_out:
+        made = made._replace(note=f"{made.note} Left out: {some([f'{n} ({r})' for n, r in left_out.items()], 'and')}.")
+    if few is not None:
+        few = tuple(name for name in few if name not in kinds or table.column(name).nunique() <= MOST_WORDS)
+    return HashedLog(log_of_table(table, action, reward, propensity, few, changing_pool), made)

@@ -1,0 +1,138 @@
+"""`hashed_ucb` against its formulas with a dict of weights, and on sparse tables."""
+
+from __future__ import annotations
+
+import math
+from collections import defaultdict
+
+import numpy as np
+import pytest
+from agent_rules import cell_of, same_in_two_batches
+from scipy import sparse
+
+from bandits import Context, Feedback, Policy, Problem, Streams, agent, environment
+from bandits.agents.contextual._stack import restack
+from bandits.agents.contextual.hashed_ucb import HashedUCB
+from bandits.numerics.sparse_rows import SparseRows
+from bandits.simulation.delays.queues import _bits, _value
+
+MODELS = ((0.1, 0.0), (3.0, 0.0), (3.0, 0.5), (30.0, 0.5))  # variances of the noise and of a shared weight
+
+
+class Slow:
+    """The formulas of the module's docstring for one replication, without hashing."""
+
+    def __init__(self) -> None:
+        self.mean = defaultdict(float)
+        self.variance = {}
+        self.rewards = []
+        self.unit = np.zeros(4)
+        self.products = np.zeros((4, 4, 1))
+        self.stack = np.full((4, 1), 0.25)
+
+    def features(self, e, x, z):
+        """Each weight of model e with its feature and its prior variance."""
+        x = {j: value / math.hypot(*x.values()) for j, value in x.items()} | {"constant": math.sqrt(0.05)}
+        crossed = [((e, j, k), x[j] * z[k] / math.hypot(*z.values()), 1.0) for j in x for k in z]
+        return crossed, [((e, "level"), 1.0, 10.0), *(((e, j), x[j], MODELS[e][1]) for j in x)]
+
+    def moments(self, features):
+        mean = sum(self.mean[key] * u for key, u, _ in features)
+        return mean, sum(self.variance.get(key, prior) * u * u for key, u, prior in features)
+
+    def score(self, x, z):
+        moments = [self.moments(self.features(e, x, z)[0]) for e in range(4)]
+        return sum(self.stack[e, 0] * (m + math.sqrt(self.unit[e] * v)) for e, (m, v) in enumerate(moments))
+
+    def learn(self, x, z, reward):
+        self.rewards.append(reward)
+        errors = np.empty(4)
+        for e in range(4):
+            features = [weight for part in self.features(e, x, z) for weight in part]
+            mean, variance = self.moments(features)
+            errors[e] = reward - self.rewards[0] - mean
+            spread = MODELS[e][0] + variance
+            self.unit[e] += (errors[e] ** 2 / spread - self.unit[e]) / len(self.rewards)
+            for key, u, prior in features:
+                v = self.variance.get(key, prior)
+                self.mean[key] += v * u * errors[e] / spread
+                self.variance[key] = v - (v * u) ** 2 / spread
+        restack(errors, float(len(self.rewards)), self.products, self.stack, 0)
+
+
+def test_it_plays_the_largest_bound_of_its_formulas_while_its_table_grows():
+    random = np.random.default_rng(0)
+    problem = Problem(n_arms=4, context=Context(n_features=2**32, per_arm=True, sparse=True))
+    player = HashedUCB(problem, Streams(0, 2), bits=30)
+    slow = Slow()
+
+    def some(n, of):
+        return dict(zip(random.choice(of, n, replace=False).tolist(), random.normal(size=n), strict=True))
+
+    for t in range(1, 101):
+        x = some(4, 60)
+        pool = [some(2, 12) for _ in range(random.integers(2, 5))]
+        entries = [(arm, *entry) for arm, part in enumerate([x, *pool], start=-1) for entry in part.items()]
+        arms, indices, values = zip(*entries, strict=True)
+        row = SparseRows.of_entries((1, 2**32), [0] * len(arms), indices, values, arms)[0]
+        action = player.act(t, np.stack([row, row], axis=1))
+        scores = [slow.score(x, z) for z in pool]
+        assert scores[action[0]] == pytest.approx(max(scores), abs=1e-5)
+        reward = 3.0 + sum(pool[action[0]].values()) + random.normal()
+        player.update(t, action[[0, 0]], Feedback(np.full(2, reward), np.zeros(2)))
+        slow.learn(x, pool[action[0]], reward)
+    assert player.stack[:, 0] == pytest.approx(slow.stack[:, 0], abs=1e-4)
+    assert player.unit[:, 0] == pytest.approx(slow.unit, rel=1e-5)
+    assert player.weights.n_filled[0] == (len(slow.variance) - 4) / 4 > 512  # a row for each pair, and no more
+
+
+def topics(n_rows=400, n_features=10**6, seed=0):
+    """Rows with one of ten words of their class, and 0 to 5 of any other."""
+    random = np.random.default_rng(seed)
+    y = random.integers(0, 3, n_rows)
+    noise = np.repeat(np.arange(n_rows), random.integers(0, 6, n_rows))
+    rows = np.append(np.arange(n_rows), noise)
+    columns = np.append(10 * y + random.integers(0, 10, n_rows), random.integers(30, n_features, len(noise)))
+    return sparse.csr_array((np.ones(len(rows)), (rows, columns)), shape=(n_rows, n_features)), y
+
+
+def test_it_learns_among_a_million_features_and_saves_only_what_it_has_seen(tmp_path):
+    x, y = topics()
+    table = environment("classification", data=(x, y), replacement=False)
+    policy = Policy(agent("hashed_ucb"), table)
+    policy.play(table, 400)
+    policy.save(tmp_path / "policy.npz")
+    assert (tmp_path / "policy.npz").stat().st_size < 200_000
+    new, right = topics(100, seed=1)
+    assert (Policy.load(tmp_path / "policy.npz").act_many(new).arm == right).mean() > 0.95
+
+
+@pytest.mark.parametrize("late", [{}, {"delay": 3}, {"delay": [1, 4]}, {"batch_every": 4}])
+def test_bits_do_not_depend_on_the_batch(late):
+    same_in_two_batches(cell_of(environment("classification", data=topics(), **late), agent("hashed_ucb", bits=8)))
+
+
+def test_a_late_reward_meets_its_own_context():
+    """The queue of random delays packs a context into words, and moves them between lanes."""
+    context = np.stack([SparseRows.of_matrix(np.array([[0.5, 0.0, b + 1.0]]))[0] for b in range(3)], axis=1)
+    assert (_value(_bits(context)[:, ::-1], context.dtype) == context[:, ::-1]).all()
+
+
+def test_a_full_table_shares_weights_and_grows_no_more():
+    env = environment("classification", data=topics()).build(Streams(0, 2))
+    player = HashedUCB(env.problem, Streams(0, 2), bits=11)
+    for t in range(1, 1001):
+        action = player.act(t, env.observe(t))
+        player.update(t, action, env.step(t, action))
+    assert len(player.weights.keys) == 2048
+    assert (player.weights.n_filled > 1024).all()
+
+
+def test_epsilon_gives_every_available_arm_a_propensity():
+    problem = Problem(n_arms=4, context=Context(n_features=2, per_arm=False))
+    policy = Policy(agent("hashed_ucb", epsilon=0.3), problem)
+    assert policy.probabilities([1.0, 0.0]) == pytest.approx([0.25] * 4)
+    policy.learn(np.tile([1.0, 0.0], (40, 1)), np.arange(40) % 4, np.arange(40) % 4 == 2)
+    assert policy.probabilities([1.0, 0.0], absent=[0]) == pytest.approx([0.0, 0.1, 0.8, 0.1])
+    arms = policy.act_many(np.tile([1.0, 0.0], (400, 1)), absent=[0]).arm
+    assert np.bincount(arms) / 400 == pytest.approx([0.0, 0.1, 0.8, 0.1], abs=0.06)

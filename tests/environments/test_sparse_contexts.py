@@ -1,0 +1,142 @@
+"""Sparse contexts of tables, matrices, files and logs."""
+
+from __future__ import annotations
+
+import numpy as np
+import pandas as pd
+import pytest
+from scipy import sparse
+
+from bandits import Streams, agent, environment
+from bandits.errors import BadParameter, UnsupportedProblem
+from bandits.io.tables.hashing import index_of_name, words_in
+from bandits.simulation.cell import Cell
+from bandits.simulation.job import SimulationJob
+
+HASHED = agent("hashed_ucb")
+
+
+@pytest.fixture(autouse=True)
+def _in_a_folder_of_its_own(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def built(spec, player=HASHED):
+    """The environment as it is once the agent has been built."""
+    cell = Cell(spec, player, 0, (1,), 2)
+    env = cell.build_environment(Streams(0, 2))
+    cell.build_agent(env, Streams(0, 2))
+    return env
+
+
+def rows_of(spec, n):
+    """The features by index of each of a table's n rows, as one pass shows them."""
+    env = built(spec)
+    rows = {}
+    for t in range(1, n + 1):
+        entries = env.observe(t)[:, 0]
+        rows[env.row[0]] = {index: value for _, index, value in entries.tolist() if value}
+    return [rows[i] for i in range(n)]
+
+
+def named(*names):
+    return dict.fromkeys(map(index_of_name, names), 1.0)
+
+
+def test_the_hash_and_the_words_never_change():
+    assert index_of_name("town=Graz") == 1976444084
+    assert [*words_in("Win £100, win NOW! 你好")] == ["win", "£", "100", ",", "now", "!", "你", "好"]
+
+
+def test_hashing_keeps_zeros_and_makes_a_feature_of_each_word():
+    frame = pd.DataFrame(
+        {
+            "note": ["Call me", "me too", "call call now", ""],
+            "town": ["Graz", "Linz", "Graz", "Graz"],
+            "user_id": [7, 8, 9, 7],
+            "age": [20, 40, 20, 40],
+            "gain": [0, 0, 300, 0],
+            "y": [0, 1, 0, 1],
+        }
+    )
+    spec = environment("classification", data=frame, label="y", encoder="hashing", replacement=False)
+    assert rows_of(spec, 4) == [
+        {0: -1.0} | named("note=call", "note=me", "town=Graz", "user_id=7"),
+        {0: 1.0} | named("note=me", "note=too", "town=Linz", "user_id=8"),
+        {0: -1.0, 1: 1.0} | named("note=call", "note=now", "town=Graz", "user_id=9"),
+        {0: 1.0} | named("town=Graz", "user_id=7"),
+    ]
+    assert built(spec).note == "Sparse features; hashed: town and user_id; hashed word by word: note."
+    assert not built(spec, agent("linucb_auto")).problem.context.sparse
+
+
+def test_a_small_matrix_is_dense_for_a_linear_agent_and_sparse_for_a_sparse_one():
+    x = np.array([[0, 0.5, 0], [0.25, 0, 0], [0, 0, 0], [0, 0, 1]])
+    spec = environment("classification", data=(sparse.csr_array(x), [0, 1, 0, 1]), replacement=False)
+    assert spec.identity == environment("classification", data=(x, [0, 1, 0, 1]), replacement=False).identity
+    assert rows_of(spec, 4) == [{1: 0.5}, {0: 0.25}, {}, {2: 1.0}]
+    env = built(spec)
+    env.show_contexts("dense")  # as when an experiment is planned
+    assert (env.observe(1) == built(spec, agent("linucb_auto")).observe(1)).all()
+
+
+def test_a_wide_matrix_refuses_dense_agents_but_not_controls():
+    x = sparse.coo_array(([1.0, 2.0, 3.0], ([0, 1, 1], [5, 999_999, 999_999])), shape=(2, 10**6))
+    spec = environment("classification", data=(x, ["a", "b"]), replacement=False)
+    assert rows_of(spec, 2) == [{5: 1.0}, {999_999: 5.0}]
+    assert built(spec, agent("uniform")).problem.arm_names == ("a", "b")
+    with pytest.raises(UnsupportedProblem, match="needs dense contexts, but these are sparse: use hashed_ucb"):
+        built(spec, agent("linucb_auto"))
+    x.data[0] = np.nan
+    with pytest.raises(BadParameter, match="row 1 has the value nan, expected finite"):
+        built(environment("classification", data=(x, ["a", "b"])))
+
+
+def test_dicts_and_files_give_their_features(tmp_path):
+    (tmp_path / "a.vw").write_text("1 |user town=Graz age:0.5\n2 'tag| free free\n")
+    (tmp_path / "a.svm").write_text("1 3:0.5 999999:1\n-1 2:1 3:2\n")
+    dicts = [{"user": {"town": "Graz", "age": 0.5}, "gap": None}, {"free": 2}]
+    expected = [named("user^town=Graz") | {index_of_name("user^age"): 0.5}, {index_of_name("free"): 2.0}]
+    assert rows_of(environment("classification", data="a.vw", replacement=False), 2) == expected
+    assert (
+        rows_of(environment("classification", data=(dicts, [1, 2]), encoder="hashing", replacement=False), 2)
+        == expected
+    )
+    pytest.importorskip("sklearn")
+    libsvm = environment("classification", data="a.svm", replacement=False)
+    assert rows_of(libsvm, 2) == [{3: 0.5, 999_999: 1.0}, {2: 1.0, 3: 2.0}]
+    assert built(libsvm, agent("linucb_auto")).problem.context.n_features == 4
+
+
+def mean_reward(spec, player, rounds):
+    return np.mean(SimulationJob(Cell(spec, player, 0, (rounds,), 4)).run(0, 4)["reward"].to_numpy()) / rounds
+
+
+def test_scores_and_logs_of_texts():
+    random = np.random.default_rng(0)
+    topic = random.integers(0, 2, 600)
+    shown = random.integers(0, 2, 600)
+    text = [f"ticket {i} on {('bills', 'login')[k]}" for i, k in enumerate(topic)]
+    frame = pd.DataFrame({"text": text, "a": 1 - topic, "b": topic})
+    scored = environment("scored", data=frame, scores=["a", "b"], features=["text"], encoder="hashing")
+    assert mean_reward(scored, HASHED, 200) > 0.9
+    log = pd.DataFrame({"text": text, "action": shown, "reward": 1 * (shown == topic), "propensity": 0.5})
+    assert mean_reward(environment("logged", data=log, encoder="hashing"), HASHED, 200) > 0.9
+
+
+def test_replay_gives_each_event_its_own_pool(tmp_path):
+    """Every article is new. One of 2 or 4 has the reader's topic, so uniform play earns (1/2 + 1/4) / 2."""
+    random = np.random.default_rng(0)
+    events = []
+    for i in range(2400):
+        topics = random.permutation(4)[: random.choice([2, 4])]
+        liked = random.choice(topics)
+        shown = random.integers(len(topics))
+        labels = [f"0:{-int(k == liked)}:{1 / len(topics)}" * int(a == shown) for a, k in enumerate(topics)]
+        arms = [f"{label} |a id{i}_{k} topic={k}" for label, k in zip(labels, topics, strict=True)]
+        events.append("\n".join([f"shared |u likes={liked}", *arms]))
+    (tmp_path / "log.vw").write_text("\n\n".join(events))
+    log = environment("logged", data="log.vw", encoder="hashing")
+    assert built(log).problem.n_arms == 4
+    assert mean_reward(log, agent("uniform"), 500) == pytest.approx(0.375, abs=0.05)
+    assert mean_reward(log, HASHED, 500) > 0.85
