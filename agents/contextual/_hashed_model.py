@@ -121,7 +121,7 @@ def score_arms(
         for i in range(n_entries(context, b)):
             entry = context[i, b]
             if 0 <= entry["arm"] < scores.size:
-                a = np.int64(entry["arm"])  # as below, so that add_moments is compiled once
+                a = entry["arm"] + 0  # 64 bits, as below, so that add_moments is compiled once
                 add_moments(keys, table, mask, b, hashes, x, 1 + entry["index"], entry["value"], moments, a)
                 lengths[a] += entry["value"] * entry["value"]
     else:

@@ -58,7 +58,7 @@ def write(path: str | os.PathLike[str], facts: Mapping[str, Any], arrays: Arrays
 
 def _is_mostly_zeros(array: NDArray[Any]) -> bool:
     """Whether an array is worth the time to compress it, as a hash table or a buffer with room to spare is."""
-    return array.nbytes >= _LARGE and 2 * np.count_nonzero(array) <= array.size
+    return array.nbytes >= _LARGE and 2 * int(np.count_nonzero(array)) <= array.size
 
 
 def read(path: str | os.PathLike[str]) -> tuple[dict[str, Any], dict[str, NDArray[Any]]]:
