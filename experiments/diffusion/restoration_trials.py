@@ -41,6 +41,7 @@ class Restore:
         steps: Steps of the sampler.
         options: Parameters of the method, such as ``{"omega": 1.0, "gamma": 0.1}``; its own defaults otherwise. A
             measurement is put back by the adjoint, but averages of blocks by the pseudo-inverse.
+        samples: Number of samples whose mean is the restoration. The controls draw nothing, and run once.
     """
 
     gpus: ClassVar = 0.25
@@ -57,12 +58,19 @@ class Restore:
         return self.method in (*CLASSICAL, "codec_ceiling", "exact")
 
     def __init__(
-        self, method: str, operator: str, sigma_y: float, steps: int, options: Mapping[str, Any] | None
+        self,
+        method: str,
+        operator: str,
+        sigma_y: float,
+        steps: int,
+        options: Mapping[str, Any] | None,
+        samples: int = 1,
     ) -> None:
         checks.choice("method", method, (*self.methods, *(OWN if "dps" in self.methods else ())))
         checks.choice("operator", operator, (*OPERATORS, *OWN_OPERATORS))
         checks.at_least("sigma_y", sigma_y, 0, most=checks.HUGE)
         checks.whole("steps", steps, 1, 1000)
+        checks.whole("samples", samples, 1, 10_000)
         if options is not None and not isinstance(options, Mapping):
             raise ValueError(f"options must be parameters of the method, such as {{'omega': 1.0}}, got {options!r}")
         options = dict(options or {})
@@ -77,6 +85,7 @@ class Restore:
         self.operator = operator
         self.sigma_y = sigma_y
         self.steps = steps
+        self.samples = 1 if self.control else samples
         if built_in and "projection" in takes:  # the adjoint of averages would make images too faint
             options.setdefault("projection", "pinv" if operator == "pool" else "adjoint")
         own = {"steps": steps, "sigma_y": sigma_y}

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from bandits import checks, register_trial
@@ -54,10 +55,12 @@ class RestoreImages(Restore):
         part: "test", or "validation" to choose parameters by.
         model_seed: Seed of the networks.
         training: Share of the recipes' training steps; less than 1 makes poor networks fast.
+        samples: Number of samples whose mean is the restoration.
     """
 
     images: ClassVar[Images]
     precision: str = "float64"
+    later_parameters: ClassVar = ("samples",)
     pooled: ClassVar = ("model_seed",)
     task: ClassVar = ("operator", "sigma_y", "part", "training")
 
@@ -71,8 +74,9 @@ class RestoreImages(Restore):
         part: str,
         model_seed: int,
         training: float,
+        samples: int = 1,
     ) -> None:
-        super().__init__(method, operator, sigma_y, steps, options)
+        super().__init__(method, operator, sigma_y, steps, options, samples)
         if part not in tuple(self.images.counts):
             raise ValueError(f"part must be 'test' or 'validation', got {part!r}")
         checks.count("model_seed", model_seed, 0)
@@ -119,7 +123,7 @@ class RestoreImages(Restore):
         from bandits.neural.methods.diffusion.inverse.controls import measured_image
         from bandits.neural.methods.diffusion.inverse.image_metrics import classifier_agreement
         from bandits.neural.methods.diffusion.inverse.operators import measure
-        from bandits.neural.methods.diffusion.inverse.restoration import operator_of, restore
+        from bandits.neural.methods.diffusion.inverse.restoration import operator_of, posterior_mean, restore
         from bandits.neural.methods.diffusion.models.data import load_images
         from bandits.neural.methods.diffusion.models.recipes import schedule_of
 
@@ -138,11 +142,11 @@ class RestoreImages(Restore):
         noise = batch.noise("sampling", dtype=dtype)
         recipe = self.images.pixel if on_pixels(self.method) else self.images.latent
         schedule = schedule_of(SETTINGS[recipe])
-        run = restore(self.method, operator, y, noise, schedule, truth=truth, **models, **self.parameters)
-        restored = run.x.clamp(-1, 1)
-        self._log(batch, run, restored, operator, truth)
+        draw = partial(restore, self.method, operator, y, noise, schedule, truth=truth, **models, **self.parameters)
+        run = posterior_mean(draw, self.samples)
+        self._log(batch, run, run.x, operator, truth)
         labels = getattr(images, f"{self.part}_labels")[chosen]
-        batch.log(self.steps, "classifier_agreement", classifier_agreement(judge, restored, labels))
+        batch.log(self.steps, "classifier_agreement", classifier_agreement(judge, run.x, labels))
         if self.method == "codec_ceiling":
             batch.log(self.steps, "truth_agreement", classifier_agreement(judge, truth, labels))
         batch.keep("measured", measured_image(operator, y))
@@ -163,6 +167,7 @@ class RestoreDigits(RestoreImages):
         part: "test", or "validation" for choosing parameters.
         model_seed: Seed of the networks.
         training: Fraction of the recipes' training steps. Less than 1 is faster but worse.
+        samples: Number of samples to average. PSNR rewards their mean, which is blurrier than one of them.
     """
 
     images: ClassVar = Images(
@@ -181,8 +186,9 @@ class RestoreDigits(RestoreImages):
         part: str = "test",
         model_seed: int = 0,
         training: float = 1.0,
+        samples: int = 1,
     ) -> None:
-        super().__init__(method, operator, sigma_y, steps, options, part, model_seed, training)
+        super().__init__(method, operator, sigma_y, steps, options, part, model_seed, training, samples)
 
 
 @register_trial("restore_mnist", source="Rout et al. (NeurIPS 2023; CVPR 2024), in small")
@@ -202,6 +208,7 @@ class RestoreMnist(RestoreImages):
         training: Fraction of the recipes' training steps. Less than 1 is faster but worse.
         precision: float32 or float64. With float64 an image does not depend on its batch, but takes three times as long
             on a CPU.
+        samples: Number of samples to average. PSNR rewards their mean, which is blurrier than one of them.
     """
 
     images: ClassVar = Images(
@@ -227,7 +234,8 @@ class RestoreMnist(RestoreImages):
         model_seed: int = 0,
         training: float = 1.0,
         precision: str = "float32",
+        samples: int = 1,
     ) -> None:
-        super().__init__(method, operator, sigma_y, steps, options, part, model_seed, training)
+        super().__init__(method, operator, sigma_y, steps, options, part, model_seed, training, samples)
         checks.choice("precision", precision, ("float32", "float64"))
         self.precision = precision

@@ -9,6 +9,8 @@ import pytest
 import torch
 from neural_models import noise
 
+from bandits import trial
+from bandits.errors import BadParameter
 from bandits.experiments.diffusion.inverse_problems import EXPERIMENT as ALL_METHODS
 from bandits.experiments.diffusion.inverse_problems import METHODS, OPERATORS
 from bandits.experiments.diffusion.psld_study import EXPERIMENT as PSLD
@@ -361,3 +363,34 @@ def test_methods_of_one_curve_call_the_network_about_equally_often(monkeypatch, 
             same = {name: declared[name] for name in ("method", "operator", "steps", "options")}
             made = run(RestoreDigits(**same, training=0.01), range(1))["nfe_forward"][0]
             assert abs(made - calls) <= 4
+
+
+# --- the mean of several samples ---
+
+
+def test_the_restoration_is_the_mean_of_clipped_samples_and_counts_all_their_evaluations(own_cache, monkeypatch):
+    drawn = []
+
+    def guess(model, operator, y, noise, schedule, *, steps):
+        drawn.append(noise.normal(*operator.in_shape))
+        return Restored(drawn[-1], drawn[-1], forward=steps, backward=1)
+
+    monkeypatch.setitem(OWN, "guess", guess)
+    batches = {samples: Batch(1, [0, 1], torch.device("cpu")) for samples in (1, 3)}
+    for samples, batch in batches.items():
+        RestoreDigits(method="guess", steps=2, training=0.0004, samples=samples).run(batch)
+    single, *three = (sample.clamp(-1, 1).numpy() for sample in drawn)
+    assert np.array_equal(batches[1].tensors["restored"], single)
+    assert np.array_equal(three[0], single) and not np.array_equal(three[1], single)
+    np.testing.assert_allclose(batches[3].tensors["restored"], np.mean(three, axis=0), atol=1e-15)
+    logged = {metric: values.tolist() for _, metric, values in batches[3].rows}
+    assert (logged["nfe_forward"], logged["nfe_backward"]) == ([6, 6], [3, 3])
+
+
+@pytest.mark.parametrize("name", ["restore_digits", "restore_mnist", "restore_photographs"])
+def test_one_sample_is_no_part_of_a_cells_identity(name):
+    needed = {"model": "folder"} if name == "restore_photographs" else {}
+    assert "samples" not in str(trial(name, samples=1, **needed).identity)
+    assert "samples" in str(trial(name, samples=2, **needed).identity)
+    with pytest.raises(BadParameter, match=r"samples .*got 0"):
+        trial(name, samples=0, **needed).build()

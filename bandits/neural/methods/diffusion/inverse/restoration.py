@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Any
 
 import torch
@@ -117,6 +118,28 @@ def restore(
         return restored
     assert latent is not None and codec is not None
     return LATENT[method](latent, codec, operator, y, noise, schedule, **parameters)
+
+
+def posterior_mean(draw: Callable[[], Restored], samples: int) -> Restored:
+    """Average restorations of one measurement, each clipped to [-1, 1], and add up their evaluations.
+
+    The posterior mean minimises the squared error, which is half that of a sample: it gains up to 3 dB of PSNR, and
+    is blurrier. The samples are drawn in turn, so that they take the memory of one.
+
+    Args:
+        draw: Returns the next sample.
+        samples: Number of samples.
+    """
+    first = draw()
+    total = first.x.clamp(-1, 1)
+    forward = first.forward
+    backward = first.backward
+    for _ in range(samples - 1):
+        sample = draw()
+        total = total + sample.x.clamp(-1, 1)
+        forward += sample.forward
+        backward += sample.backward
+    return replace(first, x=total / samples, forward=forward, backward=backward)
 
 
 class Chains(Noise):
