@@ -190,6 +190,11 @@ class Execution:
         float | None,
         Option(help="For neural trials: GPUs per worker, such as 0.25 or 2; default: as the trial declares."),
     ] = None
+    determinism: Annotated[
+        str,
+        Option(help="On a GPU: auto (deterministic kernels where there are any), strict (or else fail) or off."),
+    ] = "auto"
+    tf32: Annotated[bool, Option("--tf32", help="On a GPU: allow TF32, which is faster and less precise.")] = False
 
     def settings(self) -> Settings:
         """Return these options as the scheduler's settings, checked."""

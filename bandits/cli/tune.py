@@ -79,6 +79,8 @@ def tune(
             "ray-address": execution.ray_address,
             "device": execution.device != "auto",
             "gpus-per-job": execution.gpus_per_job,
+            "determinism": execution.determinism != "auto",
+            "tf32": execution.tf32,
             "batch": batch,
             "report": display.report,
             "keep": changes.keep,

@@ -4,16 +4,20 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 
 import numpy as np
+import pyarrow as pa
 
 from ..analysis.results.cells import contradictions
 from ..errors import PlayError, RunFolderError
-from ..io.store.parts import Part
+from ..io.store.parts import Part, facts_of
 from ..io.store.run_folder import RunFolder
+from ..scheduler.declaration import Declaration
+from ..scheduler.gpus import gpu_count
 from ..scheduler.isolated_call import IsolatedCall
-from ..scheduler.jobs import Job, Replayed
+from ..scheduler.jobs import AnyCell, Job, Replayed
 from ..scheduler.settings import Settings
 from ..version import __version__
 from .continuity import continued
@@ -78,7 +82,6 @@ def verify(
     with IsolatedCall(settings.task_timeout) as apart:
         plan = planned(experiment, apart, lenient=True)
         cells, others, _, _ = continued(folder, facts, plan)
-        jobs = {job.key: job for job in experiment.jobs(cells, settings, None)}
         for key, (label, why) in others.items():
             findings.append(Finding(key, label, [], [], 0, why=why))
             report(findings[-1])
@@ -90,7 +93,8 @@ def verify(
             damage = [*misdescribed.get(cell.key, ()), *unfit.values()]
             parts = [part for part in folder.parts(cell.key) if part.path not in unfit]
             if cell.replays or damage:
-                finding = _play_again(folder, jobs[cell.key], parts, sample, apart)
+                job_of = partial(_job_as_logged, experiment, cell, settings)
+                finding = _play_again(folder, cell, job_of, parts, sample, apart)
                 why = finding.why
                 if finding.differing and other_version and not why:
                     why = f"{begun_by(facts)} started the run: the code may have changed since then"
@@ -99,33 +103,52 @@ def verify(
     return findings
 
 
-def _play_again(folder: RunFolder, job: Job, parts: Sequence[Part], sample: int, apart: IsolatedCall) -> Finding:
+def _job_as_logged(experiment: Declaration, cell: AnyCell, settings: Settings, logged: pa.Table) -> Job:
+    """Return a cell's job, with the share of GPUs that these log rows had, as far as this machine has them."""
+    share = facts_of(logged).get("gpus")
+    if share and settings.gpus_per_job is None:
+        settings = replace(settings, gpus_per_job=min(share, max(1, gpu_count())))
+    (job,) = experiment.jobs([cell], settings, None)
+    return job
+
+
+def _play_again(
+    folder: RunFolder,
+    cell: AnyCell,
+    job_of: Callable[[pa.Table], Job],
+    parts: Sequence[Part],
+    sample: int,
+    apart: IsolatedCall,
+) -> Finding:
     """Replay a sample of a cell's finished replications, and compare them with the log.
 
     Args:
         folder: The run folder.
-        job: The cell's job.
+        cell: The cell.
+        job_of: Returns the job that replays the rows of a part.
         parts: Its undamaged parts.
         sample: Largest number of replications to replay.
         apart: Runs user code in another process.
     """
-    present = [r for part in parts for r in range(part.first, part.last + 1, job.block)]
-    chosen = _spread(present, sample) if job.cell.replays else []
+    block = getattr(cell, "block", 1)
+    present = [r for part in parts for r in range(part.first, part.last + 1, block)]
+    chosen = _spread(present, sample) if cell.replays else []
     differing = []
     tolerance = 0.0
     why = ""
     for r in chosen:
         part = next(part for part in parts if part.first <= r <= part.last)
         try:
-            replayed = apart(f"playing {job.label} again", job.replay, folder.read_part(part), r)
+            logged = folder.read_part(part)
+            replayed = apart(f"playing {cell.label} again", job_of(logged).replay, logged, r)
         except (PlayError, RunFolderError) as error:
             replayed = Replayed(False, why=str(error))
         tolerance = max(tolerance, replayed.tolerance)
         if not replayed.same:
             differing.append(r)
             why = replayed.why or why
-    missing = max(0, job.replications - len(present) * job.block)
-    return Finding(job.key, job.label, chosen, differing, missing, tolerance, why)
+    missing = max(0, cell.replications - len(present) * block)
+    return Finding(cell.key, cell.label, chosen, differing, missing, tolerance, why)
 
 
 def _spread(values: Sequence[int], most: int) -> list[int]:

@@ -8,19 +8,20 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Generator, Sequence
-from contextlib import closing, nullcontext
+from contextlib import closing
 from dataclasses import replace
-from multiprocessing.connection import wait
 
 from ..io.plugins.user_code import UserCode, user_code
 from ..text.wording import duration
+from .gpu_state import cuda_is_broken
 from .gpus import slots_of
+from .pool import NO_GPU, NextTask, result_of, run_in_pool
 from .ray_address import NoRayHere
 from .ray_backend import RayBackend
 from .settings import Settings
 from .task_queue import TaskQueue
 from .tasks import Result, Task
-from .worker import IdleWorkers, Worker, WorkerEnded
+from .worker import IdleWorkers
 
 _log = logging.getLogger(__name__)
 
@@ -49,23 +50,29 @@ def run_tasks(
 ) -> Generator[tuple[str, Result]]:
     """Run the queue, and yield each result with the name of its backend. The caller settles it with the queue.
 
-    A run that begins in this process moves to a pool once the remaining work pays for starting one.
+    A run that begins in this process moves to a pool once the remaining work pays for starting one, or once CUDA is
+    broken here.
 
     Args:
         queue: The work.
         settings: Backend and number of workers.
-        gpu_share: Share of a GPU that a task takes: on this machine there is at most one process for each share.
+        gpu_share: The largest share of a GPU that a task takes. On this machine, at most one process has each share.
         isolated: Whether to run nothing in this process; "serial" then uses one worker.
         say: Gets the lines that a user should read meanwhile.
     """
-    gpus: Sequence[str | None] = slots_of(gpu_share) or [None] * settings.worker_count
-    if settings.ray_address is None:
+    gpus = slots_of(gpu_share)
+    if gpus and settings.ray_address is None and not queue.has_cpu_jobs:
         settings = replace(settings, workers=min(settings.worker_count, len(gpus)))
 
     def next_task(after: Task | None = None) -> Task | None:
         if name == "serial" and choose_backend(settings, queue.seconds, isolated) != "serial":
             return None  # ends the serial backend; the loop below starts the pool
         return queue.next(workers, after)
+
+    def next_task_here() -> Task | None:
+        nonlocal isolated
+        isolated = gpu_share > 0 and cuda_is_broken() and user_code().travels
+        return None if isolated else next_task()
 
     while queue:
         name = choose_backend(settings, queue.seconds, isolated)
@@ -75,10 +82,12 @@ def run_tasks(
             say(_announcement(name, queue, workers))
         if name == "ray":
             results = RayBackend(workers, settings.ray_address, user_code(), say, queue.stalled).run(next_task)
-        elif name == "pool" or isolated:
-            results = _in_pool(next_task, list(gpus[:workers]), user_code(), settings.crew)
+        elif name != "pool" and not isolated:
+            results = (task.execute() for task in iter(next_task_here, None))
+        elif gpus:
+            results = run_in_pool(_sharing_gpus(queue, gpus, workers), user_code(), settings.crew)
         else:
-            results = (task.execute() for task in iter(next_task, None))
+            results = run_in_pool([(None, next_task)] * workers, user_code(), settings.crew)
         try:
             with closing(results):
                 yield from ((name, result) for result in results)
@@ -94,49 +103,24 @@ def _announcement(backend: str, queue: TaskQueue, workers: int) -> str:
     return f"{backend} backend, about {duration(queue.seconds / workers)}"
 
 
+def _sharing_gpus(queue: TaskQueue, gpus: Sequence[str], workers: int) -> list[tuple[str, NextTask]]:
+    """Return the GPUs and the source of tasks of each worker. Those beyond the GPUs' slots take jobs that need none."""
+
+    def for_gpu(after: Task | None = None) -> Task | None:
+        return queue.next(workers, after, lambda job: job.gpus > 0) or for_cpu(after)
+
+    def for_cpu(after: Task | None = None) -> Task | None:
+        return queue.next(workers, after, lambda job: not job.gpus)
+
+    with_gpus: list[tuple[str, NextTask]] = [(slot, for_gpu) for slot in gpus[:workers]]
+    return with_gpus + [(NO_GPU, for_cpu)] * (workers - len(with_gpus))
+
+
 def _in_pool(
-    next_task: Callable[..., Task | None], vacant: list[str | None], code: UserCode, crew: IdleWorkers | None
+    next_task: NextTask, gpus: list[str | None], code: UserCode, crew: IdleWorkers | None
 ) -> Generator[Result]:
-    """Run tasks in worker processes. Each starts when there is a task for it, and one that dies is replaced.
-
-    Args:
-        next_task: The next task, or None if there is none for the moment. It may get the worker's last task.
-        vacant: ``CUDA_VISIBLE_DEVICES`` of each worker that may start; None where it needs no GPU.
-        code: User code that each worker must load.
-        crew: Idle workers to take from and give back to; None to start and end them here.
-    """
-    workers: list[Worker] = []
-    with IdleWorkers() if crew is None else nullcontext(crew) as reserve:
-        try:
-            while True:
-                idle = [worker for worker in workers if worker.work is None]
-                while (idle or vacant) and (task := next_task()) is not None:
-                    if not idle:
-                        idle = [reserve.take(code, vacant.pop(0))]
-                        workers += idle
-                    idle.pop().send(task)
-                busy = {worker.connection: worker for worker in workers if worker.work is not None}
-                if not busy:
-                    return
-                for connection in wait(list(busy)):
-                    worker = busy[connection]
-                    result = _result_of(worker)
-                    if not worker.alive:
-                        workers.remove(worker)
-                        vacant.append(worker.gpu)
-                    elif result.data is not None and (task := next_task(result.task)) is not None:
-                        worker.send(task)  # it goes on while the result is written
-                    yield result
-        finally:
-            for worker in workers:
-                reserve.keep(worker)
+    """Run the tasks of one source in a pool, for `bandits._compat`."""
+    return run_in_pool([(slot, next_task) for slot in gpus], code, crew)
 
 
-def _result_of(worker: Worker) -> Result:
-    """Receive the result of a worker's task; the death of the process becomes a failed result."""
-    task = worker.work
-    try:
-        result: Result = worker.receive()
-    except WorkerEnded as end:
-        return Result(task, None, cause=str(end), details=end.traceback or None, died=not end.timed_out)
-    return replace(result, task=task)  # the queue's own object, not the copy that came back
+_result_of = result_of  # for `bandits._compat`

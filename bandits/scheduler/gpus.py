@@ -1,10 +1,47 @@
-"""GPU discovery, and sharing of GPUs between processes. Torch is imported only if it is installed."""
+"""GPU discovery, sharing of GPUs between processes, and their kernels. Torch is imported only if it is installed."""
 
 from __future__ import annotations
 
 import importlib.util
 import math
 import os
+from collections.abc import Mapping
+from dataclasses import asdict, dataclass
+from typing import Any, Literal
+
+from ..errors import UsageError
+
+Determinism = Literal["auto", "strict", "off"]
+
+
+@dataclass(frozen=True)
+class Kernels:
+    """The choice of kernels on a GPU. It has no effect on the CPU.
+
+    Attributes:
+        determinism: "auto" takes deterministic kernels, and warns of an operation that has none; "strict" fails there;
+            "off" takes the fastest kernels.
+        tf32: Whether float32 products and convolutions may round their inputs to TF32, with its 10 bits of mantissa.
+    """
+
+    determinism: Determinism = "auto"
+    tf32: bool = False
+
+    def __post_init__(self) -> None:
+        if self.determinism not in ("auto", "strict", "off"):
+            raise UsageError(f"determinism must be auto, strict or off, got '{self.determinism}'")
+
+    def as_facts(self) -> dict[str, Any]:
+        """Return the facts to store beside log rows; none for the default."""
+        return {} if self == DEFAULT_KERNELS else {"kernels": asdict(self)}
+
+    @staticmethod
+    def from_facts(facts: Mapping[str, Any]) -> Kernels:
+        """Return the choice with which log rows were computed."""
+        return Kernels(**facts.get("kernels", {}))
+
+
+DEFAULT_KERNELS = Kernels()
 
 
 def has_torch() -> bool:
@@ -49,3 +86,11 @@ def slots_of(share: float) -> list[str]:
         each = math.ceil(share)
         return [",".join(gpus[i : i + each]) for i in range(0, len(gpus) - each + 1, each)]
     return visible_gpus() * processes_per_gpu(share)  # each GPU once, before any has two
+
+
+def visible_to(share: float, slot: str) -> str:
+    """The GPUs of a slot that a job with this share sees, as ``CUDA_VISIBLE_DEVICES`` names them.
+
+    It must not see more: the ``Trainer`` of transformers, for one, multiplies its batch size by their number.
+    """
+    return ",".join(slot.split(",")[: math.ceil(share)])

@@ -13,6 +13,8 @@ from typing import Any
 from ..errors import PlayError
 from ..io.plugins.user_code import UserCode, user_code
 from .calls import Call
+from .gpus import slots_of
+from .jobs import Job
 from .progress import Progress, SilentProgress
 from .worker import Worker, WorkerEnded
 
@@ -52,7 +54,8 @@ class IsolatedCall:
 
         Args:
             what: Description of the call, for messages.
-            function: A function of a module, or a method of an object that can be pickled.
+            function: A function of a module, or a method of an object that can be pickled. The method of a job
+                sees as many GPUs as its tasks do.
             arguments: Positional arguments of the function.
 
         Raises:
@@ -60,8 +63,11 @@ class IsolatedCall:
         """
         if not self._code or not self._code.travels:
             return function(*arguments)
+        gpu = _gpus_of(function)
+        if self._worker is not None and self._worker.gpu != gpu:
+            self.end()
         if self._worker is None or not self._worker.alive:
-            self._worker = Worker(self._code)
+            self._worker = Worker(self._code, gpu)
         self._worker.send(Call(what, function, arguments, self._limit))
         if not self._worker.connection.poll(PATIENCE_S):
             self._progress.say(f"{what}: this takes a while; Ctrl-C ends it")
@@ -72,5 +78,15 @@ class IsolatedCall:
         for message in messages:
             warnings.warn(message, stacklevel=3)
         if error is not None:
+            if gpu is not None:  # CUDA may be broken there, and the failed call may have left garbage
+                self.end()
             raise error
         return value
+
+
+def _gpus_of(function: Callable[..., Any]) -> str | None:
+    """``CUDA_VISIBLE_DEVICES`` for the method of a job that takes GPUs; None for any other function."""
+    owner = getattr(function, "__self__", None)
+    if not isinstance(owner, Job):
+        return None
+    return next(iter(slots_of(owner.gpus)), None)

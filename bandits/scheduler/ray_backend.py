@@ -91,6 +91,7 @@ class RayBackend:
         process, connection = start_process(relay, address, self._workers, self._code, **environment)
         pipe = _RelayPipe(connection, address)
         capacity = running = 0
+        retiring = 0  # spoiled workers: each ends itself, perhaps with a task that is not to blame
         try:
             while True:
                 message = pipe.receive()
@@ -101,7 +102,11 @@ class RayBackend:
                     self._note_stall(address is not None and message == 0)
                 elif isinstance(message, Unfinished):
                     pipe.send_with_file(message)
+                elif message.died and retiring:
+                    retiring -= 1
+                    pipe.send(message.task)
                 else:
+                    retiring += message.spoiled
                     running -= 1
                     yield message
                 while running < capacity and (task := next_task()) is not None:

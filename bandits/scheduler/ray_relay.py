@@ -13,6 +13,7 @@ import re
 import shutil
 import signal
 import socket
+import threading
 import time
 from collections import defaultdict
 from collections.abc import Callable, Mapping
@@ -39,6 +40,9 @@ from .worker import execute_in_time
 RAY_DIED = "Ray has died, and its running tasks are lost"
 _LOOK_S = 1.0  # between two looks at the size of the cluster
 _MOST_MISSES = 10  # files that a job may ask for in vain: one that reads its own temporary files would ask for ever
+_REPLY_S = 1.0  # for a spoiled worker to send its result, before it ends
+
+_spoiled = threading.Event()  # in a worker: CUDA is broken
 
 
 @dataclass(frozen=True)
@@ -249,6 +253,8 @@ def execute_on_node(
     Returns:
         The result without its log rows, and these if it has any.
     """
+    if _spoiled.is_set():  # the driver expects this death, and sends the task again
+        os._exit(1)
     if version != __version__:
         here = f"{socket.gethostname()} has bandits {__version__}"
         return BackendLost(f"{here}, but the driver has {version}: install the same version on both"), None
@@ -261,12 +267,22 @@ def execute_on_node(
             result: Result = execute_in_time(task, code)
     except FileNeeded as needed:
         return Unfinished(task, needed.request), None
+    if result.spoiled:
+        _retire()
     if result.data is not None:
         return replace(result, data=b""), PickleBuffer(result.data)
     if files is not None and "FileNotFoundError" in (result.cause or ""):
         remedy = f"files that your own code opens are not sent to a cluster: put it on {socket.gethostname()}, too"
         result = replace(result, cause=f"{result.cause}; {remedy}")
     return result, None
+
+
+def _retire() -> None:
+    """End this worker soon, or at its next task. Ray has no call by which a task returns and ends its worker."""
+    _spoiled.set()
+    timer = threading.Timer(_REPLY_S, os._exit, (1,))
+    timer.daemon = True
+    timer.start()
 
 
 def _leave_current_folder() -> None:

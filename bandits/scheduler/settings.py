@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Literal
 
 from ..errors import UsageError
 from ..numerics.quotas import cpu_quota
-from .gpus import is_share
+from .gpus import Determinism, Kernels, is_share
 from .ray_address import check_address
 
 if TYPE_CHECKING:
@@ -40,6 +40,9 @@ class Settings:
             more, and for no limit where nothing was predicted.
         crew: Idle workers of earlier runs, to use in this one; None for new ones.
         part: (k, n) plays only the k-th of n parts of the replications of each cell, as one job of an array does.
+        determinism: On a GPU: "auto" takes deterministic kernels, and warns of an operation that has none; "strict"
+            fails there; "off" takes the fastest kernels.
+        tf32: Whether a GPU may compute float32 products and convolutions in TF32, which is faster and less precise.
     """
 
     backend: BackendName = "auto"
@@ -50,6 +53,8 @@ class Settings:
     task_timeout: float | None = None
     crew: IdleWorkers | None = None
     part: tuple[int, int] | None = None
+    determinism: Determinism = "auto"
+    tf32: bool = False
 
     def __post_init__(self) -> None:
         if self.backend not in ("auto", "serial", "pool", "ray"):
@@ -68,6 +73,12 @@ class Settings:
             raise UsageError(f"--part must be k/n with 1 <= k <= n, such as 3/10, got {self.part}")
         if self.ray_address is not None:
             check_address(self.ray_address)
+        Kernels(self.determinism)  # checks it
+
+    @property
+    def kernels(self) -> Kernels:
+        """The choice of kernels for jobs on a GPU."""
+        return Kernels(self.determinism, self.tf32)
 
     def share_of(self, cell: AnyCell) -> range:
         """The replications of a cell that are to be played: all, or those of one part. No block is cut."""

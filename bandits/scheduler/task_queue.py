@@ -11,7 +11,7 @@ from __future__ import annotations
 import logging
 import time
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
 from itertools import chain, islice, pairwise
 from threading import Event
@@ -28,6 +28,7 @@ MAX_ATTEMPTS = 3  # a task that ends its worker so often is to blame
 PATIENCE_S, PATIENCE = 3600.0, 100.0  # a task may take an hour, or so many times what was predicted
 
 Ranges = list[tuple[int, int]]  # of replications, as (first, count)
+JobFilter = Callable[[Job], bool]
 
 
 @dataclass
@@ -93,6 +94,11 @@ class TaskQueue:
         return bool(self._backlogs)
 
     @property
+    def has_cpu_jobs(self) -> bool:
+        """Whether some job takes no GPU."""
+        return any(not backlog.job.gpus for backlog in self._backlogs.values())
+
+    @property
     def guessed(self) -> bool:
         """Whether the estimate of some job is a guess."""
         return any(backlog.estimate and not backlog.estimate.measured for backlog in self._backlogs.values())
@@ -110,41 +116,45 @@ class TaskQueue:
         unknown = far + sum(backlog.estimate is None and bool(backlog.ranges) for backlog in near)
         return sum(known) + unknown * (_mean(self._measuring_s) + _mean(known + self._whole_s))
 
-    def next(self, workers: int, after: Task | None = None) -> Task | None:
+    def next(self, workers: int, after: Task | None = None, accepts: JobFilter = lambda job: True) -> Task | None:
         """Hand out the next task; None if there is none until others are done.
 
         Args:
             workers: Number of workers that share the work.
             after: The last task of the worker that asks, whose models it may still have in memory.
+            accepts: Says of a job whether that worker takes it.
         """
-        task = self._choose(workers, after)
+        task = self._choose(workers, after, accepts)
         if task is not None:
             self.running[task.key] = task, time.monotonic()
         return task
 
-    def _choose(self, workers: int, after: Task | None) -> Task | None:
+    def _choose(self, workers: int, after: Task | None, accepts: JobFilter) -> Task | None:
         """Choose by priority: retries, jobs that others wait for, all other jobs, and last attempts."""
-        if self._again:
-            return self._again.pop(0)
-        free = self._free(self._near()) or self._free(self._backlogs.values())
+        if (retry := _pop_first(self._again, accepts)) is not None:
+            return retry
+        free = self._free(self._near(), accepts) or self._free(self._backlogs.values(), accepts)
         others_wait = [backlog for backlog in free if backlog.job.key in self._required]
         nobody_waits = [backlog for backlog in free if backlog.job.key not in self._required]
         task = self._choose_of(others_wait, workers, after) or self._choose_of(nobody_waits, workers, after)
-        if task is None and self._alone and not self.running:
-            return self._alone.pop(0)
+        if task is None and not self.running:
+            return _pop_first(self._alone, accepts)
         return task
 
     def _near(self) -> list[_Backlog]:
         """Return the first `NEAR` unfinished jobs."""
         return list(islice(self._backlogs.values(), NEAR))
 
-    def _free(self, backlogs: Iterable[_Backlog]) -> list[_Backlog]:
-        """Return the jobs with unassigned replications whose dependencies are finished."""
+    def _free(self, backlogs: Iterable[_Backlog], accepts: JobFilter) -> list[_Backlog]:
+        """Return the accepted jobs with unassigned replications whose dependencies are finished."""
         held = {task.job.key for task in self._alone}  # their last attempt decides whether they go on
         return [
             backlog
             for backlog in backlogs
-            if backlog.ranges and backlog.job.key not in held and self._backlogs.keys().isdisjoint(backlog.job.requires)
+            if backlog.ranges
+            and backlog.job.key not in held
+            and self._backlogs.keys().isdisjoint(backlog.job.requires)
+            and accepts(backlog.job)
         ]
 
     def _choose_of(self, free: list[_Backlog], workers: int, after: Task | None) -> Task | None:
@@ -251,6 +261,14 @@ class TaskQueue:
         del self._backlogs[key]
         for tasks in (self._again, self._alone):
             tasks[:] = [task for task in tasks if task.job.key != key]
+
+
+def _pop_first(tasks: list[Task], accepts: JobFilter) -> Task | None:
+    """Remove and return the first task of an accepted job."""
+    for i, task in enumerate(tasks):
+        if accepts(task.job):
+            return tasks.pop(i)
+    return None
 
 
 def _mean(seconds: list[float]) -> float:

@@ -6,12 +6,13 @@ import time
 import traceback
 from collections.abc import Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ..errors import BanditsError, in_one_line
 from ..io.plugins.user_code import NOTHING, UserCode
 from ..io.store.parts import encode, identity
+from .gpu_state import cuda_is_broken, garbage_freed, memory_remedy
 from .jobs import Estimate, Job, Output
 
 _prepared: set[str] = set()  # keys of the jobs that this process has prepared
@@ -44,6 +45,14 @@ class Task:
 
     def execute(self, code: UserCode = NOTHING) -> Result:
         """Run it in this process; whatever it raises becomes a failure in words."""
+        if not self.job.gpus:
+            return self._attempt(code)
+        with garbage_freed():
+            result = self._attempt(code)
+        # Also after a success: CUDA reports errors late, and a measurement ignores them.
+        return replace(result, spoiled=cuda_is_broken())
+
+    def _attempt(self, code: UserCode) -> Result:
         try:
             code.load()
         except BanditsError as error:
@@ -73,11 +82,15 @@ class Task:
         if not isinstance(output, Output):
             output = Output(output)
         part = identity(self.job.key, self.first, self.count)
-        data = encode(output.rows, {**output.facts, **part})
+        share = {"gpus": self.job.gpus} if self.job.gpus else {}  # a replay needs as much
+        data = encode(output.rows, {**output.facts, **share, **part})
         tensors = None if output.tensors is None else encode(output.tensors, part)
         return Result(self, data, seconds=time.perf_counter() - start, tensors=tensors, facts=output.facts)
 
     def _failed(self, cause: str) -> Result:
+        remedy = memory_remedy(self.job.gpus)
+        if "out of memory" in cause and remedy not in cause:
+            cause += remedy
         return Result(self, None, cause=cause, details=traceback.format_exc())
 
 
@@ -95,6 +108,7 @@ class Result:
         facts: The job's metadata: see `Output`.
         estimate: The cost, if the task measured it.
         died: Whether the process died that ran it, for whatever reason: it may be worth another try.
+        spoiled: Whether CUDA is broken in that process now, so that it must get no further task.
     """
 
     task: Task
@@ -106,3 +120,4 @@ class Result:
     facts: Mapping[str, Any] = field(default_factory=dict)
     estimate: Estimate | None = None
     died: bool = False
+    spoiled: bool = False

@@ -1,0 +1,95 @@
+"""Worker processes with GPUs, which are stand-ins: what they see, and when they are replaced."""
+
+from __future__ import annotations
+
+import os
+
+import pytest
+import torch
+from gpu_jobs import Probe
+
+from bandits import load
+from bandits.io.plugins import load_plugin
+from bandits.runs import start, verify
+from bandits.scheduler.backends import run_tasks
+from bandits.scheduler.isolated_call import IsolatedCall
+from bandits.scheduler.settings import Settings
+from bandits.scheduler.task_queue import TaskQueue
+from bandits.scheduler.worker import Worker
+
+CALL_APART = IsolatedCall.__call__  # before `neural_fixtures` replaces it
+
+pytestmark = pytest.mark.skipif(torch.cuda.is_available(), reason="workers would take the real GPUs for the stand-in's")
+
+PLUGIN = '''
+import stand_in_cuda, torch
+from bandits import NeuralExperiment, register_trial, trial
+
+stand_in_cuda.install(gpus=2, memory=2**20)
+
+@register_trial("counting")
+class Counting:
+    """Logs the GPUs that it sees, and takes 60 % of the memory of one."""
+
+    gpus = 0.5
+    at_once = 1
+
+    def run(self, batch):
+        torch.empty(6 * 2**20 // 10, dtype=torch.uint8, device=batch.device)
+        batch.log(1, "gpus", torch.cuda.device_count())
+
+EXPERIMENT = NeuralExperiment(name="counting", trials=[trial("counting")], replications=1)
+'''
+
+
+def results_of(jobs, settings):
+    """Run jobs as one task each, and return their results by name."""
+    queue = TaskQueue([])
+    for job in jobs:
+        queue.add(job)
+    results = run_tasks(queue, settings, max(job.gpus for job in jobs), False, lambda line: None)
+    return {result.task.job.key: result for _, result in results if queue.settle(result)}
+
+
+@pytest.mark.parametrize("backend", ["serial", "pool"])
+def test_a_device_side_assert_fails_only_its_own_job(stand_in, backend):
+    jobs = [Probe("before", 1.0), Probe("guilty", 1.0, bad_index=True), Probe("after", 1.0), Probe("last", 1.0)]
+    results = results_of(jobs, Settings(backend, workers=1))
+    assert [name for name, result in results.items() if result.cause] == ["guilty"]
+    assert "device-side assert" in results["guilty"].cause
+    before, after, last = (results[name].facts["process"] for name in ("before", "after", "last"))
+    assert before != after == last
+    assert (before == os.getpid()) == (backend == "serial")
+
+
+def test_each_job_sees_only_its_own_gpus_and_jobs_without_one_use_the_other_cores(stand_in, monkeypatch):
+    jobs = [Probe("numpy", 0.0), Probe("two", 2.0), Probe("half", 0.5), Probe("numpy too", 0.0)]
+    handed_out = []
+    send = Worker.send
+    monkeypatch.setattr(Worker, "send", lambda worker, task: handed_out.append(task.job.key) or send(worker, task))
+    results = results_of(jobs, Settings("pool", workers=2))
+    assert handed_out[:2] == ["two", "numpy"], "the GPUs have room for one worker"
+    seen = {name: result.facts["visible"] for name, result in results.items()}
+    assert seen == {"numpy": "", "two": "0,1", "half": "0", "numpy too": ""}
+
+
+def test_any_job_that_runs_out_of_its_share_is_told_the_remedy(stand_in):
+    (result,) = results_of([Probe("greedy", 0.25, out_of_memory=True)], Settings("serial")).values()
+    assert result.cause.endswith("it may use only 0.25 of the GPU's memory: give --gpus-per-job 0.5")
+
+
+def test_verify_gives_a_job_the_gpus_that_the_run_gave_it(stand_in, plugin, tmp_path, monkeypatch):
+    monkeypatch.setattr(IsolatedCall, "__call__", CALL_APART)
+    experiment = load_plugin(plugin(PLUGIN, "counting.py")).EXPERIMENT
+    assert start(experiment, tmp_path / "run", Settings(gpus_per_job=1)).failures == []
+    assert load(tmp_path / "run").to_pandas("gpus")["value"].tolist() == [1]
+    (finding,) = verify(tmp_path / "run")
+    assert finding.ok, finding.why
+
+
+def test_an_isolated_call_that_breaks_cuda_does_not_fail_the_next(stand_in, plugin):
+    load_plugin(plugin(PLUGIN, "counting.py"))  # without code of a user, calls stay in this process
+    with IsolatedCall() as apart:
+        with pytest.raises(RuntimeError, match="device-side assert"):
+            CALL_APART(apart, "replaying", Probe("guilty", 1.0, bad_index=True).run, 0, 1)
+        assert CALL_APART(apart, "replaying", Probe("innocent", 1.0).run, 0, 1).facts["visible"] == "0"
