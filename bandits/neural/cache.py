@@ -12,6 +12,7 @@ import torch
 from torch import Tensor, nn
 
 from ..errors import PlayError
+from .placement import on_device
 from .randomness import randomness_kept
 from .snapshot import Snapshot
 
@@ -43,6 +44,7 @@ class ModelCache:
 
         Initial weights that ``load`` draws without a generator of its own are the same in every process. Whatever has
         ``to``, ``eval`` and ``requires_grad_``, as a `torch.nn.Module` has, is moved, set to evaluation and frozen.
+        The members of a tuple, list or dict are only moved. See `on_device` for what stays where it is.
 
         Raises:
             PlayError: Inside `restoring`, the model was changed and cannot be had as it was loaded.
@@ -147,12 +149,13 @@ class ModelCache:
 
 def models_on(device: torch.device, share: float) -> ModelCache:
     """The cache of this process for a device: half of its share of the GPU's memory, or 2 GiB on the CPU."""
-    if device.type not in _caches:
-        limit = 2 * 2**30
-        if device.type == "cuda":
-            limit = int(torch.cuda.get_device_properties(device).total_memory * min(share or 1.0, 1.0) / 2)
-        _caches[device.type] = ModelCache(limit)
-    return _caches[device.type]
+    limit = 2 * 2**30
+    if device.type == "cuda":
+        limit = int(torch.cuda.get_device_properties(device).total_memory * min(share or 1.0, 1.0) / 2)
+    models = _caches.setdefault(device.type, ModelCache(limit))
+    if device.type == "cuda":  # the last job may have had another share
+        models.limit = limit
+    return models
 
 
 def holds_models() -> bool:
@@ -189,8 +192,7 @@ def size_of(model: Any, _seen: set[int] | None = None) -> int:
 
 
 def _ready(model: Any, device: torch.device) -> Any:
-    if hasattr(model, "to"):
-        model = model.to(device)
+    model = on_device(model, device)
     if callable(getattr(model, "eval", None)):
         model.eval()
     if callable(getattr(model, "requires_grad_", None)) and not isinstance(model, Tensor):

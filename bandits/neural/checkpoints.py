@@ -9,6 +9,7 @@ from __future__ import annotations
 import hashlib
 import inspect
 import io
+import shutil
 import time
 import warnings
 from collections.abc import Collection
@@ -23,8 +24,10 @@ from ..io.plugins.files import plugins
 from ..io.plugins.user_code import user_code
 from ..io.store.cache import cache_folder, write_whole
 from ..registry import lookup
+from ..scheduler.gpus import DEFAULT_KERNELS, Kernels
 from .devices import describe
 from .early_stopping import Until
+from .placement import tensors_in
 from .randomness import put_back, states
 from .trial_cells import TrialCell
 
@@ -42,14 +45,26 @@ class Checkpoint:
         size: Number of its replications.
         device: The torch device.
         until: When the batch is stopped; a checkpoint from beyond that, which another search has left, is ignored.
+        kernels: The choice of kernels on a GPU.
+
+    Attributes:
+        folder: A folder for the checkpoints that a library writes itself. It is removed with this one.
     """
 
     def __init__(
-        self, cell: TrialCell, first: int, size: int, device: torch.device, until: Until | None = None
+        self,
+        cell: TrialCell,
+        first: int,
+        size: int,
+        device: torch.device,
+        until: Until | None = None,
+        kernels: Kernels = DEFAULT_KERNELS,
     ) -> None:
-        identity = [cell.key, first, size, describe(device), torch.__version__, _code(cell)]
+        identity: list[Any] = [cell.key, first, size, describe(device), torch.__version__, _code(cell)]
+        identity += kernels.as_facts().values()
         name = hashlib.sha256(repr(identity).encode()).hexdigest()[:16]
         self._path = cache_folder() / "trials" / f"{cell.key}-{name}.checkpoint"
+        self.folder = self._path.with_suffix(".files")
         self._device = device
         self._next = 0.0
         self._tried = False
@@ -60,15 +75,20 @@ class Checkpoint:
         """Whether it is time for another one."""
         return time.monotonic() >= self._next
 
-    def save(self, state: dict[str, Any]) -> None:
+    def save(self, state: dict[str, Any], files: str = "") -> None:
         """Write plain data and tensors, with the state of the global generators; warn if writing fails.
+
+        Args:
+            state: The data.
+            files: The name of something in `folder` without which the checkpoint is void.
 
         Raises:
             BadParameter: There is something else in it.
         """
         begun = time.monotonic()
         generators, others = states(self._device)
-        state = state | {"generators": generators, "other_generators": others}
+        devices = [tensor.get_device() for tensor in tensors_in(state)]
+        state = state | {"generators": generators, "other_generators": others, "devices": devices, "files": files}
         written = io.BytesIO()
         try:
             torch.save(state, written)
@@ -89,30 +109,54 @@ class Checkpoint:
         self._next = now + max(EVERY_S, (now - begun) / _SHARE)
 
     def load(self) -> dict[str, Any] | None:
-        """Return the last checkpoint, on the CPU, and restore the global generators; None if there is none."""
+        """Return the last checkpoint, and restore the global generators; None if there is none.
+
+        Each tensor is on the device that it was on, or on the batch's if this process has fewer GPUs.
+        """
         if not self._path.is_file():
             return None
         state: dict[str, Any] = _read(self._path)
         if self._until is not None and any(self._until.is_reached(*row) for row in state["rows"]):
             return None
+        if (files := state.pop("files", "")) and not (self.folder / files).exists():
+            return None
         put_back(state.pop("generators"), state.pop("other_generators", None))
+        for tensor, index in zip(tensors_in(state), state.pop("devices", ()), strict=False):
+            if index >= 0:  # by its data, so that a parameter stays a leaf
+                tensor.data = tensor.data.to(f"cuda:{index}" if index < torch.cuda.device_count() else self._device)
         return state
 
     def remove(self) -> None:
         """Remove this checkpoint and abandoned ones."""
-        with suppress(OSError):
-            self._path.unlink(missing_ok=True)
-            for other in self._path.parent.glob("*.checkpoint"):
+        _remove(self._path)
+        _remove(self.folder)
+        for other in _all_files():
+            with suppress(OSError):  # another process may be as quick
                 if time.time() - other.stat().st_mtime > _STALE_S:
-                    other.unlink(missing_ok=True)
+                    _remove(other)
 
 
 def remove_checkpoints(keys: Collection[str]) -> None:
     """Remove the checkpoints that these cells have on this machine."""
+    for path in _all_files():
+        if path.name.partition("-")[0] in keys:
+            _remove(path)
+
+
+def _all_files() -> list[Path]:
+    """The checkpoints on this machine, and their folders."""
+    try:
+        return [path for path in (cache_folder() / "trials").iterdir() if path.suffix in (".checkpoint", ".files")]
+    except OSError:
+        return []
+
+
+def _remove(path: Path) -> None:
     with suppress(OSError):
-        for path in (cache_folder() / "trials").glob("*.checkpoint"):
-            if path.name.partition("-")[0] in keys:
-                path.unlink(missing_ok=True)
+        if path.is_dir():
+            shutil.rmtree(path)
+        else:
+            path.unlink(missing_ok=True)
 
 
 def _read(file: Path | io.BytesIO) -> Any:

@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Literal
 from ..errors import BadParameter, UsageError
 from ..interfaces import supports
 from ..registry import entries
+from ..scheduler.gpus import DEFAULT_KERNELS
 from ..simulation.cell import LeftOut
 from ..simulation.sizes import MAX_REPLICATIONS, common, declared, whole
 from ..simulation.specs import Spec, alike, key_of, only_known, written
@@ -355,9 +356,10 @@ class NeuralExperiment:
                 need_packages(f"trial '{cell.trial.name}'", *cell.libraries)
                 device = device_for(settings, cell.gpus)
                 share = 0.0 if device == "cpu" else settings.gpus_per_job or cell.gpus
+                kernels = DEFAULT_KERNELS if device == "cpu" else settings.kernels
                 most = max(most, share)
                 requires = tuple(training.key for training in cell.trainings)
-                trials.append(TrialJob(cell, device, share, batch, requires))
+                trials.append(TrialJob(cell, device, share, batch, requires, kernels=kernels))
         where = "cuda" if most else "cpu"
         trainings: list[Job] = [TrainingJob(cell, where, most) for cell in cells if isinstance(cell, TrainingCell)]
         return trainings + trials

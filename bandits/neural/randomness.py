@@ -46,14 +46,14 @@ def put_back(generators: Sequence[Tensor], text: str | None) -> None:
 
 @contextmanager
 def randomness_kept(device: torch.device, seed: int | None = None) -> Iterator[None]:
-    """Isolate the global generators: draws and seeds inside change no later random number, on this device or the CPU.
+    """Isolate the global generators: draws and seeds inside change no later random number, on the GPUs or the CPU.
 
     Args:
         device: The device on which the block draws.
         seed: A seed for all generators; None leaves them as they are.
     """
     of_python, of_numpy = random.getstate(), np.random.get_state()  # noqa: NPY002 - trials may draw from it
-    gpus = [device] if device.type == "cuda" else []
+    gpus = range(torch.cuda.device_count()) if device.type == "cuda" else []  # a seed reaches all that are visible
     with torch.random.fork_rng(devices=gpus):
         try:
             if seed is not None:

@@ -2,7 +2,8 @@
 
 It has a shallow copy of every container and object in the model, and so its submodules, hooks, train mode and
 configuration. Tensors are copied only up to `COPIED` bytes. The others have a checksum, and are copied when their first
-gradient arrives, which is before an optimiser changes them: a large frozen model is held once.
+gradient arrives, which is before an optimiser changes them: a large frozen model is held once. Copies are kept
+in the memory of the host.
 """
 
 from __future__ import annotations
@@ -149,7 +150,7 @@ class TensorState:
     def keep(self) -> None:
         """Copy the values, unless it is too late."""
         if self.copy is None and not self.changed():
-            self.copy = self._values.clone()
+            self.copy = self._values.to("cpu", copy=True)
 
     def watch(self) -> None:
         """Until `restore`, `keep` the values when a gradient arrives."""

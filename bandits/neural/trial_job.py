@@ -23,6 +23,8 @@ import pyarrow.compute as pc
 from ..errors import BanditsError, PlayError, in_one_line
 from ..io.store.parts import encode, facts_of
 from ..scheduler.calls import collected_warnings
+from ..scheduler.gpu_state import garbage_freed, memory_remedy
+from ..scheduler.gpus import DEFAULT_KERNELS, Kernels
 from ..scheduler.jobs import Estimate, Job, Output, Replayed
 from ..scheduler.replay import compare_rows
 from .batch_tables import rows_of, set_large_folders_aside, tensors_of
@@ -56,6 +58,7 @@ class TrialJob(Job):
         batch: Replications per batch; None leaves it to the trial.
         requires: Keys of the trainings of its models.
         until: When a search stops the trial; None lets it run to its end.
+        kernels: The choice of kernels on a GPU.
     """
 
     cell: TrialCell
@@ -64,6 +67,7 @@ class TrialJob(Job):
     batch: int | None = None
     requires: tuple[str, ...] = ()
     until: Until | None = None
+    kernels: Kernels = DEFAULT_KERNELS
     preparing: ClassVar[str] = "loading"
     imports: ClassVar[str] = "bandits.neural.warm"
 
@@ -179,7 +183,7 @@ class TrialJob(Job):
         batches: list[Batch] = []
         notes: list[str] = []
         listeners = Listeners(notes) if live else None
-        with computing(device, self.gpus):
+        with computing(device, self.gpus, self.kernels):
             with collected_warnings() as warned:
                 for start, size in ranges:
                     begun = time.perf_counter()
@@ -194,6 +198,7 @@ class TrialJob(Job):
                 "batches": [[batch.replications[0], batch.size] for batch in batches],
                 "weights": sorted({weights for batch in batches for weights in batch.weights}),
                 "notes": notes,
+                **self.kernels.as_facts(),
             }
         if self.cell.libraries:
             facts["libraries"] = {name: metadata.version(name) for name in self.cell.libraries}
@@ -204,11 +209,13 @@ class TrialJob(Job):
     def replay(self, logged: pa.Table, replication: int, beside: int = 0) -> Replayed:
         """Run the batch that holds a replication again, and compare its rows.
 
-        To the bit on the same device with the same torch and libraries of the trial; within `TOLERANCE` elsewhere.
+        To the bit on the same device with the same torch and libraries of the trial; within `TOLERANCE` elsewhere, and
+        if determinism was off. It takes the kernels that the run took.
         """
         then = facts_of(logged)
         until = Until(**then["stopped"]) if "stopped" in then else None
-        job = replace(self, until=until)
+        kernels = Kernels.from_facts(then)
+        job = replace(self, until=until, kernels=kernels)
         now = job._run([(first, size) for first, size in then["batches"] if first <= replication < first + size])
         used = _by_digest(then["weights"])
         here = _by_digest(now.facts["weights"])
@@ -218,13 +225,18 @@ class TrialJob(Job):
         same_setup = all(now.facts.get(name) == then.get(name) for name in ("device", "torch", "libraries"))
         mine = pc.equal(now.rows["replication"], replication)
         rows = logged.filter(pc.equal(logged["replication"], replication)).replace_schema_metadata(None)
-        tolerance = 0.0 if same_setup else TOLERANCE
-        return compare_rows(rows, now.rows.filter(mine), tolerance)
+        tolerance = 0.0 if same_setup and kernels.determinism != "off" else TOLERANCE
+        replayed = compare_rows(rows, now.rows.filter(mine), tolerance)
+        if not replayed.same and kernels.determinism == "off":
+            return replace(replayed, why="the run had --determinism off")
+        if not replayed.same and kernels.tf32 and not same_setup:
+            return replace(replayed, why="the run had --tf32, whose rounding depends on the device")
+        return replayed
 
     def _twice(self, done: Batch) -> list[str]:
         """Run a quick batch of a user's trial again, and say what `replay` would find to differ."""
         name = self.cell.trial.name
-        if self.built_in or name in _repeated:
+        if self.built_in or name in _repeated or self.kernels.determinism == "off":
             return []
         _repeated.add(name)
         try:
@@ -256,7 +268,7 @@ class TrialJob(Job):
                 if not _out_of_memory(error):
                     raise
                 if size == 1 and not crowded:
-                    why = in_one_line(error, 120)
+                    why = in_one_line(error, 120) + memory_remedy(self.gpus)
                     raise PlayError(f"replication {first}: out of memory even with a batch of one: {why}") from error
             else:
                 yield batch
@@ -291,7 +303,7 @@ class TrialJob(Job):
         def attempt() -> Batch:
             checkpoint = None
             if listeners is not None:
-                checkpoint = Checkpoint(self.cell, first, size, device, self.until)
+                checkpoint = Checkpoint(self.cell, first, size, device, self.until, self.kernels)
             models = models_on(device, self.gpus)
             batch = Batch(
                 self.cell.seed,
@@ -318,7 +330,8 @@ class TrialJob(Job):
                 checkpoint.remove()
             return batch
 
-        return deterministic(device, attempt, self.key)
+        with garbage_freed() if device.type == "cuda" else nullcontext():
+            return deterministic(device, attempt, self.cell.trial.name, self.kernels)
 
 
 @contextmanager

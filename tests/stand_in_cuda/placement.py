@@ -40,6 +40,8 @@ class PlacementMode(TorchFunctionMode):
             return func(*args, **kwargs)
         if name in _MOVES and isinstance(args[0], Tensor) and not args[0].is_meta:
             return self._move(name, args[0], args[1:], kwargs)
+        if name == "device":
+            return func(*map(_named, args[:1]), *args[1:], **kwargs)
         if name == "get_device":
             return index_of(args[0])
         if name == "pin_memory":

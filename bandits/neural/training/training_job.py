@@ -14,7 +14,7 @@ from ...io.store.cache import cache_folder
 from ...io.store.run_folder import SCHEMA
 from ...registry import lookup
 from ...scheduler.jobs import Estimate, Job, Output, Replayed
-from ..devices import describe, torch_device
+from ..devices import computing, describe, torch_device
 from ..trial_cells import TrainingCell
 from .declared import changed
 
@@ -80,7 +80,8 @@ class TrainingJob(Job):
         training = self.cell.training
         cached = self.is_cached()
         try:
-            model = trained(training.recipe, training.seed, device, self._write_news, **training.settings)
+            with computing(device, self.gpus):
+                model = trained(training.recipe, training.seed, device, self._write_news, **training.settings)
         except BanditsError as error:
             raise PlayError(f"replication 0: {error}") from error
         finally:
