@@ -17,6 +17,7 @@ from ... import checks
 from ...errors import PlayError
 from ...io.store.parts import facts_of
 from ...scheduler.calls import collected_warnings
+from ...scheduler.gpus import DEFAULT_KERNELS, Kernels
 from ...scheduler.jobs import Estimate, Output, Replayed
 from ...simulation.job import Progress, SimulationJob
 from ...simulation.loop import MIN_LANES
@@ -45,10 +46,9 @@ def torch_job(cell: Cell, settings: Settings, gpus: float, at_once: int) -> Torc
     checks.at_least(f"gpus of {cell.agent.name}", gpus, 0)
     checks.count(f"at_once of {cell.agent.name}", at_once, 1)
     device = device_for(settings, gpus)
-    share = 0.0
-    if device == "cuda":
-        share = settings.gpus_per_job or gpus
-    return TorchJob(cell, at_once, device=device, gpus=share)
+    if device == "cpu":
+        return TorchJob(cell, at_once)
+    return TorchJob(cell, at_once, device=device, gpus=settings.gpus_per_job or gpus, kernels=settings.kernels)
 
 
 @dataclass(frozen=True)
@@ -58,11 +58,13 @@ class TorchJob(SimulationJob):
     Attributes:
         device: "cuda" or "cpu".
         gpus: Share of a GPU that a task takes.
+        kernels: The choice of kernels on a GPU.
         recorded: The batches of a log that is replayed, as (first, size); None for those between the multiples.
     """
 
     device: str = "cpu"
     gpus: float = 0.0
+    kernels: Kernels = DEFAULT_KERNELS
     recorded: tuple[tuple[int, int], ...] | None = None
     preparing: ClassVar[str] = "loading"
     imports: ClassVar[str] = "bandits.neural.agents.warm"
@@ -110,7 +112,7 @@ class TorchJob(SimulationJob):
             rows = self.rows(first, count, progress)
         batches = [list(batch) for batch in self._batches(first, count)]
         notes = [f"{self.label}: {line}" for line in warned]
-        return Output(rows, facts={**self._setup(), "batches": batches, "notes": notes})
+        return Output(rows, facts={**self._setup(), **self.kernels.as_facts(), "batches": batches, "notes": notes})
 
     def replay(self, logged: pa.Table, replication: int, beside: int = 0) -> Replayed:
         """Play the batch that holds a replication again, and compare its rows with the log, to the bit.
@@ -121,8 +123,10 @@ class TorchJob(SimulationJob):
         then = facts_of(logged)
         recorded = tuple((first, size) for first, size in then["batches"])
         end = next(first + size for first, size in recorded if first <= replication < first + size)
-        job = replace(self, recorded=recorded)
+        job = replace(self, recorded=recorded, kernels=Kernels.from_facts(then))
         replayed = SimulationJob.replay(job, logged, replication, min(beside, end - 1 - replication))
+        if not replayed.same and job.kernels.determinism == "off":
+            return replace(replayed, why="the run had --determinism off")
         if replayed.same or self._setup().items() <= then.items():
             return replayed
         return replace(
@@ -154,8 +158,8 @@ class TorchJob(SimulationJob):
         device = torch_device(self.device)
         play: Callable[[], dict[str, Any]] = partial(super()._play, first, size, *arguments, **options)
         try:
-            with computing(device, self.gpus), placed(Placement(self.device, self.gpus)):
-                return deterministic(device, play, self.cell.agent.name)
+            with computing(device, self.gpus, self.kernels), placed(Placement(self.device, self.gpus)):
+                return deterministic(device, play, self.cell.agent.name, self.kernels)
         except (PlayError, torch.OutOfMemoryError) as error:
             if not isinstance(error.__cause__ or error, torch.OutOfMemoryError):
                 raise
