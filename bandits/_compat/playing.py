@@ -12,7 +12,7 @@ from ..errors import PlayError
 from ..io.plugins.user_code import NOTHING, UserCode, user_code
 from ..numerics.arrays import IntArray
 from ..numerics.streams import Streams
-from ..scheduler import backends, ray_address
+from ..scheduler import backends, pool, ray_address
 from ..scheduler.gpus import slots_of
 from ..scheduler.ray_backend import RayBackend
 from ..scheduler.run_jobs import Outcome, _explaining_waits
@@ -53,7 +53,7 @@ class PoolBackend:
         self._gpus = [gpus[i % len(gpus)] if gpus else None for i in range(workers)]
 
     def run(self, next_task: NextTask) -> Iterator[Result]:
-        return backends._in_pool(next_task, list(self._gpus), self._code, self._crew)
+        return pool.run_in_pool([(gpus, next_task) for gpus in self._gpus], self._code, self._crew)
 
 
 def choose_backend(
@@ -92,7 +92,7 @@ def busy(self: Worker) -> bool:
 
 
 def result(self: Worker) -> Callable[[], Result]:
-    return partial(backends._result_of, self)
+    return partial(pool.result_of, self)
 
 
 def answer(self: Worker) -> Callable[[], Any]:

@@ -11,17 +11,16 @@ from collections.abc import Callable, Generator, Sequence
 from contextlib import closing
 from dataclasses import replace
 
-from ..io.plugins.user_code import UserCode, user_code
+from ..io.plugins.user_code import user_code
 from ..text.wording import duration
 from .gpu_state import cuda_is_broken
 from .gpus import slots_of
-from .pool import NO_GPU, NextTask, result_of, run_in_pool
+from .pool import NO_GPU, NextTask, run_in_pool
 from .ray_address import NoRayHere
 from .ray_backend import RayBackend
 from .settings import Settings
 from .task_queue import TaskQueue
 from .tasks import Result, Task
-from .worker import IdleWorkers
 
 _log = logging.getLogger(__name__)
 
@@ -114,13 +113,3 @@ def _sharing_gpus(queue: TaskQueue, gpus: Sequence[str], workers: int) -> list[t
 
     with_gpus: list[tuple[str, NextTask]] = [(slot, for_gpu) for slot in gpus[:workers]]
     return with_gpus + [(NO_GPU, for_cpu)] * (workers - len(with_gpus))
-
-
-def _in_pool(
-    next_task: NextTask, gpus: list[str | None], code: UserCode, crew: IdleWorkers | None
-) -> Generator[Result]:
-    """Run the tasks of one source in a pool, for `bandits._compat`."""
-    return run_in_pool([(slot, next_task) for slot in gpus], code, crew)
-
-
-_result_of = result_of  # for `bandits._compat`
