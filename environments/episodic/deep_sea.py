@@ -6,10 +6,14 @@ learns to swim left, and one that plays at random finds the treasure in one of 2
 
 In bsuite, a step to the right costs 0.01 / N, and one to the left nothing. Rewards here cannot be negative, and paying
 for the left instead adds 0.01 to every plan, which changes no regret. A reward of 0.01 / N is 1 with that probability.
-Which of the two actions leads to the right is drawn for each cell, once for a seed.
+Which of the two actions leads to the right is drawn for each cell, so that a network cannot win by a constant action.
+
+An episode that misses the treasure is bad. bsuite calls the sea solved in the first episode after which less than 80 %
+of all episodes so far were bad: see ``solved_below``.
 
 References:
-    Osband et al., "Behaviour Suite for Reinforcement Learning", arXiv:1908.03568 (2019); ``deep_sea.py`` of bsuite.
+    Osband et al., "Behaviour Suite for Reinforcement Learning", arXiv:1908.03568 (2019); ``deep_sea.py`` of bsuite,
+        and ``find_solution`` of its analysis.
 """
 
 from __future__ import annotations
@@ -18,6 +22,7 @@ import numpy as np
 
 from bandits import checks
 from bandits.numerics.streams import Streams
+from bandits.protocol import Feedback, FloatArray, IntArray
 from bandits.registry import register_environment
 
 from .mdp import MDP
@@ -32,12 +37,27 @@ class DeepSea(MDP):
     Args:
         size: Rows and columns N, and rounds of an episode.
         shuffled: Draw for each cell which action leads to the right. Else it is always action 1.
+        per_replication: Draw these actions for each replication. Else all replications of a seed share one sea, which
+            may suit an agent that generalises between cells, or not.
+        solved_below: Log the episodes until the share of bad episodes is below this; bsuite has 0.8. None: do not.
     """
 
-    examples = ({"size": 3},)
+    examples = ({"size": 3}, {"size": 3, "per_replication": True, "solved_below": 0.8})
+    later_parameters = ("per_replication", "solved_below")
 
-    def __init__(self, streams: Streams, *, size: int = 10, shuffled: bool = True) -> None:
+    def __init__(
+        self,
+        streams: Streams,
+        *,
+        size: int = 10,
+        shuffled: bool = True,
+        per_replication: bool = False,
+        solved_below: float | None = None,
+    ) -> None:
         checks.whole("size", size, 2, 50)
+        checks.within("solved_below", solved_below, "(0, 1]", "it is a share of the episodes", optional=True)
+        if per_replication and not shuffled:
+            raise ValueError("per_replication=True draws actions, but shuffled=False fixes them: leave one out")
         cells = size * size
         right = np.ones(cells, dtype=np.int64)
         if shuffled:
@@ -52,3 +72,40 @@ class DeepSea(MDP):
             rewards[cell, 1 - right[cell]] = 0.01 / size
         rewards[-1, right[-1]] = 1.0
         super().__init__(streams, transitions=transitions.tolist(), rewards=rewards.tolist(), episode=size)
+
+        self._size = size
+        self._lane = np.arange(streams.size)
+        # The table has one sea. That of a replication differs from it in the cells where its two actions are swapped.
+        self._swapped = np.zeros((cells, streams.size), dtype=np.int64)
+        if per_replication:
+            self._swapped[:] = streams.instance.uniforms(0, cells) < 0.5
+        self._last_right = right[-1]
+        self._solved_below = solved_below
+        self._bad_episodes, self._episodes_to_solve, self._solved = np.zeros((3, streams.size))
+        if solved_below is not None:
+            self.leading_metric = "episodes_to_solve"
+            self.note = "Unsolved runs count with the episodes that they played (censored): see the column solved."
+
+    def step(self, t: int, action: IntArray) -> Feedback:
+        action = action ^ self._swapped[self._state, self._lane]
+        if self._solved_below is not None and t % self._size == 0:
+            found = (self._state == len(self._swapped) - 1) & (action == self._last_right)
+            self._bad_episodes += ~found
+            self._episodes_to_solve += 1 - self._solved
+            self._solved[self._bad_episodes / (t // self._size) < self._solved_below] = 1.0
+        return super().step(t, action)
+
+    def best_action(self, t: int) -> IntArray:
+        """The action of the optimal policy, for the oracle: shape (B,)."""
+        best: IntArray = super().best_action(t) ^ self._swapped[self._state, self._lane]
+        return best
+
+    def log(self, t: int) -> dict[str, FloatArray]:
+        """Columns ``bad_episodes``, ``solved`` (0 or 1) and ``episodes_to_solve``, which counts on until then."""
+        if self._solved_below is None:
+            return {}
+        return {
+            "bad_episodes": self._bad_episodes,
+            "solved": self._solved,
+            "episodes_to_solve": self._episodes_to_solve,
+        }

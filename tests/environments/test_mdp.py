@@ -87,3 +87,41 @@ def test_the_best_plan_of_the_deep_sea_goes_right_in_each_row(seed, shuffled):
         assert (seen == 7 * (t - 1)).all(), "down the diagonal"
         feedback = sea.step(t, sea.best_action(t))
     assert (feedback.reward == 1).all()
+
+
+def path_to_the_treasure(sea: DeepSea, size: int) -> np.ndarray:
+    """The oracle's actions in one episode, (N, B); they must find the treasure."""
+    actions = []
+    for t in range(1, size + 1):
+        sea.observe(t)
+        actions.append(sea.best_action(t))
+        feedback = sea.step(t, actions[-1])
+        assert not feedback.regret.any()
+    assert feedback.reward.all()
+    return np.array(actions)
+
+
+def test_each_replication_can_have_a_deep_sea_of_its_own_in_any_batch():
+    shared = path_to_the_treasure(DeepSea(Streams(1, 400), size=6), 6)
+    assert np.unique(shared, axis=1).shape[1] == 1
+    assert set(shared[:, 0]) == {0, 1}, "no constant action wins"
+    own = path_to_the_treasure(DeepSea(Streams(1, 400), size=6, per_replication=True), 6)
+    assert np.unique(own, axis=1).shape[1] > 60, "of 64 paths"
+    alone = path_to_the_treasure(DeepSea(Streams(1, 1, first=7), size=6, per_replication=True), 6)
+    assert (alone[:, 0] == own[:, 7]).all()
+    with pytest.raises(ValueError, match="leave one out"):
+        DeepSea(Streams(1, 1), shuffled=False, per_replication=True)
+
+
+def test_the_deep_sea_is_solved_once_the_share_of_bad_episodes_is_below_the_threshold():
+    """Four bad episodes in five are not below 80 %. A solved run stays so, and an unsolved one counts on."""
+    good = np.array([[0, 0, 0, 0, 1, 1, 0, 0], [1, 0, 0, 0, 0, 0, 0, 0], [0, 0, 0, 0, 1, 0, 0, 0]]).T
+    sea = DeepSea(Streams(1, 3), size=3, per_replication=True, solved_below=0.8)
+    for t in range(1, 25):
+        sea.observe(t)
+        episode, row = divmod(t - 1, 3)
+        strays = (good[episode] == 0) & (row == episode % 3)
+        sea.step(t, sea.best_action(t) ^ strays)
+    columns = {name: values.tolist() for name, values in sea.log(24).items()}
+    assert columns == {"bad_episodes": [6, 7, 7], "solved": [1, 1, 0], "episodes_to_solve": [6, 1, 8]}
+    assert DeepSea(Streams(1, 3), size=3).log(1) == {}

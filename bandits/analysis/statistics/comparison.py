@@ -46,9 +46,11 @@ __all__ = [
 
 LARGER_IS_BETTER = frozenset(
     {"reward", "reward_per_round", "average_reward", "optimal", "fitted", "holders", "accuracy", "psnr", "ssim"}
+    | {"solved"}
 )
 SMALLER_IS_BETTER = frozenset(
     {"regret", "simple_regret", "worst_regret", "error", "lowest", "messages", "bits", "samples", "wrong", "unsolved"}
+    | {"bad_episodes", "episodes_to_solve"}
 )
 TOGETHER = 10_000  # replications: with more, one test at a time is as fast, and needs less memory
 
