@@ -17,13 +17,18 @@ from bandits.protocol import FloatArray, IntArray
 from ._hashed_weights import N_MODELS, Keys, Table, claim_row, find_row, scatter
 from ._stack import restack
 
-__all__ = ["LEVEL_VARIANCE", "learn", "rows_needed", "score_arms"]
+__all__ = ["LEVEL_VARIANCE", "TALLY_ROWS", "learn", "rows_needed", "score_arms"]
 
 # Prior variances, as multiples of that of a crossed weight.
-NOISE_VARIANCES = (0.1, 3.0, 3.0, 30.0)  # of each model
+NOISE_VARIANCES = (0.3, 0.1, 3.0, 30.0)  # of each model; the first also learns of rivals
 SHARED_VARIANCES = (0.0, 0.0, 0.5, 0.5)
 LEVEL_VARIANCE = 10.0
 CONSTANT_SQUARE = 0.05  # of the constant feature, which carries the weights of the arms' features alone
+WIDTH = 2.0  # standard deviations in the upper bound
+
+# The rows of a tally. All rewards are taken less the first one.
+COUNT, FIRST, MEAN, N_LOW, LOW = range(5)  # LOW is the mean of those rewards that were not above the MEAN before them
+TALLY_ROWS = 5
 
 _CONSTANT_INDEX = -2  # which no feature has
 
@@ -45,7 +50,7 @@ def rows_needed(context: Entries, b: int, arm: int) -> int:
     for i in range(n_entries(context, b)):
         n_shared += context[i, b]["arm"] == SHARED
         n_own += context[i, b]["arm"] == arm
-    return (n_shared + 1) * (max(n_own, 1) + 1)
+    return (n_shared + 1) * (max(n_own, 2) + 1)  # without features: those of the arm and of its rival
 
 
 @kernel
@@ -131,7 +136,7 @@ def score_arms(
     for a in range(scores.size):
         score = 0.0
         for e in range(N_MODELS):
-            score += stack[e, b] * (moments[a, e] + math.sqrt(unit[e, b] * moments[a, N_MODELS + e]))
+            score += stack[e, b] * (moments[a, e] + WIDTH * math.sqrt(unit[e, b] * moments[a, N_MODELS + e]))
         lengths[a] = math.sqrt(lengths[a])
         scores[a] = score / lengths[a] if lengths[a] > 0.0 else 0.0  # the bound is linear in the length of z
     return lengths
@@ -160,19 +165,36 @@ def arm_features(context: Entries, b: int, per_arm: bool, arm: int) -> tuple[Int
     return offsets[:n], z[:n]
 
 
+@inline
+def count_reward(tally: FloatArray, b: int, reward: float) -> bool:
+    """Add a reward, less the first one, to the tally; return whether it is above the mean of those before."""
+    is_high = reward > tally[MEAN, b]
+    tally[COUNT, b] += 1.0
+    tally[MEAN, b] += (reward - tally[MEAN, b]) / tally[COUNT, b]
+    if not is_high:
+        tally[N_LOW, b] += 1.0
+        tally[LOW, b] += (reward - tally[LOW, b]) / tally[N_LOW, b]
+    return bool(is_high)
+
+
 @kernel
 def learn(
-    context: Entries, b: int, per_arm: bool, arm: int, reward: float,
+    context: Entries, b: int, per_arm: bool, arm: int, rival: int, n_arms: int, reward: float,
     keys: Keys, table: Table, n_filled: IntArray, mask: int,
-    count: float, level: FloatArray, unit: FloatArray, products: FloatArray, stack: FloatArray,
+    tally: FloatArray, level: FloatArray, unit: FloatArray, products: FloatArray, stack: FloatArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Teach all models the ``count``-th reward, and stack them anew. The table must have room."""
+    """Teach all models a reward, and stack them anew. ``rival`` is -1 if there is none. The table must have room."""
+    if tally[COUNT, b] == 0.0:
+        tally[FIRST, b] = reward
+    reward -= tally[FIRST, b]
+    is_high = count_reward(tally, b, reward)
     hashes, x = shared_features(context, b)
     offsets, z = arm_features(context, b, per_arm, arm)
-    moments = np.zeros((2, 2 * N_MODELS))  # of the shared weights, and of the crossed ones
+    moments = np.zeros((3, 2 * N_MODELS))  # of the shared weights, of the arm's, and of its rival's
     add_moments(keys, table, mask, b, hashes, x, 0, 1.0, moments, 0)
     for k in range(z.size):
         add_moments(keys, table, mask, b, hashes, x, offsets[k], z[k], moments, 1)
+    former_level = level[0, 0, b]
 
     # A shared weight is stored with a prior variance of 1, like a crossed one, and its feature is scaled instead.
     s0, s1, s2, s3 = SHARED_VARIANCES
@@ -183,11 +205,20 @@ def learn(
         errors[e] = reward - level[0, e, b] - shared[e] * moments[0, e] - moments[1, e]
         of_weights = SHARED_VARIANCES[e] * moments[0, N_MODELS + e] + moments[1, N_MODELS + e]
         precisions[e] = 1.0 / (NOISE_VARIANCES[e] + level[1, e, b] + of_weights)
-        unit[e, b] += (errors[e] * errors[e] * precisions[e] - unit[e, b]) / count
+        unit[e, b] += (errors[e] * errors[e] * precisions[e] - unit[e, b]) / tally[COUNT, b]
         level[0, e, b] += level[1, e, b] * errors[e] * precisions[e]
         level[1, e, b] -= level[1, e, b] * level[1, e, b] * precisions[e]
-
+    restack(errors, tally[COUNT, b], products, stack, b)
     condition(keys, table, n_filled, mask, b, hashes, x, 0, shared, errors, precisions)
     for k in range(z.size):
         condition(keys, table, n_filled, mask, b, hashes, x, offsets[k], (z[k], z[k], z[k], z[k]), errors, precisions)
-    restack(errors, count, products, stack, b)
+
+    if rival < 0:
+        return
+    share = -1.0 / (n_arms - 1)  # what the arm lacks is spread over the others
+    if is_high:  # as if the rival had been played, and had got a low reward
+        add_moments(keys, table, mask, b, hashes, x, 1 + rival, 1.0, moments, 2)
+        errors[0] = tally[LOW, b] - former_level - moments[2, 0]
+        precisions[0] = 1.0 / (NOISE_VARIANCES[0] + moments[2, N_MODELS])
+        share = 1.0
+    condition(keys, table, n_filled, mask, b, hashes, x, 1 + rival, (share, 0.0, 0.0, 0.0), errors, precisions)

@@ -14,14 +14,19 @@ of which only the diagonal is kept. With the features u of the weights, and the 
 The noise is unknown, and so is whether the context moves all arms alike. Four such models therefore run side by side,
 and are stacked with weights s (`_stack.py`). The agent plays the arm with the largest
 
-    sum over models of  s (mean + sqrt(unit * sum v u^2)),        unit = mean of e^2 / S so far,
+    sum over models of  s (mean + 2 sqrt(unit * sum v u^2)),        unit = mean of e^2 / S so far,
 
 where the inner sum is over the crossed weights. Play is uniform until two rewards have differed. It does not change,
 except by rounding, if rewards are shifted or multiplied by a positive number.
 
+The first model assumes that numbered arms exclude each other, as classes do; the stack drops it where they do not. It
+also learns of the rival, the other arm with the largest bound. After a reward above the mean, the rival counts as
+played for the mean of the rewards that were not. After any other, its features count as u = -x / (K - 1).
+
 A choice takes time O(non-zeros of x times those of all arms), an update O(non-zeros of x times those of one arm).
 
-Provenance: the rule is this project's own and has no regret bound.
+Provenance: the rule is this project's own and has no regret bound. Its constants were chosen on other tables than
+those on which `benchmarks/bakeoff` measures it.
 
 References:
     [1] Graepel, Quinonero Candela, Borchert and Herbrich, "Web-Scale Bayesian Click-Through Rate Prediction for
@@ -45,7 +50,7 @@ from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._requirements import known_context
-from ._hashed_model import LEVEL_VARIANCE, learn, rows_needed, score_arms
+from ._hashed_model import LEVEL_VARIANCE, TALLY_ROWS, learn, rows_needed, score_arms
 from ._hashed_weights import N_MODELS, HashedWeights, Keys, Table
 
 __all__ = ["HashedUCB"]
@@ -87,16 +92,31 @@ def draw(scores: FloatArray, epsilon: float, uniform: float, probabilities: Floa
     return arm
 
 
+@inline
+def best_two(scores: FloatArray, first: int) -> tuple[int, int]:
+    """Return the two arms with the largest scores, or -1 for the second if K = 1. Of equal ones, ``first`` is first."""
+    leader = first
+    runner_up = -1
+    for step in range(1, scores.size):
+        a = first + step - scores.size * (first + step >= scores.size)
+        if scores[a] > scores[leader]:
+            leader, runner_up = a, leader
+        elif runner_up < 0 or scores[a] > scores[runner_up]:
+            runner_up = a
+    return leader, runner_up
+
+
 @kernel
 def choose(
     context: Entries, per_arm: bool, pooled: bool, absent: BoolArray, keys: Keys, table: Table, mask: int,
     stack: FloatArray, unit: FloatArray, epsilon: float, uniform: FloatArray, probabilities: FloatArray,
-    action: IntArray,
+    leader: IntArray, runner_up: IntArray, action: IntArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Score the arms and draw one in each lane. If arms are ``pooled``, those without entries are absent."""
     scores = np.empty(len(probabilities))
     for b in range(action.size):
         lengths = score_arms(context, b, per_arm, keys, table, mask, stack, unit, scores)
+        leader[b], runner_up[b] = best_two(scores, int(uniform[b] * scores.size))
         for a in range(scores.size):
             if absent[a, min(b, absent.shape[1] - 1)] or (pooled and lengths[a] == 0.0):
                 scores[a] = -np.inf
@@ -105,9 +125,9 @@ def choose(
 
 @kernel
 def learn_where(
-    seen: BoolArray, context: Entries, per_arm: bool, action: IntArray, reward: FloatArray,
-    keys: Keys, table: Table, n_filled: IntArray, mask: int,
-    count: FloatArray, first: FloatArray, level: FloatArray, unit: FloatArray, products: FloatArray, stack: FloatArray,
+    seen: BoolArray, context: Entries, per_arm: bool, leader: IntArray, runner_up: IntArray, n_arms: int,
+    action: IntArray, reward: FloatArray, keys: Keys, table: Table, n_filled: IntArray, mask: int,
+    tally: FloatArray, level: FloatArray, unit: FloatArray, products: FloatArray, stack: FloatArray,
 ) -> int:  # fmt: skip  # arguments in rows that belong together
     """Learn in the lanes that are ``seen``, and return 0; or, if the table is too small, return the rows it needs."""
     needed = 0
@@ -118,12 +138,10 @@ def learn_where(
         return needed
     for b in range(seen.size):
         if seen[b]:
-            count[b] += 1.0
-            if count[b] == 1.0:
-                first[b] = reward[b]
+            rival = runner_up[b] if action[b] == leader[b] else leader[b]
             learn(
-                context, b, per_arm, action[b], reward[b] - first[b], keys, table, n_filled, mask,
-                count[b], level, unit, products, stack,
+                context, b, per_arm, action[b], -1 if per_arm else rival, n_arms, reward[b],
+                keys, table, n_filled, mask, tally, level, unit, products, stack,
             )  # fmt: skip  # arguments in rows that belong together
     return 0
 
@@ -143,7 +161,7 @@ class HashedUCB:
 
     Attributes:
         weights: The shared and crossed weights.
-        count, first: The number of rewards, and the first one, which is subtracted from all, (B,).
+        tally: The number of rewards, the first one, and their means: see `_hashed_model.py`.
         level: Mean and variance of each model's level, (2, models, B).
         unit: The factor of each model's variances, (models, B); 0 while all rewards were equal.
         products, stack: Mean products of the models' errors, (models, models, B), and their weights, (models, B).
@@ -152,7 +170,7 @@ class HashedUCB:
     context_form = "sparse"
     leaves_out_arms = True
     drawn_from = "_probabilities"
-    remembers = ("_context",)
+    remembers = ("_context", "_leader", "_runner_up")
     remembers_played_arm_only = True
 
     def __init__(self, problem: Problem, streams: Streams, *, bits: int = 22, epsilon: float = 0.0) -> None:
@@ -161,8 +179,7 @@ class HashedUCB:
         context = known_context(problem)
         size = streams.size
         self.weights = HashedWeights(bits, size)
-        self.count = np.zeros(size)
-        self.first = np.zeros(size)
+        self.tally = np.zeros((TALLY_ROWS, size))
         self.level = np.zeros((2, N_MODELS, size))
         self.level[1] = LEVEL_VARIANCE
         self.unit = np.zeros((N_MODELS, size))
@@ -177,6 +194,8 @@ class HashedUCB:
         self._nobody_absent = np.zeros((problem.n_arms, 1), np.bool_)
         self._all_lanes = np.ones(size, np.bool_)
         self._probabilities = np.zeros((problem.n_arms, size))
+        self._leader = np.zeros(size, np.int64)
+        self._runner_up = np.zeros(size, np.int64)
         self._action = np.zeros(size, np.int64)
 
     @staticmethod
@@ -190,7 +209,8 @@ class HashedUCB:
         weights = self.weights
         choose(
             self._context, self._per_arm, self._pooled, absent, weights.keys, weights.table, self._mask,
-            self.stack, self.unit, self._epsilon, self._stream.uniform(t), self._probabilities, self._action,
+            self.stack, self.unit, self._epsilon, self._stream.uniform(t), self._probabilities,
+            self._leader, self._runner_up, self._action,
         )  # fmt: skip  # arguments in rows that belong together
         return self._action
 
@@ -207,8 +227,8 @@ class HashedUCB:
         """Learn where ``seen`` (B,) is true."""
         weights = self.weights
         while needed := learn_where(
-            seen, self._context, self._per_arm, action, feedback.reward,
-            weights.keys, weights.table, weights.n_filled, self._mask,
-            self.count, self.first, self.level, self.unit, self.products, self.stack,
+            seen, self._context, self._per_arm, self._leader, self._runner_up, self._problem.n_arms,
+            action, feedback.reward, weights.keys, weights.table, weights.n_filled, self._mask,
+            self.tally, self.level, self.unit, self.products, self.stack,
         ):  # fmt: skip  # arguments in rows that belong together
             weights.grow(needed)

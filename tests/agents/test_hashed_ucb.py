@@ -16,7 +16,7 @@ from bandits.agents.contextual.hashed_ucb import HashedUCB
 from bandits.numerics.sparse_rows import SparseRows
 from bandits.simulation.delays.queues import _bits, _value
 
-MODELS = ((0.1, 0.0), (3.0, 0.0), (3.0, 0.5), (30.0, 0.5))  # variances of the noise and of a shared weight
+MODELS = ((0.3, 0.0), (0.1, 0.0), (3.0, 0.5), (30.0, 0.5))  # variances of the noise and of a shared weight
 
 
 class Slow:
@@ -26,6 +26,7 @@ class Slow:
         self.mean = defaultdict(float)
         self.variance = {}
         self.rewards = []
+        self.low = []
         self.unit = np.zeros(4)
         self.products = np.zeros((4, 4, 1))
         self.stack = np.full((4, 1), 0.25)
@@ -42,10 +43,22 @@ class Slow:
 
     def score(self, x, z):
         moments = [self.moments(self.features(e, x, z)[0]) for e in range(4)]
-        return sum(self.stack[e, 0] * (m + math.sqrt(self.unit[e] * v)) for e, (m, v) in enumerate(moments))
+        return sum(self.stack[e, 0] * (m + 2 * math.sqrt(self.unit[e] * v)) for e, (m, v) in enumerate(moments))
 
-    def learn(self, x, z, reward):
+    def condition(self, features, error, spread):
+        for key, u, prior in features:
+            v = self.variance.get(key, prior)
+            self.mean[key] += v * u * error / spread
+            self.variance[key] = v - (v * u) ** 2 / spread
+
+    def learn(self, x, z, reward, rival=None, n_arms=0):
+        is_high = bool(self.rewards) and reward > np.mean(self.rewards)
         self.rewards.append(reward)
+        self.low += [reward] * (not is_high)
+        if rival is not None and is_high:
+            features = self.features(0, x, rival)[0]
+            mean, variance = self.moments(features)
+            self.condition(features, np.mean(self.low) - self.rewards[0] - self.mean[0, "level"] - mean, 0.3 + variance)
         errors = np.empty(4)
         for e in range(4):
             features = [weight for part in self.features(e, x, z) for weight in part]
@@ -53,10 +66,10 @@ class Slow:
             errors[e] = reward - self.rewards[0] - mean
             spread = MODELS[e][0] + variance
             self.unit[e] += (errors[e] ** 2 / spread - self.unit[e]) / len(self.rewards)
-            for key, u, prior in features:
-                v = self.variance.get(key, prior)
-                self.mean[key] += v * u * errors[e] / spread
-                self.variance[key] = v - (v * u) ** 2 / spread
+            self.condition(features, errors[e], spread)
+            if e == 0 and rival is not None and not is_high:
+                opposite = [(key, -u / (n_arms - 1), prior) for key, u, prior in self.features(0, x, rival)[0]]
+                self.condition(opposite, errors[e], spread)
         restack(errors, float(len(self.rewards)), self.products, self.stack, 0)
 
 
@@ -84,6 +97,23 @@ def test_it_plays_the_largest_bound_of_its_formulas_while_its_table_grows():
     assert player.stack[:, 0] == pytest.approx(slow.stack[:, 0], abs=1e-4)
     assert player.unit[:, 0] == pytest.approx(slow.unit, rel=1e-5)
     assert player.weights.n_filled[0] == (len(slow.variance) - 4) / 4 > 512  # a row for each pair, and no more
+
+
+def test_the_first_model_also_learns_of_the_rival_of_a_numbered_arm():
+    random = np.random.default_rng(0)
+    player = HashedUCB(Problem(n_arms=3, context=Context(n_features=3, per_arm=False)), Streams(0, 2), bits=30)
+    slow = Slow()
+    for t in range(1, 61):
+        x = random.random(3)
+        player.act(t, np.stack([x, x], axis=1))
+        scores = [slow.score(dict(enumerate(x)), {arm: 1.0}) for arm in range(3)]
+        ranked = [player._leader[0], player._runner_up[0]]
+        assert [scores[arm] for arm in ranked] == pytest.approx(sorted(scores)[:0:-1], abs=1e-5)
+        arm = t % 3  # as from a log
+        reward = float(arm == x.argmax())
+        player.update(t, np.full(2, arm), Feedback(np.full(2, reward), np.zeros(2)))
+        slow.learn(dict(enumerate(x)), {arm: 1.0}, reward, {ranked[int(ranked[0] == arm)]: 1.0}, 3)
+    assert player.stack[:, 0] == pytest.approx(slow.stack[:, 0], abs=1e-4)
 
 
 def topics(n_rows=400, n_features=10**6, seed=0):

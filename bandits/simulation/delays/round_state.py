@@ -59,7 +59,7 @@ class RoundState:
 
     def _of_arm(self, note: NDArray[Any], action: IntArray) -> NDArray[Any]:
         """Reduce an array (.., K, B) to the entries of the arm played, (.., 1, B)."""
-        if note.dtype.names or note.shape[-2] != self._n_arms:  # a sparse context has no axis of arms
+        if note.dtype.names or note.shape[-2:-1] != (self._n_arms,):  # a sparse context has no axis of arms
             return note
         played = put_aside(note.reshape(-1, *note.shape[-2:]), np.arange(action.size), action)
         return played.reshape(*note.shape[:-2], 1, -1)
