@@ -18,7 +18,7 @@ import pyarrow.compute as pc
 from ..analysis.results.cells import CellInfo, read_facts
 from ..analysis.results.several_runs import facts_together, joined, plugin_hashes, release_of, union
 from ..errors import RunFolderError
-from ..io.store.parts import encode, identity, missing_ranges, without_overlaps
+from ..io.store.parts import encode, facts_of, identity, missing_ranges, without_overlaps
 from ..io.store.run_folder import RunFolder
 from ..scheduler.run_jobs import total_timing
 from ..simulation.specs import key_of
@@ -199,7 +199,8 @@ def _copy(folders: Iterable[RunFolder], key: str, whole: RunFolder, merged_key: 
             data = folder.read(part.path)  # the file names its cell and replications, which stay the same
         else:
             rows = folder.read_part(part)
+            facts = facts_of(rows) if merged_key == key else {}  # `verify` needs the batches of a torch agent
             numbers = pc.add(rows["replication"], pa.scalar(offset, pa.int32()))
             rows = rows.set_column(rows.column_names.index("replication"), "replication", numbers)
-            data = encode(rows, identity(merged_key, part.first + offset, part.count))
+            data = encode(rows, facts | identity(merged_key, part.first + offset, part.count))
         whole.write_part(merged_key, part.first + offset, part.count, data)
