@@ -86,10 +86,14 @@ def _changed_agents(declared: Experiment, changes: Changes, settings: Settings) 
 
 def _check_gpu_options(declared: Experiment, settings: Settings) -> None:
     """Refuse options for GPUs if no agent would use one."""
-    if settings.device != "cuda" and settings.gpus_per_job is None:
-        return
-    if not any(getattr(entry.target, "gpus", 0) for spec in declared.agents for entry in spec.entries):
-        option = "device cuda" if settings.device == "cuda" else "gpus-per-job"
+    given = {
+        "device cuda": settings.device == "cuda",
+        "gpus-per-job": settings.gpus_per_job is not None,
+        "determinism": settings.kernels.determinism != "auto",
+        "tf32": settings.kernels.tf32,
+    }
+    option = next((name for name, is_given in given.items() if is_given), None)
+    if option and not any(getattr(entry.target, "gpus", 0) for spec in declared.agents for entry in spec.entries):
         raise BadParameter(
             f"--{option} works only with neural experiments, and with torch agents that declare gpus; others run on "
             "the CPU"

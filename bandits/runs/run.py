@@ -78,7 +78,7 @@ def start(
         out: Run folder or URI; by default ``results/<name>-<UTC time>``.
         settings: Backend and workers.
         progress: Shows progress; by default, bars on a terminal and nothing elsewhere.
-        batch: Replications per batch. This does not change results.
+        batch: Replications per batch. This does not change results, but for the rounding of torch.
 
     Raises:
         UsageError: The experiment or a setting is invalid; nothing was run.

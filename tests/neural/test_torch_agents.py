@@ -259,6 +259,7 @@ def test_a_plain_agent_with_torch_is_told_the_way_out():
         (Perceptron, {}, LINEAR, PlayError, r"must have shape \(1, 3\), got \(1, 9\): change the last layer"),
         (Diverging, {}, LINEAR, PlayError, "round 1: .*training diverged"),
         (PerArm, {"epsilon": 2}, LINEAR, BadParameter, "epsilon must lie in"),
+        (PerArm, {"lr": "fast"}, LINEAR, BadParameter, "lr must be a number, got 'fast'"),
         (PerArm, {}, environment("bernoulli", means=[0.5]), UnsupportedProblem, "needs a context"),
     ],
 )

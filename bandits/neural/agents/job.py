@@ -134,6 +134,11 @@ class TorchJob(SimulationJob):
             why=f"it ran on {then['device']} with torch {then['torch']}: elsewhere, rounding can change an action",
         )
 
+    def _probe(self) -> None:
+        """Play a user's agent twice, unless the fastest kernels were asked for: two plays may then differ anyway."""
+        if self.kernels.determinism != "off":
+            super()._probe()
+
     def _setup(self) -> dict[str, str]:
         """Return the device and the version of torch, on which the last bits depend."""
         import torch
@@ -163,8 +168,6 @@ class TorchJob(SimulationJob):
         except (PlayError, torch.OutOfMemoryError) as error:
             if not isinstance(error.__cause__ or error, torch.OutOfMemoryError):
                 raise
-            raise PlayError(
-                f"{size} replications at once do not fit into {self.gpus:g} of a GPU: lower at_once in the agent's "
-                "class or give --batch, or raise --gpus-per-job",
-                t=getattr(error, "t", 0),
-            ) from error
+            remedy = "lower at_once in the agent's class, or give --batch"
+            t = getattr(error, "t", 0)  # 0 is the constructor
+            raise PlayError(f"out of memory with {size} replications at once: {remedy}", t=t) from error

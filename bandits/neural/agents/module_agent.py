@@ -9,15 +9,14 @@ import numpy as np
 
 from ... import checks
 from ...errors import PlayError, UnsupportedProblem, in_one_line
+from ...numerics.streams import Streams
+from ...protocol import BoolArray, Feedback, IntArray, Problem
 from ..errors import NumericalError, ShapeError
 from .torch_agent import TorchAgent
 
 if TYPE_CHECKING:
     import torch
     from torch import Tensor, nn
-
-    from ...numerics.streams import Streams
-    from ...protocol import BoolArray, Feedback, IntArray, Problem
 
 Net = Callable[..., Any]  # the network of one replication
 

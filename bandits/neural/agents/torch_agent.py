@@ -14,6 +14,8 @@ import numpy as np
 
 from ... import checks
 from ...errors import PlayError
+from ...numerics.streams import Streams
+from ...protocol import BoolArray, Feedback, IntArray, Problem
 from ..batch import Batch
 from ..devices import need_torch, torch_device
 from .placement import current_placement
@@ -21,8 +23,6 @@ from .placement import current_placement
 if TYPE_CHECKING:
     from torch import Tensor, nn
 
-    from ...numerics.streams import Streams
-    from ...protocol import BoolArray, Feedback, IntArray, Problem
     from ...scheduler.settings import Settings
     from ...simulation.cell import Cell
     from ...simulation.job import SimulationJob
