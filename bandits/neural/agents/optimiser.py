@@ -44,7 +44,7 @@ class Optimiser:
         total = loss.sum()
         if not torch.isfinite(total):
             raise NumericalError(f"training diverged: a loss is {total.item()}. Lower the lr, or scale the rewards")
-        total.backward()  # type: ignore[no-untyped-call]  # torch leaves it without types
+        total.backward()
         if where is None and self._apart is None:
             self._together.step()
         else:

@@ -172,7 +172,7 @@ class TorchAgent:
         """Call `learn` with the round as tensors."""
         import torch
 
-        with torch.enable_grad():  # type: ignore[no-untyped-call]  # a server may have switched them off
+        with torch.enable_grad():  # a server may have switched them off
             self.learn(t, self.tensor(self._context), self.tensor(action), self.tensor(feedback.reward))
 
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
