@@ -1,9 +1,9 @@
 """The non-linear experts of `stacked_ucb` in one lane: their latest rows, the ranks of features, and their refits.
 
 The experts see each feature as its mid-rank in [0, 1], interpolated between 33 quantiles, so neither units nor outliers
-matter. They learn from every reward at once, and are fitted afresh to the latest `MEMORY` rows: the forests whenever a
-quarter as many rows have come as they were fitted to, the ranks and the process at every other such time. A range of
-rewards that has doubled renews all. So the time for a round is bounded on average, and so is the memory.
+matter. They learn from every reward at once, and are fitted afresh to the latest `MEMORY` rows whenever half as many
+have come as they were last fitted to, or the range of rewards has doubled. So memory is bounded, and so is the mean
+time of a round.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from bandits.numerics.kernels import kernel, log, unsigned
 from bandits.numerics.philox import Key, uniform_pair
 from bandits.protocol import FloatArray, IntArray
 
-from ._forest import Draws, Forest, low_level
+from ._forest import Draws, Forest
 from ._sparse_process import SparseProcess
 
 __all__ = ["MEMORY", "Experts"]
@@ -23,7 +23,6 @@ MEMORY = 20_000  # rows
 FIRST_FIT = 20  # rows
 _QUANTILES = 33
 _DRAWS = 2**20  # pairs of random numbers that one expert may use in a fit
-GROWTH = 4
 
 
 @kernel
@@ -60,8 +59,8 @@ class Experts:
             grow up to `MEMORY`.
         count: Number of rows so far.
         knots, levels: Quantiles of each feature and their mid-ranks, (d, Q).
-        span: The range of rewards at the last fit of all experts; 0 before the first.
-        next_forests, next_fit: The counts from which the forests, and all experts with them, are due.
+        span: The range of rewards at the last fit; 0 before the first.
+        next_fit: The count at which the next fit is due.
     """
 
     def __init__(self, n_arms: int, n_models: int, n_features: int) -> None:
@@ -76,7 +75,6 @@ class Experts:
         self.knots = np.zeros((n_features, _QUANTILES))
         self.levels = np.zeros((n_features, _QUANTILES))
         self.span = 0.0
-        self.next_forests = 0
         self.next_fit = 0
 
     @property
@@ -119,10 +117,10 @@ class Experts:
 
     def is_due(self, span: float) -> bool:
         """Whether it is time to `fit`, now that the rewards have this range."""
-        return self.count >= FIRST_FIT and span > 0.0 and (self.count >= self.next_forests or span > 2.0 * self.span)
+        return self.count >= FIRST_FIT and span > 0.0 and (self.count >= self.next_fit or span > 2.0 * self.span)
 
     def fit(self, span: float, prior: float, shares: FloatArray, key: Key, lane: int) -> None:
-        """Fit the experts that are due.
+        """Fit the ranks and the experts to the rows that are kept.
 
         Args:
             span: The range of all rewards so far.
@@ -134,22 +132,17 @@ class Experts:
         n = min(self.count, MEMORY)
         model = self.model[:n]
         reward = self.reward[:n]
-        everything = self.count >= self.next_fit or span > 2.0 * self.span
-        self.next_forests = self.count + n // GROWTH
-        if everything:
-            self.span = span
-            self.next_fit = self.count + n // 2
-            self._fit_ranks(self.x[:n])
+        self.span = span
+        self.next_fit = self.count + n // 2
+        self._fit_ranks(self.x[:n])
         z = self.ranks(self.x[:n])
         importance = np.zeros(z.shape[1])
         for i, forest in enumerate((self.forest, self.rivals)):
             gains = forest.fit(z, model, reward, prior, Draws(key, lane, self.count, i * _DRAWS))
             if gains.any():
                 importance += (shares[i] + 0.05) * (gains / gains.sum())
-        if everything:
-            order = self._landmarks_first(self.error[:n], Draws(key, lane, self.count, 2 * _DRAWS))
-            _, low = low_level(reward)
-            self.process.fit(z[order], model[order], reward[order], _metric(z, importance), low)
+        order = _landmarks_first(self.error[:n], Draws(key, lane, self.count, 2 * _DRAWS))
+        self.process.fit(z[order], model[order], reward[order], _metric(z, importance), self.forest.low)
 
     def _fit_ranks(self, x: FloatArray) -> None:
         n = len(x)
@@ -158,15 +151,15 @@ class Experts:
         for column, knots, levels in zip(columns, self.knots, self.levels, strict=True):
             levels[:] = (column.searchsorted(knots, "left") + column.searchsorted(knots, "right")) / (2 * n)
 
-    @staticmethod
-    def _landmarks_first(error: FloatArray, draws: Draws) -> IntArray:
-        """Return the rows in a random order that favours those where the stack was wrong: near the arms' borders."""
-        rates = np.full(len(error), 0.3)
-        if error.any():
-            rates += error / error.mean()
-        times = np.empty(len(error))
-        write_waiting_times(rates, draws, times)
-        return np.argsort(times, kind="stable")
+
+def _landmarks_first(error: FloatArray, draws: Draws) -> IntArray:
+    """Return the rows in a random order that favours those where the stack was wrong: near the arms' borders."""
+    rates = np.full(len(error), 0.3)
+    if error.any():
+        rates += error / error.mean()
+    times = np.empty(len(error))
+    write_waiting_times(rates, draws, times)
+    return np.argsort(times, kind="stable")
 
 
 def _metric(z: FloatArray, importance: FloatArray) -> FloatArray:

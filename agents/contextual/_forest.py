@@ -26,15 +26,16 @@ from bandits.numerics.kernels import inline, kernel, unsigned
 from bandits.numerics.philox import Key, uniform_pair
 from bandits.protocol import FloatArray, IntArray
 
-__all__ = ["MOST_NODES", "TREES", "Draws", "Forest", "low_level"]
+__all__ = ["MOST_NODES", "TREES", "Draws", "Forest"]
 
 TREES = 12
 MOST_NODES = 4096  # of a tree; it grows level by level, so that this limit prunes it evenly
 _MOST_CUTS = 16
+_STEPS = 2**24  # from 0 to 1
 _LEAF = -1  # in place of a feature
 _ROUNDING = 1e-9  # share of a node's sum of squares below which a gain is none
 
-Singles = NDArray[np.float32]
+Grid = NDArray[np.int32]  # features in whole steps
 
 
 class Draws(NamedTuple):
@@ -53,16 +54,16 @@ def explained(total: float, rows: float) -> float:
 
 
 @inline
-def find_ranges(z: Singles, rows: IntArray, low: Singles, high: Singles, varying: IntArray) -> int:
+def find_ranges(z: Grid, rows: IntArray, low: Grid, high: Grid, varying: IntArray) -> int:
     """Write the extremes of each feature over the rows, and list the features that vary; return their number."""
     for f in range(low.size):
-        low[f] = 1.0
-        high[f] = 0.0
+        low[f] = _STEPS
+        high[f] = 0
     for row in rows:
         for f in range(low.size):
             value = z[unsigned(row), f]
-            low[f] = value if value < low[f] else low[f]
-            high[f] = value if value > high[f] else high[f]
+            low[f] = min(low[f], value)
+            high[f] = max(high[f], value)
     n_varying = 0
     for f in range(low.size):
         varying[unsigned(n_varying)] = f
@@ -72,7 +73,7 @@ def find_ranges(z: Singles, rows: IntArray, low: Singles, high: Singles, varying
 
 @inline
 def write_gains(
-    z: Singles, model: IntArray, group: IntArray, reward: FloatArray, rows: IntArray, count: FloatArray,
+    z: Grid, model: IntArray, group: IntArray, reward: FloatArray, rows: IntArray, count: FloatArray,
     total: FloatArray, features: IntArray, cuts: FloatArray, left: FloatArray, gains: FloatArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Write the sum of squares that each of C cuts explains; ``left`` (2, M + 1, C) is scratch."""
@@ -102,7 +103,7 @@ def write_gains(
 
 
 @inline
-def partition(z: Singles, feature: int, cut: float, rows: IntArray) -> int:
+def partition(z: Grid, feature: int, cut: float, rows: IntArray) -> int:
     """Move the rows whose feature is at most the cut to the front; return their number."""
     n_left = 0
     for i in range(rows.size):
@@ -115,7 +116,7 @@ def partition(z: Singles, feature: int, cut: float, rows: IntArray) -> int:
 
 @kernel
 def grow(
-    z: Singles, model: IntArray, group: IntArray, reward: FloatArray, prior: float, shrinkage: float, fewest: int,
+    z: Grid, model: IntArray, group: IntArray, reward: FloatArray, prior: float, shrinkage: float, fewest: int,
     n_cuts: int, draws: Draws, feature: IntArray, cut: FloatArray, link: IntArray, value: FloatArray,
     weight: FloatArray, importance: FloatArray,
 ) -> int:  # fmt: skip  # arguments in rows that belong together
@@ -131,8 +132,8 @@ def grow(
     nodes = np.empty((most_nodes, 3), np.int64)  # a node's rows are order[start:stop]; and its parent
     count = np.empty(n_models + 1)
     total = np.empty(n_models)
-    low = np.empty(d, np.float32)
-    high = np.empty(d, np.float32)
+    low = np.empty(d, np.int32)
+    high = np.empty(d, np.int32)
     varying = np.empty(d, np.int64)
     features = np.empty(n_cuts, np.int64)
     cuts = np.empty(n_cuts)
@@ -177,7 +178,7 @@ def grow(
             which, where = uniform_pair(draws.key, draws.lane, draws.t, draws.first + node * n_cuts + c)
             f = varying[int(which * n_varying)]
             features[c] = f
-            cuts[c] = low[f] + where * (np.float64(high[f]) - low[f])
+            cuts[c] = low[f] + where * (high[f] - low[f])
         write_gains(z, model, group, reward, rows, count, total, features, cuts, left, gains)
         best = 0
         for c in range(n_cuts):
@@ -245,10 +246,12 @@ def add_to_leaves(
     return predicted / roots.size
 
 
-def low_level(reward: FloatArray) -> tuple[float, float]:
-    """Return the mean reward, and the mean of the rewards that do not exceed it."""
-    mean = max(reward.mean(), reward.min())  # the mean of equal numbers can round to less
-    return float(mean), float(reward[reward <= mean].mean())
+def _on_grid(z: FloatArray) -> Grid:
+    """Return z (n, d) in whole steps, padded to a multiple of 8 features: `find_ranges` is vectorised then."""
+    n, d = z.shape
+    steps = np.zeros((n, (d + 7) & ~7), np.int32)
+    steps[:, :d] = z * _STEPS
+    return steps
 
 
 class Forest:
@@ -265,7 +268,7 @@ class Forest:
         feature, cut: A node sends z to its second child if ``z[feature] > cut``.
         link: How many nodes further on the first child is, and the second follows it; of a leaf, its number.
         value, weight: Of each leaf and model, (leaves, M).
-        mean, low: The `low_level` of the last fit.
+        mean, low: At the last fit, the mean reward, and the mean of the rewards that did not exceed it.
     """
 
     def __init__(self, n_models: int, shrinkage: float, fewest: int, *, rivals: bool) -> None:
@@ -285,9 +288,10 @@ class Forest:
         """Grow new trees on n rows, whose z (n, d) lies in [0, 1]; return the importances of the features, (d,)."""
         n, d = z.shape
         n_models = self.value.shape[1]
-        self.mean, self.low = low_level(reward)
+        self.mean = float(max(reward.mean(), reward.min()))  # the mean of equal numbers can round to less
+        self.low = float(reward[reward <= self.mean].mean())
         group = np.where(self._rivals & (reward > self.mean), n_models, model)
-        rows = z.astype(np.float32), model, group, reward - self.low
+        rows = _on_grid(z), model, group, reward - self.low
         rule = prior - self.low, self._shrinkage, self._fewest, min(max(d // 2, 4), _MOST_CUTS)
         room = min(2 * n, MOST_NODES)
         feature, link = np.empty((2, room), np.int64)
@@ -304,6 +308,7 @@ class Forest:
         self.feature, self.cut, self.link, self.value, self.weight = map(np.concatenate, zip(*trees, strict=True))
         self.link[self.feature == _LEAF] = np.arange(len(self.value))
         self.value += self.low
+        self.cut /= _STEPS
         return importance
 
     def predict(self, z: FloatArray, out: FloatArray) -> None:

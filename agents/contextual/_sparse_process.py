@@ -245,7 +245,10 @@ class SparseProcess:
 
         at = _NOISES.index(self.noise)  # a fit moves it by one step at most
         fits = [self._likelihood(grams, moments, reward, noise) for noise in _NOISES[max(at - 1, 0) : at + 2]]
-        _, self.noise, self.signal, level, factors = min(fits, key=lambda fit: fit[0])
+        _, self.noise, signal, level, factors = min(fits, key=lambda fit: fit[0])
+        # No variable deviates by more than half its range. The likelihood explains a jump in the mean by a far larger
+        # signal, and the share of it that lies outside the span would be explored for ever.
+        self.signal = min(signal, 0.5 * float(np.ptp(reward)))
         self.level = 0.5 * (level + low)
 
         block = np.empty(64)

@@ -16,7 +16,7 @@ and mse their recent mean squares,
 
 The agent plays the arm with the largest
 
-    w' means  +  w_linear * (width of linucb_auto)  +  (1 - w_linear) * (standard deviation of the process) / 2
+    w' means  +  w_linear * (width of linucb_auto)  +  (1 - w_linear) * (standard deviation of the process)
 
 and has the forced exploration of `linucb_auto`. So it plays nearly as that does until rewards show it to be wrong. No
 step uses BLAS, and the bits are the same on every machine.
@@ -54,7 +54,6 @@ __all__ = ["StackedUCB"]
 N_EXPERTS = 4
 LEAST_LOG_ODDS = -4.0  # bounds on L let it change sides soon after the evidence has
 MOST_LOG_ODDS = 20.0
-DEVIATIONS = 0.5  # of the process, in an arm's score
 
 
 @kernel
@@ -166,7 +165,7 @@ class StackedUCB(LinUCBAuto):
         mix(self.stack, self.log_odds, self._means, out, self._rest)
         leave_out(self._problem, t, out)
         for b, experts in fitted:
-            experts.process.add_deviations(DEVIATIONS * self._rest[b], out[:, b])
+            experts.process.add_deviations(self._rest[b], out[:, b])
 
     def act(self, t: int, context: Any = None) -> IntArray:
         self._x = features_of_arms(context)
