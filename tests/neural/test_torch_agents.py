@@ -129,6 +129,27 @@ def test_ensembles_targets_and_shared_parts():
     assert torch.equal(target(x), nets(x))
 
 
+def test_scores_and_loss_get_the_module_with_its_parts_and_parameters():
+    class Attending(ModuleAgent):
+        def network(self):
+            layer = nn.TransformerEncoderLayer(2, 2, 4, dropout=0.0, batch_first=True)
+            return nn.ModuleDict({"layer": layer, "head": nn.Linear(4, 3)})
+
+        def scores(self, net, context):
+            return net.head(net.layer(src=context.reshape(-1, 2, 2)).flatten(1))
+
+        def loss(self, net, context, action, reward):
+            return sum(weight.square().sum() for weight in net.parameters()) / 2
+
+        def make_optimiser(self, parameters):
+            return torch.optim.SGD(parameters, lr=0.5)
+
+    it = Attending(PROBLEM, Streams(0, 2))
+    before = it.nets.frozen().weights
+    it.update(1, it.act(1, np.ones((4, 2))), Feedback(np.zeros(2), np.zeros(2)))
+    torch.testing.assert_close(it.nets.weights, {name: weight / 2 for name, weight in before.items()})
+
+
 def test_a_module_that_vmap_cannot_run_is_told_to_loop_and_is_then_seeded():
     class Sequence(ModuleAgent):
         def network(self):
@@ -153,6 +174,13 @@ def test_it_learns_beside_other_agents(env):
     agents = [registered(PerArm, lr=0.05), agent("uniform")]
     regret = simulate(env, agents, horizon=60, replications=4).summary().set_index("agent")["regret"]
     assert regret["mine(lr=0.05)"] < 0.6 * regret["uniform"]
+
+
+def test_copies_of_it_play_a_multi_agent_problem_without_contexts():
+    team = environment("collaborative", n_learners=2, means=[[0.1, 0.5, 0.9]])
+    log = simulate(team, registered(Steady), horizon=4, replications=2, extras=("learners", "trace"))
+    actions = log.to_pandas().groupby(["replication", "learner"])["action"].apply(tuple)
+    assert actions.nunique() == 4
 
 
 def test_a_saved_policy_goes_on_to_the_bit_and_holds_only_arrays(tmp_path):
@@ -238,6 +266,16 @@ class Steady(Unseeded):
         return self.noise(t, "arm").integers(3)
 
 
+class TooWide(ModuleAgent):
+    def network(self):
+        return nn.Linear(7, 1)
+
+
+class ReturnsArms(PerArm):
+    def explore(self, t, scores):
+        return scores.argmax(1)
+
+
 class Diverging(PerArm):
     def loss(self, net, context, action, reward):
         return super().loss(net, context, action, reward) / 0
@@ -257,6 +295,8 @@ def test_a_plain_agent_with_torch_is_told_the_way_out():
         (Unseeded, {}, LINEAR, PlayError, "played twice, .* use self.networks and self.noise"),
         (Steady, {}, LINEAR.late(missing=0.5), PlayError, "missing or delayed at random: use a constant delay"),
         (Perceptron, {}, LINEAR, PlayError, r"must have shape \(1, 3\), got \(1, 9\): change the last layer"),
+        (TooWide, {}, LINEAR, PlayError, r"round 1: RuntimeError: mat1 and mat2 .* \(3x4 and 7x1\)"),
+        (ReturnsArms, {}, LINEAR, PlayError, r"explore must return probabilities of shape \(4, 3\), got shape \(4,\)"),
         (Diverging, {}, LINEAR, PlayError, "round 1: .*training diverged"),
         (PerArm, {"epsilon": 2}, LINEAR, BadParameter, "epsilon must lie in"),
         (PerArm, {"lr": "fast"}, LINEAR, BadParameter, "lr must be a number, got 'fast'"),

@@ -18,10 +18,6 @@ if TYPE_CHECKING:
     import torch
     from torch import Tensor, nn
 
-Net = Callable[..., Any]  # the network of one replication
-
-_NOT_VECTORISED = ("vmap", "Batching rule", "BatchedTensor", "doesn't have storage")  # in torch's messages
-
 
 class ModuleAgent(TorchAgent):
     """Base of neural contextual bandits. A subclass defines `network`, and may replace `loss`, `scores` and `explore`.
@@ -104,15 +100,21 @@ class ModuleAgent(TorchAgent):
         """Return the module of one replication, with fresh weights, on the CPU. Torch's generator is seeded."""
         raise TypeError(f"{type(self).__name__} does not define network()")
 
-    def scores(self, net: Net, context: Tensor) -> Tensor:
+    def scores(self, net: nn.Module, context: Tensor) -> Tensor:
         """Return the score of each arm, (n, K), for n contexts: (n, d), or (n, K, d) if arms have their own features.
 
         By default it is the output of the network, which may also be (n, K, 1).
         """
-        output: Tensor = net(context)
+        import torch
+
+        output = net(context)
+        if not isinstance(output, torch.Tensor):
+            raise ShapeError(
+                f"the network returns a {type(output).__name__}, not a tensor: define scores(net, context)"
+            )
         return output.flatten(1)
 
-    def loss(self, net: Net, context: Tensor, action: Tensor, reward: Tensor) -> Tensor:
+    def loss(self, net: nn.Module, context: Tensor, action: Tensor, reward: Tensor) -> Tensor:
         """Return the loss, a scalar. By default it is the mean squared error of the played arms' scores.
 
         Args:
@@ -148,7 +150,7 @@ class ModuleAgent(TorchAgent):
         """Draw an arm from the probabilities of `explore`.
 
         Raises:
-            ShapeError, NumericalError: There is no score for each arm, or one is NaN.
+            ShapeError, NumericalError: There is no score or no probability for each arm, or a score is NaN.
         """
         with self.nets.evaluating():
             scores = self._each(self.scores, "scores", t, context[:, None])
@@ -162,7 +164,13 @@ class ModuleAgent(TorchAgent):
             raise NumericalError("the network's score of an arm is NaN: lower the lr, or scale the contexts")
         if self._absent is not None:
             scores = scores.masked_fill(self.tensor(self._absent(t)), -np.inf)
-        self.probabilities[:] = self.explore(t, scores).cpu().numpy().T
+        weights = self.explore(t, scores).double().cpu().numpy()
+        if weights.shape != scores.shape or not ((weights >= 0).all() and weights.any(axis=1).all()):
+            raise ShapeError(
+                f"explore must return probabilities of shape {tuple(scores.shape)}, got shape {weights.shape} with "
+                f"values from {weights.min():.3g} to {weights.max():.3g}"
+            )
+        self.probabilities[:] = weights.T / weights.sum(axis=1)
         return self.tensor(self._streams.agent.categorical(t, self.probabilities))
 
     def learn(self, t: int, context: Tensor, action: Tensor, reward: Tensor) -> None:
@@ -201,13 +209,17 @@ class ModuleAgent(TorchAgent):
         Raises:
             PlayError: The function cannot be vectorised.
         """
+        import torch
+
         if not self.vectorised:
             return self.nets.one_by_one(function, *inputs, seeds=self.noise(t, name).seeds())
         try:
-            values: Tensor = self.nets.each(function, *inputs)
+            values: Tensor = self.nets.each_module(function, *inputs)
+        except torch.OutOfMemoryError:
+            raise
         except RuntimeError as error:
-            if not any(words in str(error) for words in _NOT_VECTORISED):
-                raise
+            # A mistake in the function fails without vmap, too, and then in the words that its author knows.
+            self.nets.one_by_one(function, *inputs, seeds=[0])
             raise PlayError(
                 f"{type(self).__name__} cannot run under torch.func.vmap ({in_one_line(error, 100)}): set "
                 "vectorised = False in its class"

@@ -17,6 +17,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from copy import copy, deepcopy
+from functools import partial
 from types import MappingProxyType
 from typing import Any
 
@@ -26,6 +27,7 @@ from torch.func import functional_call, vmap
 from torch.nn.attention import SDPBackend, sdpa_kernel
 
 from ... import checks
+from ...errors import BadParameter
 from ..errors import NumericalError
 from ..noise import Noise
 from ..randomness import randomness_kept, seed_everything
@@ -64,11 +66,15 @@ class Networks:
             for seeds in zip(*seeds_of_members, strict=True):
                 for seed in seeds:
                     seed_everything(seed)
-                    modules.append(build().to(noise.device, noise.dtype))
+                    module = build()
+                    if not isinstance(module, nn.Module):
+                        raise BadParameter(f"a network must be a torch.nn.Module, got {type(module).__name__}")
+                    modules.append(module.to(noise.device, noise.dtype))
         self._device = noise.device
         self._members = members
         self._shared = [] if shared is None else [*shared.parameters(), *shared.buffers()]
         self._skeleton = _with_tensors(modules[0], lambda _, tensor: tensor.to("meta"), self._shared)
+        self._holder = _Holder(self._skeleton)
         self.weights = self._stacked([dict(module.named_parameters()) for module in modules])
         self.buffers = self._stacked([dict(module.named_buffers()) for module in modules])
 
@@ -102,12 +108,22 @@ class Networks:
             inputs: Tensors (B, ...), or several by name; ``x.expand(B, *x.shape)`` gives all networks the same without
                 a copy. All members of an ensemble get the inputs of their replication.
         """
-        with sdpa_kernel(SDPBackend.MATH):  # the faster kernels of attention know no vmap
-            return vmap(self._of_one_replication(function, len(inputs)))(self.weights, self.buffers, *inputs)
+
+        def of_one_network(own: dict[str, Tensor], buffers: dict[str, Tensor], *inputs: Any) -> Any:
+            def net(*x: Tensor, weights: Mapping[str, Tensor] = MappingProxyType({})) -> Any:
+                return functional_call(self._skeleton, ({**own, **weights}, buffers), x)
+
+            return function(net, *inputs)
+
+        return self._vectorised(of_one_network, inputs)
+
+    def each_module(self, function: Callable[..., Any], *inputs: Tensor) -> Any:
+        """Like `each`, but ``function`` gets the module itself, with its parts, methods and ``parameters()``."""
+        return self._vectorised(partial(self._with_module, function), inputs)
 
     def one_by_one(self, function: Callable[..., Tensor], *inputs: Tensor, seeds: Sequence[int]) -> Tensor:
-        """Like `each`, in a loop: for code that vmap cannot run. The global generators get each network's seed."""
-        apply = self._of_one_replication(function, len(inputs))
+        """Like `each_module`, in a loop: for code that vmap cannot run. It seeds the global generators for each."""
+        apply = self._over_members(partial(self._with_module, function), len(inputs))
         rows = {name: weight.unbind() for name, weight in self.weights.items()}  # one node of the graph, not B
         results = []
         with randomness_kept(self._device):
@@ -119,15 +135,20 @@ class Networks:
                 results.append(apply(weights, buffers, *(x[b] for x in inputs)))
         return torch.stack(results)
 
-    def _of_one_replication(self, function: Callable[..., Any], n_inputs: int) -> Callable[..., Any]:
-        """Return ``function`` as one of a replication's weights, buffers and inputs."""
+    def _with_module(
+        self, function: Callable[..., Any], weights: dict[str, Tensor], buffers: dict[str, Tensor], *inputs: Any
+    ) -> Any:
+        """Call ``function(module, *inputs)`` while the module has these tensors."""
+        tensors = {f"module.{name}": tensor for name, tensor in (weights | buffers).items()}
+        return functional_call(self._holder, tensors, (function, *inputs))
 
-        def of_one_network(own: dict[str, Tensor], buffers: dict[str, Tensor], *inputs: Any) -> Any:
-            def net(*x: Tensor, weights: Mapping[str, Tensor] = MappingProxyType({})) -> Any:
-                return functional_call(self._skeleton, ({**own, **weights}, buffers), x)
+    def _vectorised(self, of_one_network: Callable[..., Any], inputs: Sequence[Any]) -> Any:
+        """Apply a function of one network's weights, buffers and inputs to all networks."""
+        with sdpa_kernel(SDPBackend.MATH):  # the faster kernels of attention know no vmap
+            return vmap(self._over_members(of_one_network, len(inputs)))(self.weights, self.buffers, *inputs)
 
-            return function(net, *inputs)
-
+    def _over_members(self, of_one_network: Callable[..., Any], n_inputs: int) -> Callable[..., Any]:
+        """Turn a function of one network into one of a replication's ensemble, if there is one."""
         if self._members is None:
             return of_one_network
         return vmap(of_one_network, in_dims=(0, 0, *[None] * n_inputs))
@@ -136,11 +157,14 @@ class Networks:
     def evaluating(self) -> Iterator[None]:
         """Put the networks into evaluation mode, and afterwards each of their modules back into its own."""
         training = [module for module in self._skeleton.modules() if module.training]
+        fast_path = torch.backends.mha.get_fastpath_enabled()  # of transformers in this mode: it knows no vmap
+        torch.backends.mha.set_fastpath_enabled(False)
         for module in training:
             module.training = False
         try:
             yield
         finally:
+            torch.backends.mha.set_fastpath_enabled(fast_path)
             for module in training:
                 module.training = True
 
@@ -184,6 +208,18 @@ class Networks:
         """One of the networks as an ordinary module, with a copy of its weights; in ensembles, ``nets[b, member]``."""
         tensors = self.tensors()
         return _with_tensors(self._skeleton, lambda name, _: tensors[name][index].detach().clone(), self._shared)
+
+
+class _Holder(nn.Module):
+    """Applies any function to a module. `functional_call` lends its tensors only for the time of a ``forward``."""
+
+    def __init__(self, module: nn.Module) -> None:
+        super().__init__()
+        self.module = module
+
+    def forward(self, function: Callable[..., Any], *inputs: Any) -> Any:
+        """Return ``function(module, *inputs)``."""
+        return function(self.module, *inputs)
 
 
 def _with_tensors(module: nn.Module, replace: Callable[[str, Tensor], Tensor], kept: Sequence[Tensor]) -> nn.Module:
