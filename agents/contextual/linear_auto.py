@@ -155,7 +155,7 @@ class SelfTuning(BulkPolicy):
     remembers = ("_x",)
     remembers_played_arm_only = True
     leaves_out_arms = True
-    bulk = ("act", "learn")
+    bulk: tuple[str, ...] = ("act", "learn")
     state_size = LinearPolicy.state_size
 
     def __init__(self, problem: Problem, streams: Streams, *, disjoint: bool | None = None) -> None:
