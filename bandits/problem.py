@@ -68,12 +68,12 @@ class Source(NamedTuple):
     Attributes:
         column: Name of the column.
         kind: A number, an entry of a list or of a text's embedding, the indicator of a word, of a bucket of hashed
-            words or of a missing number, or the sine or cosine of a part of a time.
-        key: The index of the entry or bucket, the word, or 0 for the sine and 1 for the cosine.
+            words or of a missing number, the sine or cosine of a part of a time, or the id of a text's token.
+        key: The index of the entry, bucket or token, the word, or 0 for the sine and 1 for the cosine.
     """
 
     column: str
-    kind: Literal["number", "list", "text", "word", "bucket", "missing", "hour", "weekday", "month"] = "number"
+    kind: Literal["number", "list", "text", "token", "word", "bucket", "missing", "hour", "weekday", "month"] = "number"
     key: int | str = 0
 
 
@@ -124,7 +124,7 @@ class Preparation:
         kind = self.sources[at[0]].kind
         if kind == "bucket":
             raise UnsupportedProblem(f"column '{name}' is hashed, which cannot be undone: merge its rare categories")
-        if kind not in ("number", "missing", "list", "text", "word"):
+        if kind not in ("number", "missing", "list", "text", "token", "word"):
             raise UnsupportedProblem(
                 f"column '{name}' holds times, which cannot be recovered: add the hour as a column"
             )
@@ -134,7 +134,7 @@ class Preparation:
             return np.where(values.max(axis=0) > 0.5, words[values.argmax(axis=0)], "")
         digits = Decimal(max(-self.low[at].min(), self.high[at].max())).adjusted() + 1
         values = values.round(max(0, 13 - digits))  # 54, not 54.00000000000001
-        if kind in ("list", "text"):
+        if kind in ("list", "text", "token"):
             return values
         numbers = values[0] if kind == "number" else self.fills[name]  # else all numbers of the column are the same
         if self.sources[at[-1]].kind == "missing":

@@ -26,6 +26,7 @@ from bandits.text.wording import some
 
 from ._features import Encoding, Standardise, assembled, numbers_of, prepared, text_columns, word_columns, words_of
 from ._rows import context_of, exact_moments, preparation_of
+from ._tokens import with_tokens
 
 __all__ = ["Features", "column_features", "hashed_features", "hashed_kinds", "sparse_features", "table_features"]
 
@@ -58,6 +59,8 @@ def table_features(
         cells = {name: words_of(table, name) for name in kinds}
         return hashed_features(table.name, raw, cells, kinds, encoding.standardise)
     rows, preparation, note = prepared(table, names, encoding, intercept=intercept)
+    if form == "tokens":
+        rows, preparation = with_tokens(table, rows, preparation)
     return Features(rows, context_of(rows), preparation, note)
 
 

@@ -15,9 +15,10 @@ import numpy as np
 from ...errors import BadParameter
 from ...io.tables.cells import is_missing
 from ...io.tables.columns import SPACES
-from ...io.tables.encoders import PROBES, Encode, load, same_encoder
+from ...io.tables.encoders import PROBES, Encode, load, same_encoder, truncation_warning
 from ...io.tables.hashing import bucket_of
 from ...io.tables.table import YES, as_text
+from ...io.tables.tokens import token_ids
 from ...problem import Preparation, Source
 from ...protocol import FloatArray
 
@@ -64,6 +65,8 @@ class Cells:
                 _mark_buckets(cells[name], self._table.lengths[name], at, values)
             elif kind == "missing":  # the column's numbers were all the same, so its indicator is its only feature
                 self._imputed(name, cells[name], values, warn)
+            elif kind == "token":
+                values[:, list(at.values())] = self._tokenised(name, cells[name], warn)
             elif kind in ("list", "text"):
                 lists = self._embedded(name, cells[name]) if kind == "text" else cells[name]
                 values[:, list(at.values())] = _column(name, lists, self._table.lengths[name])[:, list(map(int, at))]
@@ -96,9 +99,7 @@ class Cells:
         lists = [isinstance(cell, list | tuple | np.ndarray) for cell in cells]
         if all(lists):
             return cells
-        for cell in cells:
-            if not (isinstance(cell, str) or _is_empty(cell)):
-                raise BadParameter(f"column '{name}' of the context must be a text, got {cell!r:.80}")
+        texts = _texts(name, cells)
         if self._encode is None:  # not before it is needed: that takes seconds
             encode = load(self._table.encoder)
             if not same_encoder(self._table.probe, encode(PROBES)):
@@ -107,10 +108,25 @@ class Cells:
                     "differ. Pass that one, as in Policy.load(path, encoder=...), or train the policy again"
                 )
             self._encode = encode
-        texts = [tidy(cell) for cell in cells]
         different = list(dict.fromkeys(texts))
         vectors = dict(zip(different, self._encode(different), strict=True))
         return [vectors[text] for text in texts]
+
+    def _tokenised(self, name: str, cells: Sequence[Any], warn: Warn) -> FloatArray:
+        """The token ids of each text, for an agent that runs the encoder itself."""
+        texts = _texts(name, cells)
+        encoder = str(self._table.encoder)
+        if warning := truncation_warning(load(encoder), texts):
+            warn(f"long {name}", warning)
+        return token_ids(encoder, texts)
+
+
+def _texts(name: str, cells: Sequence[Any]) -> list[str]:
+    """The cells of a column of text, as a table has them."""
+    for cell in cells:
+        if not (isinstance(cell, str) or _is_empty(cell)):
+            raise BadParameter(f"column '{name}' of the context must be a text, got {cell!r:.80}")
+    return [tidy(cell) for cell in cells]
 
 
 def _mark_words(name: str, cells: Sequence[Any], at: Mapping[Any, int], values: FloatArray, warn: Warn) -> None:

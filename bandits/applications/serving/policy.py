@@ -391,12 +391,13 @@ class Policy(ServedAgent):
         """
         facts, arrays = read(path)
         saved = f"{path} was saved by bandits {facts['version']}: load it with that version. In {__version__}, "
+        stated = facts["problem"]
+        if encoder is not None:  # before the agent is built, which may load the encoder
+            stated = described(with_encoder(problem_of(stated), encoder))
         try:
-            policy = cls(saved_agent(facts), problem_of(facts["problem"]), **facts["options"])
+            policy = cls(saved_agent(facts), problem_of(stated), **facts["options"])
         except (TypeError, BadParameter) as error:
             raise PolicyFileError(saved + in_one_line(error)) from error
-        if encoder is not None:
-            policy._start(with_encoder(policy.problem, encoder))
         knowledge = {name.removeprefix("agent/"): a[()] for name, a in arrays.items() if name.startswith("agent/")}
         knowledge |= facts["values"]
         if policy.spec.built_in:

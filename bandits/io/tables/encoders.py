@@ -66,6 +66,12 @@ def load(encoder: Any) -> Encode:
     return _functions.get(name) or _model(name, files_of(name))
 
 
+def sentence_transformer(name: str) -> Any:
+    """The sentence-transformers model behind a name, in double precision; None for another kind of encoder."""
+    encode = load(name)
+    return encode.model if isinstance(encode, _Model) else None
+
+
 def same_encoder(probe: ArrayLike, other: ArrayLike) -> bool:
     """Whether two embeddings of the `PROBES` agree, within what rounding in single precision explains."""
     a, b = np.ravel(probe), np.ravel(other)
@@ -159,23 +165,23 @@ class _Model:
 
     def __init__(self, name: str, model: Any) -> None:
         self._name = name
-        self._model = model
+        self.model = model
 
     def __call__(self, texts: Sequence[str]) -> NDArray[np.float32]:
         if tuple(texts) != PROBES and (warning := self.truncation_warning(texts)):
             warnings.warn(warning, stacklevel=2)
         shown = len(texts) > 500 and sys.stderr.isatty()
-        vectors = self._model.encode(
+        vectors = self.model.encode(
             list(texts), normalize_embeddings=True, convert_to_tensor=True, show_progress_bar=shown
         )
         return np.asarray(np.round(vectors.numpy() * _GRID) / _GRID + 0.0, dtype=np.float32)  # + 0.0: no negative zeros
 
     def truncation_warning(self, texts: Sequence[str]) -> str | None:
         """Say how many texts have more tokens than the model reads; None if none has."""
-        limit = self._model.max_seq_length
+        limit = self.model.max_seq_length
         if limit is None or limit > _NO_LIMIT or not texts:
             return None
-        tokens = self._model.tokenizer(list(texts), truncation=True, max_length=limit + 1)["input_ids"]
+        tokens = self.model.tokenizer(list(texts), truncation=True, max_length=limit + 1)["input_ids"]
         n_cut = sum(len(ids) > limit for ids in tokens)
         if not n_cut:
             return None

@@ -1,0 +1,49 @@
+"""Contexts with token ids in place of text embeddings, for agents that declare ``context_form = "tokens"``."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import numpy as np
+
+from bandits.io.tables.table import Table
+from bandits.io.tables.tokens import PADDING, token_ids, transformer_encoder
+from bandits.problem import Preparation, Source
+from bandits.protocol import FloatArray
+
+from ._features import words_of
+
+__all__ = ["with_tokens"]
+
+
+def with_tokens(table: Table, contexts: FloatArray, preparation: Preparation) -> tuple[FloatArray, Preparation]:
+    """Replace the embeddings in the contexts (n, d) of a table by token ids, which come first and are not scaled.
+
+    Raises:
+        UnsupportedProblem: The encoder is no transformer.
+    """
+    sources = preparation.sources
+    columns = list(dict.fromkeys(source.column for source in sources if source.kind == "text"))
+    if not columns:
+        return contexts, preparation
+    encoder = str(preparation.encoder)
+    tokens = np.hstack([token_ids(encoder, words_of(table, column)) for column in columns])
+    n_tokens = tokens.shape[1]
+    length = n_tokens // len(columns)
+    others = [i for i, source in enumerate(sources) if source.kind != "text"]
+
+    def after_tokens(of_a_token: float, figures: FloatArray) -> FloatArray:
+        return np.concatenate([np.full(n_tokens, float(of_a_token)), figures[others]])
+
+    of_tokens = [Source(column, "token", i) for column in columns for i in range(length)]
+    tokenised = replace(
+        preparation,
+        sources=(*of_tokens, *(sources[i] for i in others)),
+        mean=after_tokens(0, preparation.mean),
+        sd=after_tokens(1, preparation.sd),
+        low=after_tokens(PADDING, preparation.low),
+        high=after_tokens(len(transformer_encoder(encoder).tokenizer) - 1, preparation.high),
+        lengths=preparation.lengths | dict.fromkeys(columns, length),
+    )
+    intercept = contexts[:, len(sources) :]
+    return np.hstack([tokens, contexts[:, others], intercept]), tokenised
