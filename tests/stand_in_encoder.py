@@ -21,3 +21,21 @@ def substitute(monkeypatch, folder):
     """Let every name of a model stand for `hashed_words`, whose embeddings are cached in this folder."""
     monkeypatch.setattr("bandits.io.tables.encoders._model", lambda name, files: hashed_words)
     monkeypatch.setattr("bandits.environments.contextual._embeddings.cache_folder", lambda: folder)
+
+
+def tiny_transformer(folder, texts, seed=0):
+    """Save a sentence-transformers model with random weights, which reads 12 of these texts' words; needs torch."""
+    import torch
+    from sentence_transformers import SentenceTransformer
+
+    from bandits.neural.methods.language.encoders import small_transformer, word_tokenizer
+
+    tokenizer = word_tokenizer(texts)
+    tokenizer.add_special_tokens({"pad_token": "[PAD]"})
+    tokenizer.model_max_length = 12
+    with torch.random.fork_rng():
+        torch.manual_seed(seed)
+        small_transformer(len(tokenizer), length=12, width=8).save_pretrained(folder)
+        tokenizer.save_pretrained(folder)
+        SentenceTransformer(str(folder), device="cpu").save(str(folder), create_model_card=False)
+    return str(folder)

@@ -96,3 +96,29 @@ def test_a_folder_that_changes_is_noticed_and_its_code_is_not_run(folder, tmp_pa
     with pytest.raises(BadParameter, match="cannot load encoder 'model'"):
         Policy.load("policy.npz").act({"request": "Boil rice"})
     assert not (tmp_path / "ran").exists()
+
+
+def test_lora_separates_the_topics_of_other_wordings():
+    """A small version of the run in docs/results/text-encoder.md."""
+    import torch
+
+    texts = [text for *_, new in TOPICS.values() for text in new]
+    topic = np.repeat([0, 1, 2], 4)
+
+    def separation(embeddings):
+        """Mean cosine of these texts within a topic, less that between topics."""
+        cosines = embeddings @ embeddings.T
+        same = topic[:, None] == topic
+        return cosines[same & ~np.eye(12, dtype=bool)].mean() - cosines[~same].mean()
+
+    topics = environment("classification", data=TABLE, label="topic", encoder=NAME)
+    policy = Policy(agent("lora_linucb", first=80, trainings=1, epochs=3), topics)
+    control = Policy(agent("linucb_auto"), topics)
+    assert np.array_equal(policy.play(topics, 80), control.play(topics, 80))  # the last reward starts the training
+    policy.save("policy.npz")
+    loaded = Policy.load("policy.npz")
+    requests = [{"request": text} for text in texts]
+    with torch.no_grad():
+        adapted, _ = loaded._agent.nets[0](torch.tensor(loaded._rows.contexts(requests)).float())
+    assert separation(adapted.numpy()) > 2 * separation(load(NAME)(texts))
+    assert sum(loaded.act_many(requests).arm == topic) >= 10

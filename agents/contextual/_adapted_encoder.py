@@ -1,0 +1,93 @@
+"""The network of `lora_linucb`: a frozen text encoder with LoRA adapters in its top layers, and an output layer."""
+
+from __future__ import annotations
+
+from copy import deepcopy
+from typing import Any
+
+import torch
+from torch import Tensor, nn
+
+from bandits.errors import UnsupportedProblem
+from bandits.io.tables.encoders import PROBES, same_encoder
+from bandits.io.tables.tokens import PADDING, token_ids
+from bandits.neural.methods.language.encoders import with_lora
+from bandits.problem import Preparation
+
+__all__ = ["AdaptedEncoder", "check_encoder"]
+
+# Under Adam, a factor on a layer's output is one on its learning rate. Embeddings of length 1 need large weights.
+_OUTPUT_SCALE = 25.0
+_AT_ONCE = 32  # texts in a forward pass
+
+
+class AdaptedEncoder(nn.Module):
+    """Turns contexts (n, d) into features (n, m), with embeddings in place of token ids, and into outputs (n, K).
+
+    Args:
+        encoder: A frozen sentence-transformers model. It is not changed, and its tensors are not copied.
+        table: Says which entries of a context are tokens.
+        n_arms: Number of outputs K.
+        layers: Number of top layers that get adapters, on all their linear maps.
+        rank: Rank of the adapters.
+    """
+
+    def __init__(self, encoder: Any, table: Preparation, n_arms: int, layers: int, rank: int) -> None:
+        super().__init__()
+        kept = (*encoder.parameters(), *encoder.buffers(), encoder.tokenizer)
+        self.encoder = deepcopy(encoder, {id(part): part for part in kept})
+        for layer in _layers_of(self.encoder)[-layers:]:
+            with_lora(layer, rank)  # in place
+        self.texts: dict[str, list[int]] = {}
+        self.others: list[int] = []
+        for i, source in enumerate(table.sources):
+            if source.kind == "token":
+                self.texts.setdefault(source.column, []).append(i)
+            else:
+                self.others.append(i)
+        width = len(table.probe) // len(PROBES)
+        self.output = nn.Linear(len(self.texts) * width + len(self.others), n_arms)
+        nn.init.zeros_(self.output.weight)
+        nn.init.zeros_(self.output.bias)
+        self.eval()  # no dropout
+
+    def forward(self, context: Tensor) -> tuple[Tensor, Tensor]:
+        """Return the features and the outputs."""
+        embeddings = [embed(self.encoder, context[:, at]) for at in self.texts.values()]
+        features = torch.cat([*embeddings, context[:, self.others]], dim=1)
+        return features, _OUTPUT_SCALE * self.output(features)
+
+
+def embed(encoder: Any, tokens: Tensor) -> Tensor:
+    """Return embeddings of length 1, (n, m), for padded token ids (n, L)."""
+    lengths = (tokens != PADDING).sum(dim=1)
+    order = lengths.argsort(stable=True)
+    embeddings = []
+    for rows in order.split(_AT_ONCE):  # texts of similar lengths, padded only to the longest of them
+        ids = tokens[rows, : max(1, int(lengths[rows].max()))].long()
+        real = ids != PADDING
+        inputs = {"input_ids": ids.where(real, encoder.tokenizer.pad_token_id), "attention_mask": real.long()}
+        embeddings.append(encoder(inputs)["sentence_embedding"])
+    return nn.functional.normalize(torch.cat(embeddings)[order.argsort()], dim=1)
+
+
+def check_encoder(encoder: Any, table: Preparation) -> None:
+    """Refuse a model that does not turn token ids into the embeddings that the table was prepared with."""
+    tokens = torch.as_tensor(token_ids(str(table.encoder), PROBES), device=encoder.device)
+    if not same_encoder(table.probe, embed(encoder, tokens).cpu().numpy()):
+        raise UnsupportedProblem(
+            f"encoder '{table.encoder}' does not give the embeddings of the table: it has changed, or needs more than "
+            "token ids. Declare the environment again, or pass the former model as in Policy.load(path, encoder=...)"
+        )
+
+
+def _layers_of(encoder: Any) -> nn.ModuleList:
+    """Return the layers of a model's transformer, whatever its architecture calls them."""
+    transformer = encoder[0].auto_model
+    depth = transformer.config.num_hidden_layers
+    for module in transformer.modules():
+        if isinstance(module, nn.ModuleList) and len(module) == depth:
+            return module
+    raise UnsupportedProblem(
+        f"needs an encoder with a list of layers, such as BERT, got {type(transformer).__name__}, which shares them"
+    )
