@@ -76,7 +76,7 @@ def measure(name: str, size: int, rounds: int) -> tuple[float, float]:
     return 1e6 * seconds / rounds / size, float(rows["regret"].to_numpy()[:2].mean())
 
 
-def main(rounds: int = 300) -> None:
+def main(rounds: int = 200) -> None:
     """Print the best of some timings, taken in turn so that all meet the same load."""
     cases = [(name, size) for name, sizes in SIZES.items() for size in sizes]
     for name, size in cases:
