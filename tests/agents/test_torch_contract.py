@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import subprocess
+import sys
 from contextlib import suppress
 
 import numpy as np
@@ -11,12 +13,12 @@ from agent_rules import (
     assert_only_looks_at_what_it_is_lent,
     build,
     cell_of,
+    keeps,
     play,
-    valid_actions,
 )
 from environment_examples import EXAMPLES
 
-from bandits import Streams, agent
+from bandits import Problem, Streams, agent
 from bandits.applications.serving.knowledge import difference, put, take
 from bandits.errors import UnsupportedProblem
 from bandits.neural.agents import TorchAgent
@@ -55,10 +57,24 @@ def assert_state_is_complete(cell: Cell, expected: np.ndarray):
     assert (play(env, new, range(21, 31)) == expected[20:]).all()
 
 
-def test_each_plays_the_same_again_without_global_randomness_and_from_its_saved_state():
+every_agent = pytest.mark.parametrize("spec", AGENTS, ids=lambda spec: spec.name)
+
+
+@every_agent
+def test_it_plays_the_same_again_without_global_randomness_and_from_its_saved_state(spec: Spec):
     before = torch.get_rng_state()
-    for cell in map(first_cell, AGENTS):
-        expected = valid_actions(cell)
-        for check in (assert_only_looks_at_what_it_is_lent, assert_state_is_complete):
-            check(cell, expected)
-        assert torch.equal(torch.get_rng_state(), before), cell.label
+    keeps(first_cell(spec), assert_only_looks_at_what_it_is_lent, assert_state_is_complete)
+    assert torch.equal(torch.get_rng_state(), before)
+
+
+@every_agent
+def test_a_problem_that_it_cannot_play_is_declined_before_torch_is_needed(spec: Spec, monkeypatch):
+    """An experiment without the extra then leaves the pair out, as it does with it."""
+    monkeypatch.setattr("bandits.neural.devices.has_torch", lambda: False)
+    with pytest.raises(UnsupportedProblem, match="needs"):
+        spec.build(Problem(n_arms=3), Streams(SEED, 2))
+
+
+def test_they_are_listed_without_importing_torch():
+    code = "import sys; from bandits.registry import entries; entries('agent'); sys.exit('torch' in sys.modules)"
+    subprocess.run([sys.executable, "-c", code], check=True)

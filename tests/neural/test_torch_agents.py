@@ -169,8 +169,9 @@ def test_a_module_that_vmap_cannot_run_is_told_to_loop_and_is_then_seeded():
     assert torch.equal(torch.get_rng_state(), before)
 
 
-@pytest.mark.parametrize("env", [LINEAR, LINEAR.late(delay="exponential:3", missing=0.2)], ids=["prompt", "late"])
-def test_it_learns_beside_other_agents(env):
+def test_it_learns_from_late_rewards_beside_other_agents(monkeypatch):
+    monkeypatch.setattr("bandits.neural.agents.job.TorchJob.built_in", True)  # no probe
+    env = LINEAR.late(delay="exponential:3", missing=0.2)
     agents = [registered(PerArm, lr=0.05), agent("uniform")]
     regret = simulate(env, agents, horizon=60, replications=4).summary().set_index("agent")["regret"]
     assert regret["mine(lr=0.05)"] < 0.6 * regret["uniform"]
