@@ -62,9 +62,9 @@ Backend = Annotated[str, Option(help="Where to run: auto, serial, pool (processe
 Workers = Annotated[int | None, Option(help="Worker processes; default: all cores.")]
 Batch = Annotated[
     int | None,
-    Option(min=1, help="Replications per batch. Does not change results (neural trials: only rounding errors)."),
+    Option(min=1, help="Replications per batch. Does not change results, but for the rounding of torch."),
 ]
-Device = Annotated[str, Option(help="For neural trials: auto (a GPU if there is one), cpu or cuda.")]
+Device = Annotated[str, Option(help="For neural trials and agents: auto (a GPU if there is one), cpu or cuda.")]
 
 
 @dataclass(frozen=True)
@@ -188,7 +188,7 @@ class Execution:
     device: Device = "auto"
     gpus_per_job: Annotated[
         float | None,
-        Option(help="For neural trials: GPUs per worker, such as 0.25 or 2; default: as the trial declares."),
+        Option(help="For neural trials and agents: GPUs per worker, such as 0.25 or 2; default: as they declare."),
     ] = None
     determinism: Annotated[
         str,
