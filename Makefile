@@ -70,7 +70,7 @@ reproduce: $(READY_DEV)  ## run the long experiments (days on two cores: most wa
 	$(BIN)/bandits run misspecified_linear --report
 	$(BIN)/bandits run late_feedback --report
 	$(BIN)/bandits run best_arm --report
-	for study in meta_lora psld stsl inverse_problems cps rf_inversion rb_modulation reference_attention adlm \
+	for study in meta_lora just_one_byte psld stsl inverse_problems cps rf_inversion rb_modulation reference_attention adlm \
 	  unlearning infonce attention_window attention_regression multitask_relu; do $(BIN)/bandits run $$study --full --report || exit 1; done
 
 bench: $(READY)  ## nanoseconds per run-step beside the floor, on this machine

@@ -202,6 +202,8 @@ class TrialJob(Job):
             }
         if self.cell.libraries:
             facts["libraries"] = {name: metadata.version(name) for name in self.cell.libraries}
+        if resumed := min((batch.resumed_step for batch in batches), default=0):
+            facts["resumed"] = resumed
         if self.until is not None and any(batch.stopped for batch in batches):
             facts["stopped"] = asdict(self.until)
         return Output(rows_of(batches), tensors_of(batches, self.cell.keep), facts)

@@ -200,7 +200,7 @@ def test_a_promoted_trial_goes_on_from_its_checkpoint(search, monkeypatch):
     options = {"sweep": "bowl.lr=[0.01,0.1]", "by": "asha(steps=16,grace=8)"}
     found = search("--json", "--set", "bowl.saves=true", **options).json
     assert [(trial["step"], trial["mean"]) for trial in found["trials"]] == [(16, 1 / 16), (8, 1 + 1 / 8)]
-    assert steps_run() == 8 + 8 + 9
+    assert found["steps"] == steps_run() == 8 + 8 + 9
 
 
 def test_a_finished_search_takes_a_larger_budget_and_no_other_change(search):

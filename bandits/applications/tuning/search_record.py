@@ -159,13 +159,19 @@ class SearchRecord:
         curve = self._curve(key)
         return [] if curve is None else curve.steps
 
-    def count(self, key: str) -> tuple[int, float, bool]:
-        """Count the steps of a trial that has just run. Return its last step and value, and whether it was stopped."""
-        self._curves.pop(key, None)
+    def count(self, key: str, resumed: int = 0) -> tuple[int, float, bool]:
+        """Count the steps of a trial that has just run. Return its last step and value, and whether it was stopped.
+
+        Args:
+            key: Key of its cell.
+            resumed: The step from which it went on, by a checkpoint.
+        """
+        before = self._curves.pop(key, None)
+        counted = 0 if before is None else min(resumed, before.steps[-1])  # steps before a kill were not counted yet
         curve = self._curve(key)
         assert curve is not None
         self.values.setdefault(key, {})
-        self.tuned["steps"] = self.tuned.get("steps", 0) + curve.steps[-1]
+        self.tuned["steps"] = self.tuned.get("steps", 0) + curve.steps[-1] - counted
         return curve.steps[-1], curve.mean(), curve.stopped
 
     def finish(self, sign: float, failed: Collection[str]) -> None:

@@ -174,7 +174,7 @@ class _Search:
             waiting = [key for key, other in self._running.items() if job.key in other.requires]
             self._failed |= {job.key, *(self._running.pop(key).key for key in waiting)}
         elif isinstance(job, TrialJob):
-            step, value, stopped = self._record.count(job.key)
+            step, value, stopped = self._record.count(job.key, result.facts.get("resumed", 0))
             n = next(n for n, trial in enumerate(self._space.candidates, 1) if trial.cell.key == job.key)
             where = f"at step {step:,}" if stopped else "at its end"
             self._say(f"{n:>4}/{self._space.n_trials}  {job.label}: {self._objective.metric} {value:.4g} {where}")
