@@ -105,12 +105,15 @@ def condition(
     z: tuple[float, ...], errors: FloatArray, precisions: FloatArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Update the weights of x crossed with one feature; its value z, e and 1 / S are given for each model."""
+    e = (errors[0], errors[1], errors[2], errors[3])  # in registers, as the table might overlap an array
+    p = (precisions[0], precisions[1], precisions[2], precisions[3])
     for j in range(x.size):
         row = claim_row(keys, n_filled, b, (hashes[j] + offset) & mask)
-        for e in range(N_MODELS):
-            gain = (1.0 - table[row, b, N_MODELS + e]) * x[j] * z[e]
-            table[row, b, e] += gain * errors[e] * precisions[e]
-            table[row, b, N_MODELS + e] += gain * gain * precisions[e]
+        u = x[j]
+        for i in range(N_MODELS):
+            gain = (1.0 - table[row, b, N_MODELS + i]) * u * z[i]
+            table[row, b, i] += gain * e[i] * p[i]
+            table[row, b, N_MODELS + i] += gain * gain * p[i]
 
 
 @kernel

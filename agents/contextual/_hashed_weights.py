@@ -13,6 +13,7 @@ import numpy as np
 from numpy import int64, uint64
 from numpy.typing import NDArray
 
+from bandits.numerics.arrays import zeros
 from bandits.numerics.kernels import inline, kernel, unsigned
 
 __all__ = ["N_MODELS", "HashedWeights", "claim_row", "find_row", "scatter"]
@@ -79,15 +80,15 @@ class HashedWeights:
     def __init__(self, bits: int, size: int) -> None:
         self._n_slots = 2**bits
         rows = min(_FIRST_ROWS, self._n_slots)
-        self.keys: Keys = np.zeros((rows, size), np.int32)
-        self.table: Table = np.zeros((rows, size, 2 * N_MODELS), np.float32)
-        self.n_filled = np.zeros(size, np.int64)
+        self.keys: Keys = zeros((rows, size), np.int32)
+        self.table: Table = zeros((rows, size, 2 * N_MODELS), np.float32)
+        self.n_filled = zeros(size, np.int64)
 
     def grow(self, needed: int) -> None:
         """Enlarge the table to the next power of 2 that has so many rows."""
         rows = min(1 << (needed - 1).bit_length(), self._n_slots)
-        keys = np.zeros((rows, *self.keys.shape[1:]), np.int32)
-        table = np.zeros((rows, *self.table.shape[1:]), np.float32)
+        keys = zeros((rows, *self.keys.shape[1:]), np.int32)
+        table = zeros((rows, *self.table.shape[1:]), np.float32)
         _move(self.keys, self.table, keys, table)
         self.keys = keys
         self.table = table
