@@ -7,6 +7,7 @@ the one that is crossed with feature k of an arm. So the weights of numbered arm
 from __future__ import annotations
 
 import math
+from typing import NamedTuple
 
 import numpy as np
 
@@ -17,7 +18,7 @@ from bandits.protocol import FloatArray, IntArray
 from ._hashed_weights import N_MODELS, Keys, Table, claim_row, find_row, scatter
 from ._stack import restack
 
-__all__ = ["LEVEL_VARIANCE", "TALLY_ROWS", "learn", "rows_needed", "score_arms"]
+__all__ = ["LEVEL_VARIANCE", "TALLY_ROWS", "learn", "rows_needed", "score_arms", "scratch_for"]
 
 # Prior variances, as multiples of that of a crossed weight.
 NOISE_VARIANCES = (0.3, 0.1, 3.0, 30.0)  # of each model; the first also learns of rivals
@@ -31,6 +32,28 @@ COUNT, FIRST, MEAN, N_LOW, LOW = range(5)  # LOW is the mean of those rewards th
 TALLY_ROWS = 5
 
 _CONSTANT_INDEX = -2  # which no feature has
+
+
+class Scratch(NamedTuple):
+    """Arrays that all lanes of a call use in turn, for contexts of m entries: allocation would take much of a round."""
+
+    hashes: IntArray  # of the features of x, (m + 1,)
+    x: FloatArray
+    indices: IntArray  # of the features of z, (m + 1,)
+    z: FloatArray
+    moments: FloatArray  # each model's mean, then its variance, of up to K + 2 sums of weights
+    errors: FloatArray  # e of each model
+    precisions: FloatArray  # 1 / S of each model
+
+
+@kernel
+def scratch_for(context: Entries, n_arms: int) -> Scratch:
+    """Allocate the arrays for a call."""
+    n = len(context) + 1
+    moments = np.empty((n_arms + 2, 2 * N_MODELS))
+    errors = np.empty(N_MODELS)
+    precisions = np.empty(N_MODELS)
+    return Scratch(np.empty(n, np.int64), np.empty(n), np.empty(n, np.int64), np.empty(n), moments, errors, precisions)
 
 
 @inline
@@ -53,27 +76,34 @@ def rows_needed(context: Entries, b: int, arm: int) -> int:
     return (n_shared + 1) * (max(n_own, 2) + 1)  # without features: those of the arm and of its rival
 
 
-@kernel
-def shared_features(context: Entries, b: int) -> tuple[IntArray, FloatArray]:
-    """Return the hashes and the values of x: the shared features at length 1, and the constant."""
-    length = n_entries(context, b)
-    hashes = np.empty(length + 1, np.int64)
-    x = np.empty(length + 1)
+@lean_kernel
+def unit_vector(context: Entries, b: int, arm: int, indices: IntArray, values: FloatArray) -> int:
+    """Write the features of an arm, or the `SHARED` ones, at length 1; return their number."""
     n = 0
     square = 0.0
-    for i in range(length):
-        if context[i, b]["arm"] == SHARED:
-            hashes[n] = scatter(context[i, b]["index"])
-            x[n] = context[i, b]["value"]
-            square += x[n] * x[n]
+    for i in range(n_entries(context, b)):
+        if context[i, b]["arm"] == arm:
+            indices[n] = context[i, b]["index"]
+            values[n] = context[i, b]["value"]
+            square += values[n] * values[n]
             n += 1
-    if square == 0.0:  # the constant is all of x
-        n = 0
+    if square == 0.0:
+        return 0
+    scale = 1.0 / math.sqrt(square)
     for j in range(n):
-        x[j] /= math.sqrt(square)
-    hashes[n] = scatter(_CONSTANT_INDEX)
+        values[j] *= scale
+    return n
+
+
+@inline
+def shared_features(context: Entries, b: int, hashes: IntArray, x: FloatArray) -> int:
+    """Write the hashes and the values of x: the shared features, and the constant; return their number."""
+    n = unit_vector(context, b, SHARED, hashes, x)
+    hashes[n] = _CONSTANT_INDEX
     x[n] = math.sqrt(CONSTANT_SQUARE) if n else 1.0
-    return hashes[: n + 1], x[: n + 1]
+    for j in range(n + 1):
+        hashes[j] = scatter(hashes[j])
+    return n + 1
 
 
 @lean_kernel
@@ -86,6 +116,9 @@ def add_moments(
     for j in range(x.size):
         row = find_row(keys, b, (hashes[j] + offset) & mask)
         u = x[j]
+        if keys[row, b] == 0:  # the prior; to read it from a large table would miss the cache
+            v0, v1, v2, v3 = v0 + u * u, v1 + u * u, v2 + u * u, v3 + u * u
+            continue
         m0 += u * table[row, b, 0]
         m1 += u * table[row, b, 1]
         m2 += u * table[row, b, 2]
@@ -116,15 +149,17 @@ def condition(
             table[row, b, N_MODELS + i] += gain * gain * p[i]
 
 
-@kernel
+@inline
 def score_arms(
     context: Entries, b: int, per_arm: bool, keys: Keys, table: Table, mask: int, stack: FloatArray, unit: FloatArray,
-    scores: FloatArray,
-) -> FloatArray:  # fmt: skip  # arguments in rows that belong together
-    """Write the upper confidence bounds (K,), without the terms that all arms share; return the arms' lengths (K,)."""
-    hashes, x = shared_features(context, b)
-    moments = np.zeros((scores.size, 2 * N_MODELS))
-    lengths = np.zeros(scores.size)
+    scratch: Scratch, lengths: FloatArray, scores: FloatArray,
+) -> None:  # fmt: skip  # arguments in rows that belong together
+    """Write the length of each arm's features, and its upper bound without the terms that all arms share, each (K,)."""
+    n = shared_features(context, b, scratch.hashes, scratch.x)
+    hashes, x = scratch.hashes[:n], scratch.x[:n]
+    moments = scratch.moments
+    moments[:] = 0.0
+    lengths[:] = 0.0
     if per_arm:
         for i in range(n_entries(context, b)):
             entry = context[i, b]
@@ -142,30 +177,6 @@ def score_arms(
             score += stack[e, b] * (moments[a, e] + WIDTH * math.sqrt(unit[e, b] * moments[a, N_MODELS + e]))
         lengths[a] = math.sqrt(lengths[a])
         scores[a] = score / lengths[a] if lengths[a] > 0.0 else 0.0  # the bound is linear in the length of z
-    return lengths
-
-
-@kernel
-def arm_features(context: Entries, b: int, per_arm: bool, arm: int) -> tuple[IntArray, FloatArray]:
-    """Return the offsets and the values of z: the features of an arm at length 1, or its indicator."""
-    if not per_arm:
-        return np.full(1, 1 + arm), np.ones(1)
-    length = n_entries(context, b)
-    offsets = np.empty(length, np.int64)
-    z = np.empty(length)
-    n = 0
-    square = 0.0
-    for i in range(length):
-        if context[i, b]["arm"] == arm:
-            offsets[n] = 1 + context[i, b]["index"]
-            z[n] = context[i, b]["value"]
-            square += z[n] * z[n]
-            n += 1
-    if square == 0.0:
-        n = 0
-    for k in range(n):
-        z[k] /= math.sqrt(square)
-    return offsets[:n], z[:n]
 
 
 @inline
@@ -180,30 +191,35 @@ def count_reward(tally: FloatArray, b: int, reward: float) -> bool:
     return bool(is_high)
 
 
-@kernel
+@inline
 def learn(
     context: Entries, b: int, per_arm: bool, arm: int, rival: int, n_arms: int, reward: float,
     keys: Keys, table: Table, n_filled: IntArray, mask: int,
-    tally: FloatArray, level: FloatArray, unit: FloatArray, products: FloatArray, stack: FloatArray,
+    tally: FloatArray, level: FloatArray, unit: FloatArray, products: FloatArray, stack: FloatArray, scratch: Scratch,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Teach all models a reward, and stack them anew. ``rival`` is -1 if there is none. The table must have room."""
     if tally[COUNT, b] == 0.0:
         tally[FIRST, b] = reward
     reward -= tally[FIRST, b]
     is_high = count_reward(tally, b, reward)
-    hashes, x = shared_features(context, b)
-    offsets, z = arm_features(context, b, per_arm, arm)
-    moments = np.zeros((3, 2 * N_MODELS))  # of the shared weights, of the arm's, and of its rival's
+    _, _, indices, z, moments, errors, precisions = scratch
+    n = shared_features(context, b, scratch.hashes, scratch.x)
+    hashes, x = scratch.hashes[:n], scratch.x[:n]
+    if per_arm:
+        n_own = unit_vector(context, b, arm, indices, z)
+    else:  # its indicator
+        n_own = 1
+        indices[0] = arm
+        z[0] = 1.0
+    moments[:3] = 0.0  # of the shared weights, of the arm's, and of its rival's
     add_moments(keys, table, mask, b, hashes, x, 0, 1.0, moments, 0)
-    for k in range(z.size):
-        add_moments(keys, table, mask, b, hashes, x, offsets[k], z[k], moments, 1)
+    for k in range(n_own):
+        add_moments(keys, table, mask, b, hashes, x, 1 + indices[k], z[k], moments, 1)
     former_level = level[0, 0, b]
 
     # A shared weight is stored with a prior variance of 1, like a crossed one, and its feature is scaled instead.
     s0, s1, s2, s3 = SHARED_VARIANCES
     shared = (math.sqrt(s0), math.sqrt(s1), math.sqrt(s2), math.sqrt(s3))
-    errors = np.empty(N_MODELS)
-    precisions = np.empty(N_MODELS)
     for e in range(N_MODELS):
         errors[e] = reward - level[0, e, b] - shared[e] * moments[0, e] - moments[1, e]
         of_weights = SHARED_VARIANCES[e] * moments[0, N_MODELS + e] + moments[1, N_MODELS + e]
@@ -213,8 +229,9 @@ def learn(
         level[1, e, b] -= level[1, e, b] * level[1, e, b] * precisions[e]
     restack(errors, tally[COUNT, b], products, stack, b)
     condition(keys, table, n_filled, mask, b, hashes, x, 0, shared, errors, precisions)
-    for k in range(z.size):
-        condition(keys, table, n_filled, mask, b, hashes, x, offsets[k], (z[k], z[k], z[k], z[k]), errors, precisions)
+    for k in range(n_own):
+        in_all_models = (z[k], z[k], z[k], z[k])
+        condition(keys, table, n_filled, mask, b, hashes, x, 1 + indices[k], in_all_models, errors, precisions)
 
     if rival < 0:
         return

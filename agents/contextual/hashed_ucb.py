@@ -50,7 +50,7 @@ from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._requirements import known_context
-from ._hashed_model import LEVEL_VARIANCE, TALLY_ROWS, learn, rows_needed, score_arms
+from ._hashed_model import LEVEL_VARIANCE, TALLY_ROWS, learn, rows_needed, score_arms, scratch_for
 from ._hashed_weights import N_MODELS, HashedWeights, Keys, Table
 
 __all__ = ["HashedUCB"]
@@ -114,8 +114,10 @@ def choose(
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Score the arms and draw one in each lane. If arms are ``pooled``, those without entries are absent."""
     scores = np.empty(len(probabilities))
+    lengths = np.empty(len(probabilities))
+    scratch = scratch_for(context, scores.size)
     for b in range(action.size):
-        lengths = score_arms(context, b, per_arm, keys, table, mask, stack, unit, scores)
+        score_arms(context, b, per_arm, keys, table, mask, stack, unit, scratch, lengths, scores)
         leader[b], runner_up[b] = best_two(scores, int(uniform[b] * scores.size))
         for a in range(scores.size):
             if absent[a, min(b, absent.shape[1] - 1)] or (pooled and lengths[a] == 0.0):
@@ -136,12 +138,13 @@ def learn_where(
             needed = max(needed, 2 * (n_filled[b] + rows_needed(context, b, action[b])))
     if min(needed, mask + 1) > len(keys):
         return needed
+    scratch = scratch_for(context, 1)
     for b in range(seen.size):
         if seen[b]:
             rival = runner_up[b] if action[b] == leader[b] else leader[b]
             learn(
                 context, b, per_arm, action[b], -1 if per_arm else rival, n_arms, reward[b],
-                keys, table, n_filled, mask, tally, level, unit, products, stack,
+                keys, table, n_filled, mask, tally, level, unit, products, stack, scratch,
             )  # fmt: skip  # arguments in rows that belong together
     return 0
 

@@ -230,7 +230,7 @@ def _why_context_is_misread(problem: Problem, can: Abilities) -> str | None:
     context = problem.context
     if context is None or not context.sparse or can.context_form == "sparse" or not _reads_context(can):
         return None
-    return "needs dense contexts, but these are sparse: use hashed_ucb, or give a table with fewer features"
+    return "needs dense contexts, but these are sparse: use hashed_ucb, or a table of a few thousand features at most"
 
 
 def _plays_uncertain_graph(problem: Problem, can: Abilities) -> bool:

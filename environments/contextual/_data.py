@@ -2,33 +2,26 @@
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from functools import lru_cache
 from importlib.util import find_spec
-from itertools import count
 from pathlib import Path
 from typing import Any
 
 import numpy as np
 
-from bandits.io.tables.alignment import aligned, index_of, is_default, is_reordering
-from bandits.io.tables.columns import is_number
 from bandits.io.tables.files import is_file, read_table
-from bandits.io.tables.frames import is_frame, pandas_frame
 from bandits.io.tables.hashing import HASHING
 from bandits.io.tables.identifiers import numeric_ids, without_identifiers
-from bandits.io.tables.named_features import RowBuilder, named_in_dict
-from bandits.io.tables.sparse_files import SparseFile, keep_rows, read_labelled
+from bandits.io.tables.sparse_files import SparseFile, read_labelled
 from bandits.io.tables.table import Table, as_text
-from bandits.numerics.sparse_rows import MOST_FEATURES, SparseRows, is_scipy
 from bandits.numerics.streams import Streams
 from bandits.problem import Preparation
 from bandits.protocol import Context, FloatArray, IntArray
 from bandits.text.installing import install_command
-from bandits.text.wording import one_line
 
+from ._arrays import MOST_COLUMNS, as_frame
 from ._features import NUMBERS, Encoding, with_embedding
 from ._forms import column_features, sparse_features, table_features
 from .linear import longest
@@ -36,7 +29,6 @@ from .linear import longest
 __all__ = ["OUTCOME", "PROPENSITY", "SHOWN", "Labelled", "labelled", "snake_case", "with_arrays"]
 
 BUILT_IN = ("digits", "breast_cancer", "covertype_like")
-MOST_COLUMNS = 5000  # of a sparse matrix that becomes a dense table: linear agents keep 400 MB for each arm by then
 _MOST_CELLS = 2**25  # of a wider LIBSVM file that still does, for an agent that needs it
 
 # Columns by which a log of shown arms is known: what was shown, how it did, and how likely it was to be shown.
@@ -76,7 +68,7 @@ class Labelled:
 
 def with_arrays(parameters: Mapping[str, Any]) -> dict[str, Any]:
     """The ``resolve`` of `classification`: `with_embedding`, also for arrays and a data frame of rewards."""
-    given = _as_frame(dict(parameters))
+    given = as_frame(dict(parameters))
     data = given.get("data")
     if isinstance(data, str | Path) and str(data) not in BUILT_IN and not is_file(str(data)) and Path(data).is_file():
         given["data"] = f"./{data}"  # LIBSVM's files, such as a9a, have no suffix
@@ -84,86 +76,6 @@ def with_arrays(parameters: Mapping[str, Any]) -> dict[str, Any]:
     if hasattr(matrix, "iterrows") and matrix.index.tolist() != [*range(len(matrix))]:
         given["rewards"] = {as_text(name): row.tolist() for name, row in matrix.iterrows()}
     return with_embedding(given)
-
-
-def _as_frame(given: dict[str, Any]) -> dict[str, Any]:
-    """Replace arrays, given as ``data=(X, y)`` or as ``X`` and ``y``, by a data frame and its ``label``."""
-    if "X" in given and "data" not in given:
-        given["data"] = given.pop("X"), given.pop("y", None)
-    data = given.get("data")
-    if data is None or isinstance(data, str | Path) or is_frame(data):
-        return given
-    if not isinstance(data, tuple | list) or len(data) != 2 or data[1] is None or "label" in given:
-        raise ValueError(
-            "data must be a name, a file, a data frame, or arrays as in data=(X, y) without label, got "
-            + one_line(f"{data!r:.60}")
-        )
-    import pandas as pd
-
-    features = data[0]
-    labels = np.asarray(_in_order_of(features, data[1]))
-    if (rows := _as_sparse_rows(features, given)) is not None:
-        _check_labels(labels, len(rows))
-        name, digest = keep_rows(rows, labels.ravel())
-        return given | {"data": name, "digest": digest}
-    if hasattr(features, "toarray"):  # a sparse matrix
-        features = features.toarray()
-    if getattr(features, "ndim", 2) > 2:
-        raise ValueError(f"X must have the shape (n, d), got {features.shape}: pass X.reshape(len(X), -1)")
-    frame = pandas_frame(features) if is_frame(features) else pd.DataFrame(features).infer_objects()
-    frame = frame.rename(columns=lambda name: name if isinstance(name, str) else f"x{name}")
-    frame = frame.astype(
-        {name: kind.subtype for name, kind in frame.dtypes.items() if isinstance(kind, pd.SparseDtype)}
-    )
-    used = given.get("features") or frame.columns
-    categorical = frame.select_dtypes("category")
-    if codes := [name for name in categorical if name in used and is_number(frame[name].cat.categories)]:
-        given.setdefault("categories", codes)
-    _check_labels(labels, len(frame))
-    label = next(name for i in count() if (name := f"y{i or ''}") not in map(snake_case, frame.columns))
-    return given | {
-        "data": pd.concat([frame, pd.Series(labels.ravel(), frame.index, name=label)], axis=1),
-        "label": label,
-    }
-
-
-def _as_sparse_rows(features: Any, given: Mapping[str, Any]) -> SparseRows | None:
-    """Return X as sparse rows if it must not become a table: a wide matrix, or any matrix or dicts for hashing."""
-    hashing = isinstance(given.get("encoder"), str) and given["encoder"] == HASHING
-    if is_scipy(features) and features.ndim == 2 and (hashing or features.shape[1] > MOST_COLUMNS):
-        if features.shape[1] > MOST_FEATURES:
-            raise ValueError(f"X may have at most 2**32 columns, got {features.shape[1]:,}: hash them into fewer")
-        return SparseRows.of_matrix(features)
-    if hashing and isinstance(features, list | tuple) and all(isinstance(row, Mapping) for row in features):
-        builder = RowBuilder()
-        for row in features:
-            builder.add(named_in_dict(row))
-        return builder.rows()
-    return None
-
-
-def _check_labels(labels: Any, n_rows: int) -> None:
-    if labels.dtype.kind == "f" and 2 * len(np.unique(labels)) > max(len(labels), 40):
-        raise ValueError(f"y must hold classes, got {len(np.unique(labels)):,} different numbers: put them into bins")
-    if labels.shape not in ((n_rows,), (n_rows, 1)):
-        raise ValueError(f"y must have one class for each of the {n_rows:,} rows of X, got shape {labels.shape}")
-
-
-def _in_order_of(features: Any, labels: Any) -> Any:
-    """Match ``y`` to the rows of ``X``: by index if both have one of their own, else by position."""
-    rows = index_of(features)
-    own = index_of(labels)
-    if rows is None or own is None:
-        return labels
-    if not is_default(rows) and not is_default(own):
-        return aligned(labels, rows, "y", "X")
-    if is_reordering(own, rows):  # one of them was shuffled, or both were and one has lost its index since
-        warnings.warn(
-            "X and y have the same index in different orders. Rows are matched by position, as in scikit-learn: pass "
-            "y.loc[X.index] to match them by index, or y.to_numpy() to confirm",
-            stacklevel=2,
-        )
-    return labels
 
 
 @lru_cache(maxsize=6)
@@ -192,7 +104,9 @@ def labelled(
         classes = list(range(labels.max() + 1))
     elif not is_file(data):
         raise ValueError(f"data must be {', '.join(BUILT_IN)} or a file, such as flowers.csv, got '{data}'")
-    elif (file := read_labelled(data, digest)) is not None and not _is_read_as_table(file, features, encoding, form):
+    elif (file := read_labelled(data, digest, label)) is not None and not _is_read_as_table(
+        file, features, encoding, form
+    ):
         _refuse_columns(data, features, encoding)
         classes, labels = _choices(file.table, file.table.label_column(label, "classes"))
         made = sparse_features(data, file.rows)

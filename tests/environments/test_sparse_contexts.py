@@ -87,6 +87,8 @@ def test_a_wide_matrix_refuses_dense_agents_but_not_controls():
     assert built(spec, agent("uniform")).problem.arm_names == ("a", "b")
     with pytest.raises(UnsupportedProblem, match="needs dense contexts, but these are sparse: use hashed_ucb"):
         built(spec, agent("linucb_auto"))
+    with pytest.raises(BadParameter, match="y is empty in row 2"):
+        built(environment("classification", data=(x, ["a", None])))
     x.data[0] = np.nan
     with pytest.raises(BadParameter, match="row 1 has the value nan, expected finite"):
         built(environment("classification", data=(x, ["a", "b"])))
@@ -106,6 +108,11 @@ def test_dicts_and_files_give_their_features(tmp_path):
     libsvm = environment("classification", data="a.svm", replacement=False)
     assert rows_of(libsvm, 2) == [{3: 0.5, 999_999: 1.0}, {2: 1.0, 3: 2.0}]
     assert built(libsvm, agent("linucb_auto")).problem.context.n_features == 4
+
+
+def test_a_table_with_bars_is_no_file_of_vowpal_wabbit(tmp_path):
+    (tmp_path / "bars.csv").write_text("1 | 2.5 | 3\n0 | 1.5 | 4\n1 | 2.0 | 1\n")
+    assert built(environment("classification", data="bars.csv", label="1")).problem.preparation is not None
 
 
 def mean_reward(spec, player, rounds):

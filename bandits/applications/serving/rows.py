@@ -8,20 +8,20 @@ import re
 import warnings
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
-from functools import partial
 from typing import Any
 
 import numpy as np
 
 from ...errors import BadParameter
-from ...io.tables.encoders import name_of, same_encoder
+from ...io.tables.encoders import name_of
 from ...io.tables.frames import is_frame, pandas_frame
 from ...io.tables.hashing import hashed_table
 from ...numerics.sparse_rows import ENTRY, Entries, SparseRows, is_scipy
-from ...problem import INDICATORS, Preparation, Source
+from ...problem import Preparation
 from ...protocol import FloatArray, Problem
 from .cells import Cells, tidy
 from .observed import context_of, repeated
+from .scales import rescaler, standardised
 from .sparse_requests import checked, sparse_rows
 
 Row = Mapping[str, Any]
@@ -60,7 +60,7 @@ class Rows:
         if (row := self._as_row(table, given)) is not None:
             assert self._cells is not None  # there is a table
             values = self._cells.values({name: (row[name],) for name in self._columns}, self._warn)
-            return context_of(self._problem, _standardised(table, values[0]))
+            return context_of(self._problem, standardised(table, values[0]))
         try:
             seen = context_of(self._problem, given)
         except BadParameter as error:
@@ -92,7 +92,7 @@ class Rows:
             columns = self._as_columns([dict(row.items()) if hasattr(row, "iloc") else row for row in given])
         if columns is None:
             raise BadParameter(f"the policy hashes the rows of a table, and takes no prepared ones. {self._advice()}")
-        numbers = _standardised(table, self._cells.values(columns, self._warn))
+        numbers = standardised(table, self._cells.values(columns, self._warn))
         words = {name: [*map(tidy, columns[name])] for name in table.hashed}
         return checked(self._problem, hashed_table(numbers, words, table.hashed))
 
@@ -128,7 +128,7 @@ class Rows:
         if not len(given):
             return np.empty((0, *shape))
         if self._table and self._cells and (columns := self._as_columns(given)) is not None:
-            features = _standardised(self._table, self._cells.values(columns, self._warn))
+            features = standardised(self._table, self._cells.values(columns, self._warn))
             context_of(self._problem, features[_most_extreme(features)])
             return features
         rows = given.to_numpy() if is_frame(given) else given
@@ -151,34 +151,8 @@ class Rows:
         return matrix.toarray()
 
     def rescaler(self, other: Problem, label: str) -> Callable[[FloatArray], FloatArray]:
-        """A function that brings the contexts (d,) of an environment to the scale of the policy's table."""
-        mine = self._table
-        if mine is None or other.preparation is None:
-            return np.asarray
-        theirs = other.preparation()
-        if mine.encoder and theirs.encoder and not same_encoder(mine.probe, theirs.probe):
-            raise BadParameter(f"{label} has another encoder than the policy: declare it with '{mine.encoder}'")
-        if mine.hashed != theirs.hashed:
-            self._warn(f"hashed {label}", f"{label} hashes other columns than the policy's table, or in another way")
-        at = {source: i for i, source in enumerate(theirs.sources)}
-        encoded = {(source.column, source.kind) for source in at if source.kind in INDICATORS}
-        encoded |= {(source.column, "missing") for source in at if source.kind == "number"}
-        if not all(source in at or (source.column, source.kind) in encoded for source in mine.sources):
-            self._warn(label, f"{label} has other features than the policy's table: they are taken by position")
-            return np.asarray
-        same = np.array_equal([mine.mean, mine.sd], [theirs.mean, theirs.sd])
-        if same and (mine.sources, mine.intercept) == (theirs.sources, theirs.intercept):
-            return np.asarray
-        own = np.array([at.get(source, -1) for source in mine.sources])  # an indicator that their table lacks is 0
-        gaps = np.array([at.get(Source(source.column, "missing"), -1) for source in mine.sources])
-        gaps[[source.kind != "number" or source.column not in mine.fills for source in mine.sources]] = -1
-        fills = np.array([mine.fills.get(source.column, 0.0) for source in mine.sources])
-
-        def rescaled(x: FloatArray) -> FloatArray:
-            raw = np.append(x[: len(at)] * theirs.sd + theirs.mean, 0.0)
-            return _standardised(mine, np.where(raw[gaps] > 0.5, fills, raw[own]))
-
-        return partial(_rescaled_entries, rescaled, len(at)) if self._sparse else rescaled
+        """A function that brings the contexts of an environment to the scale of the policy's table."""
+        return rescaler(self._table, other, label, self._warn)
 
     def _as_row(self, table: Preparation, given: Any) -> dict[str, Any] | None:
         """The cells by the policy's names of the columns; None for an array.
@@ -258,22 +232,6 @@ def with_encoder(problem: Problem, encoder: Any) -> Problem:
     if problem.preparation is None or (table := problem.preparation()).encoder is None:
         raise BadParameter(f"the policy embeds no text: leave out encoder={encoder!r:.80}")
     return problem.replace(preparation=dataclasses.replace(table, encoder=name_of(encoder)))
-
-
-def _standardised(table: Preparation, values: FloatArray) -> FloatArray:
-    """The context for the features of one row, (n,), or of several, (rows, n)."""
-    context = np.ones((*values.shape[:-1], len(table.sources) + table.intercept))
-    np.divide(values - table.mean, table.sd, out=context[..., : len(table.sources)])
-    return context
-
-
-def _rescaled_entries(rescaled: Callable[[FloatArray], FloatArray], n_numbers: int, entries: Entries) -> Entries:
-    """Apply a function of dense numbers to a sparse context of a table, whose first indices are its numbers."""
-    entries = entries[entries["value"] != 0]
-    is_number = entries["index"] < n_numbers
-    numbers = np.zeros(n_numbers)
-    numbers[entries["index"][is_number]] = entries["value"][is_number]
-    return np.concatenate([SparseRows.of_matrix(rescaled(numbers)[None]).entries, entries[~is_number]])
 
 
 def _one_row(row: Any) -> Any:

@@ -21,6 +21,8 @@ from .wabbit import features_in, parts_of_block
 
 Named = Iterable[tuple[Any, float]]  # names or indices, with their values
 
+_NUMBERS = (float, int, np.bool_, Real)  # the abstract class is slow to check
+
 
 def named_in_dict(features: Mapping[Any, Any], namespace: str = "") -> Iterator[tuple[Any, float]]:
     """Yield the features of a dict: a number, a category, a list of either, or a dict, which is a namespace.
@@ -31,7 +33,7 @@ def named_in_dict(features: Mapping[Any, Any], namespace: str = "") -> Iterator[
         name = f"{namespace}^{key}" if namespace else key
         if isinstance(value, str):
             yield f"{name}={value}", 1.0
-        elif isinstance(value, Real | np.bool_):
+        elif isinstance(value, _NUMBERS):
             if value == value:
                 yield name, float(value)
         elif isinstance(value, Mapping):

@@ -56,8 +56,11 @@ def keep_rows(rows: SparseRows, labels: Any) -> tuple[str, str]:
     return path.name, digest
 
 
-def read_labelled(path: str, digest: str | None) -> SparseFile | None:
-    """Read a kept matrix, a LIBSVM file or Vowpal Wabbit's multiclass format; None for any other file."""
+def read_labelled(path: str, digest: str | None, label: str | None) -> SparseFile | None:
+    """Read a kept matrix, a LIBSVM file or Vowpal Wabbit's multiclass format; None for any other file.
+
+    A table without a header whose separator is a bar looks like the last. It is known by its ``label``, a column.
+    """
     content = checked_content(path, digest)
     with reading(path):
         content = unpacked(content)
@@ -68,7 +71,7 @@ def read_labelled(path: str, digest: str | None) -> SparseFile | None:
         if is_libsvm(content):
             matrix, labels = matrix_of_libsvm(content)
             return SparseFile(_label_table(path, labels), SparseRows.of_matrix(matrix), is_libsvm=True)
-        if _is_multiclass(content):
+        if label in (None, LABEL) and _is_multiclass(content):
             return _read_multiclass(path, content)
     return None
 

@@ -1,0 +1,63 @@
+"""Scales of the features of a policy's table: standardise raw numbers, and convert those of another table."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+
+import numpy as np
+
+from ...errors import BadParameter
+from ...io.tables.encoders import same_encoder
+from ...numerics.sparse_rows import Entries, SparseRows
+from ...problem import INDICATORS, Preparation, Source
+from ...protocol import FloatArray, Problem
+from .cells import Warn
+
+
+def standardised(table: Preparation, values: FloatArray) -> FloatArray:
+    """The context for the features of one row, (n,), or of several, (rows, n)."""
+    context = np.ones((*values.shape[:-1], len(table.sources) + table.intercept))
+    np.divide(values - table.mean, table.sd, out=context[..., : len(table.sources)])
+    return context
+
+
+def rescaler(mine: Preparation | None, other: Problem, label: str, warn: Warn) -> Callable[[FloatArray], FloatArray]:
+    """A function that brings the contexts (d,) of an environment to the scale of the policy's table."""
+    if mine is None or other.preparation is None:
+        return np.asarray
+    theirs = other.preparation()
+    if mine.encoder and theirs.encoder and not same_encoder(mine.probe, theirs.probe):
+        raise BadParameter(f"{label} has another encoder than the policy: declare it with '{mine.encoder}'")
+    if mine.hashed != theirs.hashed:
+        warn(f"hashed {label}", f"{label} hashes other columns than the policy's table, or in another way")
+    at = {source: i for i, source in enumerate(theirs.sources)}
+    encoded = {(source.column, source.kind) for source in at if source.kind in INDICATORS}
+    encoded |= {(source.column, "missing") for source in at if source.kind == "number"}
+    if not all(source in at or (source.column, source.kind) in encoded for source in mine.sources):
+        warn(label, f"{label} has other features than the policy's table: they are taken by position")
+        return np.asarray
+    same = np.array_equal([mine.mean, mine.sd], [theirs.mean, theirs.sd])
+    if same and (mine.sources, mine.intercept) == (theirs.sources, theirs.intercept):
+        return np.asarray
+    own = np.array([at.get(source, -1) for source in mine.sources])  # an indicator that their table lacks is 0
+    gaps = np.array([at.get(Source(source.column, "missing"), -1) for source in mine.sources])
+    gaps[[source.kind != "number" or source.column not in mine.fills for source in mine.sources]] = -1
+    fills = np.array([mine.fills.get(source.column, 0.0) for source in mine.sources])
+
+    def rescaled(x: FloatArray) -> FloatArray:
+        raw = np.append(x[: len(at)] * theirs.sd + theirs.mean, 0.0)
+        return standardised(mine, np.where(raw[gaps] > 0.5, fills, raw[own]))
+
+    if other.context is not None and other.context.sparse:
+        return partial(_rescaled_entries, rescaled, len(at))
+    return rescaled
+
+
+def _rescaled_entries(rescaled: Callable[[FloatArray], FloatArray], n_numbers: int, entries: Entries) -> Entries:
+    """Apply a function of dense numbers to a sparse context of a table, whose first indices are its numbers."""
+    entries = entries[entries["value"] != 0]
+    is_number = entries["index"] < n_numbers
+    numbers = np.zeros(n_numbers)
+    numbers[entries["index"][is_number]] = entries["value"][is_number]
+    return np.concatenate([SparseRows.of_matrix(rescaled(numbers)[None]).entries, entries[~is_number]])
