@@ -158,6 +158,9 @@ TAKEN = {
     "train_steps": [None],
     "head_rate": [None],
     "many": [],
+    "away": [[]],
+    "text_column": ["a"],
+    "label_column": ["a"],
 }
 TAKEN |= {
     name: ["a"] for name in ("model", "weights", "images_digest", "prompt", "text", "text_digest")

@@ -98,7 +98,14 @@ PIPELINE = {  # where a folder of a pipeline is to be put in
 
 
 # these need a pre-trained model
-LIBRARIES = ("edit_photographs", "meta_lora_text", "pretrained_language", "style_photographs", "unlearning_text")
+LIBRARIES = (
+    "edit_photographs",
+    "just_one_byte",
+    "meta_lora_text",
+    "pretrained_language",
+    "style_photographs",
+    "unlearning_text",
+)
 
 
 @pytest.fixture
