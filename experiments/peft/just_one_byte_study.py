@@ -33,7 +33,7 @@ def _study(*, lr: float, lr_alone: float, **more: Any) -> NeuralExperiment:
 
 
 EXPERIMENT = register_experiment(
-    _study(lr=4e-3, lr_alone=2e-3, pretrained=_study(lr=4e-3, lr_alone=2e-3)),
+    _study(lr=1e-3, lr_alone=2e-3, pretrained=_study(lr=1e-3, lr_alone=2e-3)),
     source="Zelikman et al. (2023)",
 )
 
