@@ -1,5 +1,5 @@
-"""Parameter-efficient fine-tuning (PEFT): trials and experiments on meta-learning for LoRA (LoRA-ML).
+"""Parameter-efficient fine-tuning (PEFT): meta-learning for LoRA (LoRA-ML), and decentralised fine-tuning.
 
-`meta_lora_text` fine-tunes transformers with the library ``peft``. The others train small networks, many seeds at once.
-The methods are in `bandits.neural.methods.peft`. Files here import torch inside functions only.
+`meta_lora_text` and `just_one_byte` fine-tune transformers with the library ``peft``. The others train small networks,
+many seeds at once. The methods are in `bandits.neural.methods.peft`. Files here import torch inside functions only.
 """

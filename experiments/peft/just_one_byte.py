@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 import numpy as np
 
-from bandits import Streams, checks, register_trial
+from bandits import checks, register_trial
 from bandits.errors import BadParameter
 
 from ..language.reads_text import ReadsText
@@ -167,6 +167,7 @@ class JustOneByte(ReadsText):
     def _network(self, batch: Batch) -> Network:
         """The complete graph, with the faults of this trial."""
         from bandits.network import Network
+        from bandits.numerics.streams import Streams
 
         stream = Streams(batch.seed, first=batch.replications[0]).network
         everyone = np.full((self.workers, self.workers), 1 / self.workers)

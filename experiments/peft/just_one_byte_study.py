@@ -10,6 +10,7 @@ from bandits import NeuralExperiment, register_experiment, run_as_script, trial
 
 
 def _study(*, lr: float, lr_alone: float, **more: Any) -> NeuralExperiment:
+    """The five trials, with one learning rate for four workers and one for a single worker."""
     one_byte = trial("just_one_byte", lr=lr)
     alone = trial("just_one_byte", workers=1, lr=lr_alone)
     return NeuralExperiment(

@@ -9,13 +9,13 @@ It sends this *projected gradient*, one number, to the others. Each draws the di
 
     w -= lr / sqrt(n) * sum of g_j z_j, over the n gradients that it has
 
-Differences from the released code (``ezelikman/justonebyte``): that code rounds ``16 ln |g|`` to -127..127, which
-with the sign is nine bits, and sends the unrounded number; here a byte is sent. It also perturbs w in place, which
-does not restore the last bits; here w is only read.
+Provenance: this follows the released code (``ezelikman/justonebyte``), and has not been compared with the paper's text.
+That code rounds ``16 ln |g|`` to -127..127, which with the sign is nine bits, and sends the unrounded number; here a
+byte is sent. It also perturbs w in place, which does not restore the last bits; here w is only read.
 
 References:
-    Zelikman, Huang, Liang, Haber and Goodman (2023). Just One Byte (per gradient): A Note on Low-Bandwidth
-    Decentralized Language Model Finetuning Using Shared Randomness. arXiv:2306.10015.
+    Zelikman et al. (2023). Just One Byte (per gradient): A Note on Low-Bandwidth Decentralized Language Model
+    Finetuning Using Shared Randomness. arXiv:2306.10015.
 """
 
 from __future__ import annotations
@@ -108,6 +108,7 @@ class Workers:
 
         self._stale |= {worker for worker, first, last in self._rejoin if first <= t <= last}
         for worker in sorted(self._stale):
+            # Prefer a peer that has missed nothing. If all have, the first copy settles whose weights go on.
             if peers := [sender for sender in arrived.sender[worker, :, 0].tolist() if sender >= 0]:
                 self._fetch_weights(t, worker, min(peers, key=lambda peer: peer in self._stale))
 

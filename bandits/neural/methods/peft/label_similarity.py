@@ -89,7 +89,8 @@ class LabelSimilarity:
         from peft import LoraConfig, get_peft_model
         from transformers.pytorch_utils import Conv1D
 
-        transformer = deepcopy(transformer, {id(weight): weight for weight in transformer.parameters()})  # shares them
+        # Other trials read the same model, so peft changes a copy of its modules, which shares the frozen weights.
+        transformer = deepcopy(transformer, {id(weight): weight for weight in transformer.parameters()})
         top = set(transformer.get_submodule(_path_of_layers(transformer))[-layers:].modules())
         targets = {
             name: module
