@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from bandits.network import Network
     from bandits.neural.batch import Batch
     from bandits.neural.methods.language.labelled_texts import Examples
-    from bandits.neural.methods.peft.label_similarity import LabelSimilarity
+    from bandits.neural.methods.peft.label_similarity import Encoded, LabelSimilarity
 
 __all__ = ["JustOneByte"]
 
@@ -186,9 +186,13 @@ class JustOneByte(ReadsText):
             tokenizer = self._tokenizer()
             small = partial(small_transformer, len(tokenizer), self.length, layers=_SMALL_LAYERS)
             transformer = batch.model(("small transformer", len(tokenizer), self.length), small)
+
+        def encoded_texts() -> Encoded:
+            texts, names = self._passages(tokenizer)
+            return encode(transformer, texts, names, self.layers)
+
         key = ("encoded", self.model, self.layers, *(getattr(self, name) for name in self.task))
-        encoded = batch.model(key, lambda: encode(transformer, *self._passages(tokenizer), self.layers))
-        return LabelSimilarity(transformer, encoded, self.layers, self.rank)
+        return LabelSimilarity(transformer, batch.model(key, encoded_texts), self.layers, self.rank)
 
     def _examples(self) -> Examples:
         from bandits.neural.methods.language.labelled_texts import split_examples, texts_by_label
@@ -231,7 +235,8 @@ class JustOneByte(ReadsText):
     @staticmethod
     def _digest(text: str) -> str:
         """Hash a table by its bytes, for it may be packed or binary."""
-        from bandits.io.tables.files import content_of, digest_of
+        from bandits.io.tables.files import content_of
+        from bandits.io.tables.frames import digest_of
         from bandits.neural.methods.language.subjects import digest_of_text
 
         if Path(text).is_file():

@@ -1,4 +1,4 @@
-"""`just_one_byte` with the real MiniLM: it learns at the declared rate, and its replicas agree again after an outage."""
+"""`just_one_byte` with the real MiniLM: it learns at the declared rate, and its replicas agree after an outage."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Parameter-efficient fine-tuning (PEFT): LoRA, and meta-learning for it."""
+"""Parameter-efficient fine-tuning (PEFT): LoRA, meta-learning for it, and decentralised fine-tuning."""
