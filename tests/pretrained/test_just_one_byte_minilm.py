@@ -17,7 +17,6 @@ def test_four_workers_fine_tune_minilm_through_an_outage(bandits, fetch, tmp_pat
     assert ran.code == 0, ran.err
     run = load(tmp_path / "run")
     logged = run.to_pandas().set_index(["metric", "step"]).value
-    print(logged["loss"], logged["accuracy"])
     assert logged["accuracy", 0] > 0.6, "the names of the labels give a signal from the start"
     assert logged["loss", 65] < logged["loss", 0]
     assert [step for step, drift in logged["drift"].items() if drift] == list(range(31, 61))

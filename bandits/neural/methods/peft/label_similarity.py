@@ -152,7 +152,7 @@ def _embed(transformer: Any, tokens: Tensor) -> Tensor:
 
 def _chunks(tokens: Tensor) -> tuple[Tensor, ...]:
     """Group the row numbers of texts by length, so that little padding is computed."""
-    return (tokens != PADDING).sum(-1).argsort(stable=True).split(_CHUNK)
+    return (tokens != PADDING).sum(-1).argsort(stable=True).cpu().split(_CHUNK)
 
 
 def _path_of_layers(transformer: Any) -> str:
