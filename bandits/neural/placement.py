@@ -34,11 +34,8 @@ def on_device(model: Any, device: torch.device) -> Any:
 
 
 def _is_placed(model: Any, device: torch.device) -> bool:
-    """Whether a model, or a pipeline of diffusers, must stay where it is."""
-    parts = [model]
-    if not isinstance(model, nn.Module) and isinstance(components := getattr(model, "components", None), dict):
-        parts = list(components.values())
-    networks = [part for part in parts if isinstance(part, nn.Module)]
+    """Whether a model, or an object that holds some, such as a pipeline of diffusers, must stay where it is."""
+    networks = [part for part in (model, *getattr(model, "__dict__", {}).values()) if isinstance(part, nn.Module)]
     modules = [module for network in networks for module in network.modules()]
     # accelerate leaves these marks, also below a wrapper such as PEFT's
     if any(getattr(part, "hf_device_map", None) or hasattr(part, "_hf_hook") for part in (model, *modules)):

@@ -6,6 +6,7 @@ import gc
 import io
 from collections import namedtuple
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pyarrow.parquet as pq
 import pytest
@@ -77,6 +78,8 @@ def test_models_in_containers_are_moved_and_not_frozen(gpu):
 def test_a_model_that_spans_two_gpus_stays_there(stand_in):
     model = Batch(0, [0], GPU).model("split", lambda: nn.Sequential(*(nn.Linear(2, 2).cuda(i) for i in (0, 1))))
     assert [layer.weight.device.index for layer in model] == [0, 1]
+    pipeline = SimpleNamespace(encoder=model[0], denoiser=model[1], to=pytest.fail)
+    assert Batch(0, [0], GPU).model("pipeline", lambda: pipeline) is pipeline
 
 
 def test_a_model_with_a_device_map_stays_where_it_is(job_of, gpu, tmp_path):
