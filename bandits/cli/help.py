@@ -24,7 +24,7 @@ OPTION_GROUPS = {  # in the order of the help
     "Delayed feedback": "--delay --batch-every --missing --window",
     "Sequential testing": "--until-separated --max-replications --alpha --margin",
     "Execution": "--backend --workers --ray-address --part --batch --task-timeout --dry-run",
-    "Neural trials": "--full --model --images --text --keep --device --gpus-per-job",
+    "Neural trials": "--full --model --images --text --keep --device --gpus-per-job --determinism --tf32",
 }
 _GROUPED = ("run", "resume", "tune")
 
