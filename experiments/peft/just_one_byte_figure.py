@@ -27,14 +27,14 @@ def draw_curves(opened: NeuralLog) -> Figure:
 
     from bandits.analysis.plots.style import line_style
 
-    figure = Figure(figsize=(8.0, 3.2), layout="constrained")
+    figure = Figure(figsize=(8.0, 3.6), layout="constrained")
     for axis, (metric, title) in zip(figure.subplots(1, 2), _PANELS.items(), strict=True):
         rows = opened.to_pandas(metric)
         for i, facts in enumerate(opened.trials):
             mean = rows[rows["cell"] == facts.cell].groupby("step")["value"].mean()
             axis.plot(mean.index, mean.to_numpy(), label=_label(facts.parameters), **line_style(i))
         axis.set(xlabel="step", ylabel=title)
-    figure.axes[0].legend(fontsize=8, frameon=False)
+    figure.legend(handles=figure.axes[0].lines, loc="outside lower center", ncols=3, fontsize=8, frameon=False)
     return figure
 
 
