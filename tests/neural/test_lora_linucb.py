@@ -11,8 +11,8 @@ import pytest
 import torch
 from stand_in_encoder import hashed_words, tiny_transformer
 
-from bandits import Policy, Streams, agent, environment
-from bandits.errors import BadParameter, UnsupportedProblem
+from bandits import Policy, Streams, agent, environment, simulate
+from bandits.errors import BadParameter, PlayError, UnsupportedProblem
 from bandits.io.tables.encoders import load
 from bandits.neural.agents.placement import Placement, placed
 from bandits.simulation.pairing import build_player
@@ -190,3 +190,13 @@ def test_tables_without_a_transformer_are_refused(model, parameters, message):
 def test_a_schedule_that_fits_no_memory_is_refused(animals):
     with pytest.raises(BadParameter, match="would replay more than 1,000,000 rounds"):
         played(agent("lora_linucb", trainings=100), animals, 0)
+
+
+def test_a_simulation_takes_a_constant_delay_and_refuses_a_random_one(model):
+    def run(delay):
+        declared = environment("classification", data=TABLE, label="animal", encoder=model, delay=delay)
+        return simulate(declared, agent("lora_linucb", **QUICK), horizon=8, replications=2)
+
+    run(2)
+    with pytest.raises(PlayError, match="use a constant delay"):
+        run("exponential:2")
