@@ -11,6 +11,7 @@ import pytest
 
 from bandits import Experiment, Streams, agent, environment, simulate
 from bandits.environments.contextual import _data
+from bandits.environments.contextual._row_order import RowOrder
 from bandits.errors import BadParameter, RunFolderError
 from bandits.runs import resume, start
 from bandits.scheduler.settings import Settings
@@ -238,3 +239,9 @@ def test_without_scikit_learn_it_says_what_to_install(monkeypatch):
     _data.labelled.cache_clear()
     with pytest.raises(BadParameter, match=re.escape(f"{install_command('data')}, or take covertype_like")):
         environment("classification", data="digits").build(Streams(0, 2))
+
+
+def test_rows_that_are_followed_ahead_are_those_of_their_positions():
+    order = RowOrder(Streams(3, 5).context, 100)
+    for position in (0, 1, 63, 64, 99, 2):
+        assert (order.in_turn(position) == order.at(np.full(5, position))).all()
