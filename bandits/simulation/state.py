@@ -39,13 +39,10 @@ class SupportsStateViews(Protocol):
         """Return a part of the state as an array that shares its memory, or as a dict of parts; others as they are."""
 
 
-def leaves(holder: Any) -> Iterator[Leaf]:
-    """Yield the leaves of an object's state, without code and the problem."""
-    return _leaves(holder, (), {id(holder)}, None)
-
-
-def _leaves(holder: Any, path: tuple[Any, ...], seen: set[int], viewer: SupportsStateViews | None) -> Iterator[Leaf]:
-    """Yield the leaves below an object.
+def leaves(
+    holder: Any, path: tuple[Any, ...] = (), seen: set[int] | None = None, viewer: SupportsStateViews | None = None
+) -> Iterator[Leaf]:
+    """Yield the leaves of an object's state, without code and the problem.
 
     Args:
         holder: The object.
@@ -53,6 +50,8 @@ def _leaves(holder: Any, path: tuple[Any, ...], seen: set[int], viewer: Supports
         seen: Ids of the objects that were traversed.
         viewer: The agent around it that shows its state as views, if there is one.
     """
+    if seen is None:
+        seen = {id(holder)}
     if supports(holder, SupportsStateViews):
         viewer = holder
     for name, original in _parts(holder):
@@ -65,7 +64,7 @@ def _leaves(holder: Any, path: tuple[Any, ...], seen: set[int], viewer: Supports
             yield Leaf(holder, name, value, here)
         if not closed and id(original) not in seen:
             seen.add(id(original))
-            yield from _leaves(value, here, seen, viewer)
+            yield from leaves(value, here, seen, viewer)
 
 
 def is_deterministic(agent: Any) -> bool:

@@ -152,7 +152,7 @@ def with_more_arms(problem: Problem, n_arms: int) -> Problem:
 
 
 def with_room(
-    knowledge: Mapping[str, Any], current: Mapping[str, Any], former: Mapping[str, Any]
+    knowledge: Mapping[str, Any], current: Mapping[str, Any], former: Mapping[str, Any] | None = None
 ) -> dict[str, NDArray[Any]]:
     """Pad an agent's arrays to the shapes of an agent with more arms, with the entries that this one has.
 
@@ -170,7 +170,7 @@ def with_room(
         new = current.get(path)
         if not isinstance(value, np.ndarray) or not isinstance(new, np.ndarray):
             continue
-        if path in former and np.shape(former[path]) == new.shape:
+        if former and path in former and np.shape(former[path]) == new.shape:
             grown[path] = value
             continue
         if value.ndim != new.ndim or any(a > b for a, b in zip(value.shape, new.shape, strict=True)):
