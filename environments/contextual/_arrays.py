@@ -19,9 +19,11 @@ from bandits.io.tables.sparse_files import keep_rows
 from bandits.numerics.sparse_rows import MOST_FEATURES, SparseRows, is_scipy
 from bandits.text.wording import one_line
 
-__all__ = ["MOST_COLUMNS", "as_frame"]
+__all__ = ["MOST_CELLS", "MOST_COLUMNS", "as_frame"]
 
 MOST_COLUMNS = 5000  # of a sparse matrix that becomes a dense table: linear agents keep 400 MB for each arm by then
+MOST_CELLS = 2**25  # of a wider one that still does: its columns without a value are left out, so it may be playable
+_WIDEST_FRAME = 2**16  # a data frame of more columns takes too long to prepare
 
 
 def as_frame(given: dict[str, Any]) -> dict[str, Any]:
@@ -71,7 +73,7 @@ def as_frame(given: dict[str, Any]) -> dict[str, Any]:
 def _as_sparse_rows(features: Any, given: Mapping[str, Any]) -> SparseRows | None:
     """Return X as sparse rows if it must not become a table: a wide matrix, or any matrix or dicts for hashing."""
     hashing = isinstance(given.get("encoder"), str) and given["encoder"] == HASHING
-    if is_scipy(features) and features.ndim == 2 and (hashing or features.shape[1] > MOST_COLUMNS):
+    if is_scipy(features) and features.ndim == 2 and (hashing or not _becomes_table(features.shape, given)):
         if features.shape[1] > MOST_FEATURES:
             raise ValueError(f"X may have at most 2**32 columns, got {features.shape[1]:,}: hash them into fewer")
         return SparseRows.of_matrix(features)
@@ -81,6 +83,14 @@ def _as_sparse_rows(features: Any, given: Mapping[str, Any]) -> SparseRows | Non
             builder.add(named_in_dict(row))
         return builder.rows()
     return None
+
+
+def _becomes_table(shape: tuple[int, int], given: Mapping[str, Any]) -> bool:
+    """Whether a sparse matrix is made dense: if its columns are named or few, or it is small."""
+    n_rows, n_columns = shape
+    if given.get("features") or given.get("categories") or n_columns <= MOST_COLUMNS:
+        return True
+    return n_columns <= _WIDEST_FRAME and n_rows * n_columns <= MOST_CELLS
 
 
 def _check_labels(labels: Any, n_rows: int) -> None:

@@ -21,7 +21,7 @@ from bandits.problem import Preparation
 from bandits.protocol import Context, FloatArray, IntArray
 from bandits.text.installing import install_command
 
-from ._arrays import MOST_COLUMNS, as_frame
+from ._arrays import MOST_CELLS, MOST_COLUMNS, as_frame
 from ._features import NUMBERS, Encoding, with_embedding
 from ._forms import column_features, sparse_features, table_features
 from .linear import longest
@@ -29,7 +29,6 @@ from .linear import longest
 __all__ = ["OUTCOME", "PROPENSITY", "SHOWN", "Labelled", "labelled", "snake_case", "with_arrays"]
 
 BUILT_IN = ("digits", "breast_cancer", "covertype_like")
-_MOST_CELLS = 2**25  # of a wider LIBSVM file that still does, for an agent that needs it
 
 # Columns by which a log of shown arms is known: what was shown, how it did, and how likely it was to be shown.
 SHOWN = {
@@ -147,7 +146,7 @@ def _is_read_as_table(file: SparseFile, features: tuple[str, ...], encoding: Enc
     n_columns = len(np.unique(file.rows.entries["index"]))
     if form is None:
         return n_columns <= MOST_COLUMNS and encoding.encoder != HASHING
-    return form != "sparse" and (n_columns <= MOST_COLUMNS or n_columns * len(file.rows) <= _MOST_CELLS)
+    return form != "sparse" and (n_columns <= MOST_COLUMNS or n_columns * len(file.rows) <= MOST_CELLS)
 
 
 def _from_scikit_learn(name: str) -> tuple[FloatArray, IntArray]:

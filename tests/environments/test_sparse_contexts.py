@@ -8,6 +8,7 @@ import pytest
 from scipy import sparse
 
 from bandits import Streams, agent, environment
+from bandits.environments.contextual._arrays import as_frame
 from bandits.errors import BadParameter, UnsupportedProblem
 from bandits.io.tables.hashing import index_of_name, words_in
 from bandits.simulation.cell import Cell
@@ -78,6 +79,11 @@ def test_a_small_matrix_is_dense_for_a_linear_agent_and_sparse_for_a_sparse_one(
     env = built(spec)
     env.show_contexts("dense")  # as when an experiment is planned
     assert (env.observe(1) == built(spec, agent("linucb_auto")).observe(1)).all()
+
+
+def test_a_wide_matrix_of_few_cells_becomes_a_table_as_in_release_0_3_0():
+    x = sparse.coo_array(([1.0, 2.0], ([0, 1], [5, 5000])), shape=(2, 5001))
+    assert as_frame({"data": (x, [0, 1])})["data"].shape == (2, 5002)  # with the label
 
 
 def test_a_wide_matrix_refuses_dense_agents_but_not_controls():
