@@ -68,7 +68,7 @@ reproduce: $(READY_DEV)  ## run the long experiments (days on two cores: most wa
 	$(BIN)/bandits run learning_to_relax --report
 	$(BIN)/bandits run heat_equation --report
 	$(BIN)/bandits run misspecified_linear --report
-	$(BIN)/bandits run late_feedback --report
+	$(BIN)/bandits run delayed_feedback --report
 	$(BIN)/bandits run best_arm --report
 	for study in meta_lora just_one_byte psld stsl inverse_problems cps rf_inversion rb_modulation reference_attention adlm \
 	  unlearning infonce attention_window attention_regression multitask_relu; do $(BIN)/bandits run $$study --full --report || exit 1; done
@@ -77,7 +77,7 @@ bench: $(READY)  ## nanoseconds per run-step beside the floor, on this machine
 	$(BIN)/bandits bench
 
 peers: $(READY)  ## compare speed and results with other packages, each installed apart (ten minutes)
-	$(BIN)/python benchmarks/run.py
+	$(BIN)/python benchmarks/peers/run.py
 
 docs: $(READY_DOCS)  ## write the lists in docs/reference/, and build the site from docs/ and the docstrings
 	$(BIN)/python docs/make_site.py

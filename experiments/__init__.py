@@ -1,8 +1,9 @@
 """Registered experiments, and the trials and recipes that neural experiments use.
 
-Bandit experiments lie at the top level, one per module, and neural experiments in the subpackages. The methods that the
-latter compare are in `bandits.neural.methods`. Run an experiment with ``bandits run NAME``, or import its declaration
-from its module: ``from bandits.experiments.quickstart import EXPERIMENT``.
+`tour` and `quickstart` lie at the top level, and all others in a folder for each setting. The methods that neural
+experiments compare are in `bandits.neural.methods`. Run an experiment with ``bandits run NAME``, or import its
+declaration from its module:
+``from bandits.experiments.quickstart import EXPERIMENT``.
 """
 
 from __future__ import annotations

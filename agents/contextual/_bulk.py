@@ -19,10 +19,10 @@ from bandits.protocol import FloatArray, IntArray, Problem
 
 from .._policy import ScorePolicy
 from ..stochastic._rewards import NoiseLevel
-from ._bulk_kernels import TILE, add_rows, write_draws, write_squares
-from ._packed import solve_lower
-from ._ridge import Posterior, Ridge
-from ._standardised import FeatureScales
+from ._regression.bulk_kernels import TILE, add_rows, write_draws, write_squares
+from ._regression.packed import solve_lower
+from ._regression.ridge import Posterior, Ridge
+from ._regression.standardised import FeatureScales
 
 T = TypeVar("T")
 

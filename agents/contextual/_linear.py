@@ -23,8 +23,8 @@ from .._policy import Tie
 from .._requirements import known_context
 from ..stochastic._rewards import NoiseLevel
 from ._bulk import FIRST, BulkPolicy
-from ._packed import take
-from ._ridge import Posterior, Ridge
+from ._regression.packed import take
+from ._regression.ridge import Posterior, Ridge
 
 __all__ = [
     "LinearPolicy",

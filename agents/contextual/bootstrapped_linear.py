@@ -31,8 +31,8 @@ from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from ._linear import parameter_length
-from ._oracle import OraclePolicy, refuse_with_oracle
-from ._packed import take
+from ._oracles.oracle import OraclePolicy, refuse_with_oracle
+from ._regression.packed import take
 
 __all__ = ["BootstrappedLinear"]
 

@@ -23,8 +23,8 @@ from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 
 from ..stochastic._rewards import NoiseLevel
-from ._discounted import DiscountedRidge, discount_for
 from ._linear import LinearPolicy, prior_of
+from ._regression.discounted import DiscountedRidge, discount_for
 
 __all__ = ["DLinTS"]
 

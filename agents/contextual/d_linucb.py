@@ -37,8 +37,8 @@ from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 
 from ..stochastic._rewards import NoiseLevel
-from ._discounted import DiscountedRidge, discount_for
 from ._linear import LinearPolicy, feature_length, parameter_length
+from ._regression.discounted import DiscountedRidge, discount_for
 
 __all__ = ["DLinUCB"]
 

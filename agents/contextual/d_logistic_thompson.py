@@ -14,7 +14,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ._discounted import DiscountedRidge, discount_for
+from ._regression.discounted import DiscountedRidge, discount_for
 from .logistic_thompson import LogisticThompson
 
 __all__ = ["DLogisticThompson"]

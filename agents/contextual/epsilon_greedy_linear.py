@@ -23,7 +23,7 @@ from bandits.protocol import IntArray, Problem
 from bandits.registry import register_agent
 
 from ..stochastic.epsilon_greedy import explore
-from ._oracle import OraclePolicy
+from ._oracles.oracle import OraclePolicy
 
 __all__ = ["EpsilonGreedyLinear"]
 

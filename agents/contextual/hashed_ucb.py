@@ -50,8 +50,8 @@ from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._requirements import known_context
-from ._hashed_model import LEVEL_VARIANCE, TALLY_ROWS, learn, rows_needed, score_arms, scratch_for
-from ._hashed_weights import N_MODELS, HashedWeights, Keys, Table
+from ._hashed.model import LEVEL_VARIANCE, TALLY_ROWS, learn, rows_needed, score_arms, scratch_for
+from ._hashed.weights import N_MODELS, HashedWeights, Keys, Table
 
 __all__ = ["HashedUCB"]
 

@@ -35,7 +35,7 @@ from bandits.registry import register_agent
 
 from ..stochastic._rewards import NoiseLevel
 from ._linear import LinearPolicy, prior_of
-from ._ridge import Posterior
+from ._regression.ridge import Posterior
 
 __all__ = ["LinTS"]
 

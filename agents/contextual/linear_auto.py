@@ -22,7 +22,8 @@ at 3, and the drawn arm counts ``2 d / q`` rewards. As in MOSS, `linucb_auto` al
 ``1 + log(q n / d) / 2`` where it exceeds d / n, which is about its mean over the arms that were played.
 
 Provenance: the rule is this project's own and has no regret bound. Its constants were chosen on the design
-problems of `benchmarks/self_tuning.py`, which also measures it on held-out tables. The agents follow [1] and [2].
+problems of `benchmarks/regret/self_tuning.py`, which also measures it on held-out tables. The agents follow [1] and
+[2].
 
 References:
     [1] Li, Chu, Langford and Schapire, "A Contextual-Bandit Approach to Personalized News Article Recommendation",
@@ -34,7 +35,7 @@ from __future__ import annotations
 
 import math
 from abc import abstractmethod
-from typing import Any, ClassVar, NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -42,13 +43,13 @@ from bandits.numerics.arrays import empty, zeros
 from bandits.numerics.kernels import HUGE, inline, inner_products, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
+from bandits.registry import former_version, register_agent
 
 from ._bulk import FIRST, BulkPolicy
 from ._linear import LinearPolicy, add_widths, features_of_arms, models_of
-from ._packed import take
-from ._ridge import Posterior, Ridge
-from ._standardised import FADING, FLAT, POOLING, FeatureScales, Prior
+from ._regression.packed import take
+from ._regression.ridge import Posterior, Ridge
+from ._regression.standardised import FADING, FLAT, POOLING, FeatureScales, Prior
 
 __all__ = ["LinTSAuto", "LinUCBAuto"]
 
@@ -280,8 +281,6 @@ class LinUCBAuto(SelfTuning):
     Start with this one. Its rule is this project's own, and has no regret bound.
     """
 
-    former_versions: ClassVar[dict[int, type]] = {}
-
     def score(self, t: int, u: FloatArray, out: FloatArray) -> None:
         inner_products(u, self.models.theta, out)
         self.models.squares(u, self._squares)
@@ -303,7 +302,6 @@ class LinTSAuto(SelfTuning):
 
     regression = Posterior
     models: Posterior
-    former_versions: ClassVar[dict[int, type]] = {}
 
     def score(self, t: int, u: FloatArray, out: FloatArray) -> None:
         inner_products(u, self.models.sample(t, 0.5 * self.radius, self._stream), out)
@@ -323,17 +321,15 @@ class LinTSAuto(SelfTuning):
 _FIRST_RULE = Rule(fading=math.inf, fewest=1.0, most=1.0, widening=0.25)
 
 
+@former_version(1)
 class _LinUCBVersion1(LinUCBAuto):
     """For stored runs and policies: pooling never fades, and forced exploration ignores the context."""
 
     rule = _FIRST_RULE
 
 
+@former_version(1)
 class _LinTSVersion1(LinTSAuto):
     """For stored runs and policies: pooling never fades, and forced exploration ignores the context."""
 
     rule = _FIRST_RULE
-
-
-LinUCBAuto.former_versions[1] = _LinUCBVersion1
-LinTSAuto.former_versions[1] = _LinTSVersion1

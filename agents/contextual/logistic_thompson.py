@@ -31,7 +31,7 @@ from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from ._linear import LinearPolicy
-from ._ridge import FreshPosterior, Posterior
+from ._regression.ridge import FreshPosterior, Posterior
 
 __all__ = ["LogisticThompson"]
 

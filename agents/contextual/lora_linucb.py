@@ -105,7 +105,7 @@ class LoraLinUCB(TorchAgent):
         super().__init__(problem, streams)
         import torch
 
-        from ._adapted_encoder import AdaptedEncoder, check_encoder
+        from ._networks.adapted_encoder import AdaptedEncoder, check_encoder
 
         self.loss = loss
         self.lr = lr

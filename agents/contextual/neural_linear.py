@@ -28,7 +28,7 @@ from bandits.registry import register_agent
 
 from .._requirements import known_context
 from ._linear import features_of_arms
-from ._trained import NeuralPolicy
+from ._networks.trained import NeuralPolicy
 from .lin_ts import LinTS
 
 __all__ = ["NeuralLinear"]

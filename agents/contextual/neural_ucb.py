@@ -37,8 +37,8 @@ from bandits.registry import register_agent
 
 from ..stochastic._rewards import NoiseLevel
 from ._linear import features_of_arms
-from ._network import Network
-from ._trained import NeuralPolicy
+from ._networks.network import Network
+from ._networks.trained import NeuralPolicy
 
 __all__ = ["NeuralThompson", "NeuralUCB"]
 

@@ -39,7 +39,7 @@ from bandits.registry import register_agent
 from .._requirements import known_horizon
 from ..stochastic._rewards import NoiseLevel, noise_scale
 from ._linear import parameter_length
-from ._oracle import REFIT, OraclePolicy, refuse_with_oracle
+from ._oracles.oracle import REFIT, OraclePolicy, refuse_with_oracle
 
 __all__ = ["SquareCB", "inverse_gap_weights"]
 

@@ -30,7 +30,7 @@ References:
 
 from __future__ import annotations
 
-from typing import Any, ClassVar
+from typing import Any
 
 import numpy as np
 
@@ -41,12 +41,12 @@ from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._policy import leave_out
-from ._experts import Experts
-from ._forest import MOST_NODES, TREES
 from ._linear import features_of_arms
-from ._packed import take
-from ._sparse_process import LANDMARKS
-from ._stack import mean_squared_error, restack
+from ._regression.packed import take
+from ._stacked.experts import Experts
+from ._stacked.forest import MOST_NODES, TREES
+from ._stacked.sparse_process import LANDMARKS
+from ._stacked.stack import mean_squared_error, restack
 from .linear_auto import LinUCBAuto, lacks_rewards
 
 __all__ = ["StackedUCB"]
@@ -124,7 +124,6 @@ class StackedUCB(LinUCBAuto):
         products, scored: The mean products of the experts' errors, (4, 4, B), and the number of these errors, (B,).
     """
 
-    former_versions: ClassVar[dict[int, type]] = {}
     drawn_from = "_probabilities"
     bulk = ()
 

@@ -21,7 +21,6 @@ References:
 from __future__ import annotations
 
 import math
-from typing import ClassVar
 
 import numpy as np
 
@@ -29,7 +28,7 @@ from bandits import checks
 from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import register_agent
+from bandits.registry import former_version, register_agent
 
 from ._tabular import Planner
 from .ucbvi_practical import PracticalUCBVI
@@ -89,7 +88,6 @@ class UCBVI(Planner):
     """
 
     uses_horizon = True
-    former_versions: ClassVar[dict[int, type]] = {1: PracticalUCBVI}
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 7.0, delta: float = 0.1) -> None:
         checks.at_least("c", c, 0)
@@ -108,3 +106,8 @@ class UCBVI(Planner):
         n = np.maximum(self.visits, 1.0)
         bonus = np.where(self.visits > 0.0, weight / np.sqrt(n), np.inf)
         lower_values(self.reward_sum / n, self.moves, bonus, self.values, self.policy)
+
+
+@former_version(1, of=UCBVI)
+class _Version1(PracticalUCBVI):
+    """For stored runs of 0.1.0, where this name meant today's `ucbvi_practical`."""

@@ -16,13 +16,13 @@ References:
 
 from __future__ import annotations
 
-from typing import Any, ClassVar
+from typing import Any
 
 import numpy as np
 
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import register_agent
+from bandits.registry import former_version, register_agent
 
 from ..stochastic._rewards import need_unit_interval
 from ._consensus import Consensus
@@ -33,8 +33,6 @@ __all__ = ["ConsensusThompson"]
 @register_agent("consensus_thompson", source="after Lalitha and Goldsmith (2021), from memory", version=2)
 class ConsensusThompson(Consensus):
     """Consensus Thompson sampling: decentralised learners average their posteriors with their neighbours."""
-
-    former_versions: ClassVar[dict[int, type]] = {}
 
     def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
         super().__init__(problem, streams, **shared)
@@ -64,10 +62,8 @@ class ConsensusThompson(Consensus):
         return draws
 
 
+@former_version(1)
 class _Version1(ConsensusThompson):
     """For stored runs: a learner that is cut off counts each of its rewards N times."""
 
     _keeps_unshared_apart = False
-
-
-ConsensusThompson.former_versions[1] = _Version1

@@ -20,7 +20,7 @@ References:
 
 from __future__ import annotations
 
-from typing import Any, ClassVar, Literal
+from typing import Any, Literal
 
 import numpy as np
 
@@ -28,7 +28,7 @@ from bandits import checks
 from bandits.numerics.kernels import log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
-from bandits.registry import register_agent
+from bandits.registry import former_version, register_agent
 
 from ._consensus import Consensus
 
@@ -43,8 +43,6 @@ class ConsensusUCB(Consensus):
         gamma: Exploration constant.
         bonus: "centralised", as if all samples were in one place, or "coop", with each learner's centrality.
     """
-
-    former_versions: ClassVar[dict[int, type]] = {}
 
     def __init__(
         self,
@@ -73,10 +71,8 @@ class ConsensusUCB(Consensus):
         return index
 
 
+@former_version(1)
 class _Version1(ConsensusUCB):
     """For stored runs: a learner that is cut off counts each of its rewards N times."""
 
     _keeps_unshared_apart = False
-
-
-ConsensusUCB.former_versions[1] = _Version1

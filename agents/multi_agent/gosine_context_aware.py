@@ -22,7 +22,7 @@ References:
 
 from __future__ import annotations
 
-from typing import Any, ClassVar
+from typing import Any
 
 import numpy as np
 
@@ -31,7 +31,7 @@ from bandits.numerics.kernels import kernel
 from bandits.numerics.philox import Key, uniform_at
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, IntArray, Problem
-from bandits.registry import register_agent
+from bandits.registry import former_version, register_agent
 
 from ._gossip import Gossip
 from ._peers import contacts_of, peer_groups
@@ -67,7 +67,6 @@ class GosineContextAware(Gossip):
     """
 
     n_dynamic = 3
-    former_versions: ClassVar[dict[int, type]] = {}
     _charge_asker = False
 
     def __init__(self, problem: Problem, streams: Streams, *, r: int = 2, **shared: Any) -> None:
@@ -108,10 +107,8 @@ class GosineContextAware(Gossip):
         return share
 
 
+@former_version(1)
 class _Version1(GosineContextAware):
     """For stored runs: a reply that is handed over counts for the learner that asked."""
 
     _charge_asker = True
-
-
-GosineContextAware.former_versions[1] = _Version1

@@ -24,7 +24,7 @@ References:
 from __future__ import annotations
 
 import math
-from typing import Any, ClassVar
+from typing import Any
 
 import numpy as np
 
@@ -32,7 +32,7 @@ from bandits import checks
 from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, IntArray, Problem
-from bandits.registry import register_agent
+from bandits.registry import former_version, register_agent
 from bandits.simulation.pairing import copies_of
 from bandits.simulation.specs import Spec
 
@@ -73,7 +73,6 @@ class GossipWrapper:
     examples = ({"first_phase": 3, "growth": 1.3},)
     plays_population = True
     uses_horizon = True  # only for a learner that declares it, too
-    former_versions: ClassVar[dict[int, type]] = {}
     _equal_sets = False
 
     def __init__(
@@ -134,10 +133,8 @@ class GossipWrapper:
         return self._sticky[arm, np.arange(arm.size)]
 
 
+@former_version(1)
 class _Version1(GossipWrapper):
     """For stored runs: all sticky sets have the size that the bandit with the fewest learners needs."""
 
     _equal_sets = True
-
-
-GossipWrapper.former_versions[1] = _Version1

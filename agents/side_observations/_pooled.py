@@ -14,7 +14,7 @@ A problem without side information but with Gaussian rewards of known noise coun
 
 from __future__ import annotations
 
-from typing import Any, ClassVar, TypeVar
+from typing import Any
 
 import numpy as np
 
@@ -29,9 +29,8 @@ from .._policy import ScorePolicy, Tie
 from ._opening import greedy_opening, observe_missed_arms, opening_by_number
 from ._side_information import SideInformation, precision_of, precisions, tie_breakers
 
-__all__ = ["PooledPolicy", "SideInformation", "is_overpaid", "keeps_version_1"]
+__all__ = ["PooledPolicy", "SideInformation", "is_overpaid"]
 
-Pooled = TypeVar("Pooled", bound="type[PooledPolicy]")
 
 _FEW_ARMS = 64  # up to here, a vectorised pass over all arms is as fast as following each replication's edges
 
@@ -151,8 +150,7 @@ class PooledPolicy(ScorePolicy):
 
     learns_from = ("reward", "observations")
     reads_revealed = True
-    former_versions: ClassVar[dict[int, type]]
-    _version = 2
+    _version = 2  # version 1 opens with the best observer of the lowest unseen arm, and takes the lowest of equals
 
     def __init__(self, problem: Problem, streams: Streams, *, tie: Tie = "first") -> None:
         super().__init__(problem, streams, tie)
@@ -240,15 +238,3 @@ class PooledPolicy(ScorePolicy):
             absorb_own(self._own_weights, action, feedback.reward, *state)
         else:
             absorb_seen(self._weights, self.side.visible, action, feedback.observations, *state)
-
-
-def keeps_version_1(cls: Pooled) -> Pooled:
-    """Give an agent a subclass for version 1, with which stored runs and saved policies go on.
-
-    Version 1 opens with the best observer of the lowest arm not yet seen, and takes the lowest of equal observers.
-    """
-    attributes = {"_version": 1, "__module__": cls.__module__, "__qualname__": f"{cls.__qualname__}._Version1"}
-    former = type("_Version1", (cls,), attributes | {"__doc__": cls.__doc__})
-    cls._Version1 = former  # type: ignore[attr-defined]  # where pickle looks for it
-    cls.former_versions = {1: former}
-    return cls

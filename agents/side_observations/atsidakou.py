@@ -30,9 +30,8 @@ from bandits import checks
 from bandits.numerics.kernels import log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, IntArray, Problem
-from bandits.registry import register_agent
+from bandits.registry import former_version, register_agent
 
-from ._pooled import keeps_version_1
 from ._tracking import TrackingPolicy
 from .wgs import seen_enough
 
@@ -40,7 +39,6 @@ __all__ = ["Atsidakou"]
 
 
 @register_agent("atsidakou", source="Atsidakou et al. (2022), as recalled, not checked against the text", version=2)
-@keeps_version_1
 class Atsidakou(TrackingPolicy):
     """LP-based algorithm of Atsidakou et al., as recalled: within ``4 alpha`` times the lower bound.
 
@@ -64,3 +62,10 @@ class Atsidakou(TrackingPolicy):
 
     def certify(self, budget: float, leader: IntArray, certain: BoolArray) -> None:
         seen_enough(budget, self.mean, self.width, leader, certain)
+
+
+@former_version(1)
+class _Version1(Atsidakou):
+    """For stored runs and policies: the opening rounds depend on the numbering of the arms."""
+
+    _version = 1

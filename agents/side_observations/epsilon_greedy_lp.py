@@ -24,10 +24,10 @@ from bandits import checks
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import register_agent
+from bandits.registry import former_version, register_agent
 
 from .._policy import Tie
-from ._pooled import PooledPolicy, keeps_version_1
+from ._pooled import PooledPolicy
 
 __all__ = ["EpsilonGreedyLP"]
 
@@ -47,7 +47,6 @@ def explore(cumulative: FloatArray, uniform: FloatArray, epsilon: float, action:
 
 
 @register_agent("epsilon_greedy_lp", source="Buccapatnam, Eryilmaz and Shroff (2014)", version=2)
-@keeps_version_1
 class EpsilonGreedyLP(PooledPolicy):
     """Epsilon-greedy-LP: explores on a fractional dominating set of the feedback graph.
 
@@ -75,3 +74,10 @@ class EpsilonGreedyLP(PooledPolicy):
         action = self.largest(t, self.mean)
         explore(self._cumulative, self._stream.uniform(t), min(1.0, self._slope / t), action)
         return action
+
+
+@former_version(1)
+class _Version1(EpsilonGreedyLP):
+    """For stored runs and policies: the opening rounds depend on the numbering of the arms."""
+
+    _version = 1

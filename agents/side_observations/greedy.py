@@ -16,15 +16,14 @@ References:
 from __future__ import annotations
 
 from bandits.protocol import IntArray
-from bandits.registry import register_agent
+from bandits.registry import former_version, register_agent
 
-from ._pooled import PooledPolicy, keeps_version_1
+from ._pooled import PooledPolicy
 
 __all__ = ["Greedy"]
 
 
 @register_agent("greedy", source="folklore; Lattimore and Szepesvari (2020)", version=2)
-@keeps_version_1
 class Greedy(PooledPolicy):
     """Greedy (follow the leader) on pooled side observations; linear regret without full feedback."""
 
@@ -32,3 +31,10 @@ class Greedy(PooledPolicy):
 
     def choose(self, t: int) -> IntArray:
         return self.largest(t, self.mean)
+
+
+@former_version(1)
+class _Version1(Greedy):
+    """For stored runs and policies: the opening rounds depend on the numbering of the arms."""
+
+    _version = 1

@@ -28,7 +28,8 @@ last time number 1/32 of the edges and arms. In between, the leader's terms are 
 tournament tree are brought up to date. The amortised cost of a round therefore follows the degrees of the arms played,
 and not K. On a time-varying graph, every round computes all indices for the graph of that round.
 
-Provenance: this project's own construction. No guarantee is proved. `benchmarks/information_index.py` measures it.
+Provenance: this project's own construction. No guarantee is proved. `benchmarks/regret/information_index.py` measures
+it.
 """
 
 from __future__ import annotations

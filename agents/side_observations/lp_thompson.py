@@ -44,11 +44,11 @@ import numpy as np
 from bandits.numerics.kernels import argmax, inline, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
+from bandits.registry import former_version, register_agent
 from bandits.theory.information_lp import WarmSimplex
 
 from ..stochastic import thompson_gaussian
-from ._pooled import is_overpaid, keeps_version_1
+from ._pooled import is_overpaid
 from ._program import ProgramPolicy
 from ._side_information import LARGE, Edges, comes_before
 from ._sparse_program import SparseSolver
@@ -123,7 +123,6 @@ def resolve_doubts(
 
 
 @register_agent("lp_thompson", source="this project", version=2)
-@keeps_version_1
 class LPThompson(ProgramPolicy):
     """LP-Thompson: Thompson sampling that explores as the lower-bound linear program allocates."""
 
@@ -153,3 +152,10 @@ class LPThompson(ProgramPolicy):
                 lanes, self.allocation, self.pulls, *graph, self.mean, self.width, t, limited, leader, action
             )
         return action
+
+
+@former_version(1)
+class _Version1(LPThompson):
+    """For stored runs and policies: the opening rounds depend on the numbering of the arms."""
+
+    _version = 1

@@ -37,10 +37,9 @@ from bandits import checks
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
+from bandits.registry import former_version, register_agent
 
 from ..stochastic.kl_ucb import common_budget
-from ._pooled import keeps_version_1
 from ._tracking import TrackingPolicy
 
 __all__ = ["LPTracking"]
@@ -64,7 +63,6 @@ def separated(budget: float, mean: FloatArray, width: FloatArray, leader: IntArr
 
 
 @register_agent("lp_tracking", source="this project (derived)", version=2)
-@keeps_version_1
 class LPTracking(TrackingPolicy):
     """LP tracking: follows the lower-bound linear program; asymptotically optimal with c >= 3.
 
@@ -87,3 +85,10 @@ class LPTracking(TrackingPolicy):
 
     def certify(self, budget: float, leader: IntArray, certain: BoolArray) -> None:
         separated(budget, self.mean, self.width, leader, certain)
+
+
+@former_version(1)
+class _Version1(LPTracking):
+    """For stored runs and policies: the opening rounds depend on the numbering of the arms."""
+
+    _version = 1

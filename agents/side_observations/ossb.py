@@ -26,9 +26,8 @@ from bandits import checks
 from bandits.numerics.kernels import argmax, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
+from bandits.registry import former_version, register_agent
 
-from ._pooled import keeps_version_1
 from ._program import ProgramPolicy
 from ._side_information import comes_before
 
@@ -71,7 +70,6 @@ def explore(
 
 
 @register_agent("ossb", source="Combes, Magureanu and Proutiere (2017), Alg. 1", version=2)
-@keeps_version_1
 class OSSB(ProgramPolicy):
     """OSSB (optimal sampling for structured bandits): tracks the lower-bound linear program.
 
@@ -113,3 +111,10 @@ class OSSB(ProgramPolicy):
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         self.explored += self._exploring
         super().update(t, action, feedback)
+
+
+@former_version(1)
+class _Version1(OSSB):
+    """For stored runs and policies: the opening rounds depend on the numbering of the arms."""
+
+    _version = 1

@@ -23,10 +23,10 @@ import numpy as np
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import register_agent
+from bandits.registry import former_version, register_agent
 
 from ..stochastic._information import CELLS, REACH, best_mixture, directed, spread_of, weigh_best
-from ._pooled import PooledPolicy, keeps_version_1
+from ._pooled import PooledPolicy
 from ._side_information import warn_of_dense_cost
 
 __all__ = ["PooledIDS"]
@@ -58,7 +58,6 @@ def directed_with_cap(
 
 
 @register_agent("pooled_ids", source="this project; without side information Russo and Van Roy (2018)", version=2)
-@keeps_version_1
 class PooledIDS(PooledPolicy):
     """Information-directed sampling (IDS) with side observations."""
 
@@ -73,3 +72,10 @@ class PooledIDS(PooledPolicy):
         direct = directed if self._version == 1 else directed_with_cap
         direct(self.mean, self.width, self._normal, self._precision, self._stream.uniform(t), self._action)
         return self._action
+
+
+@former_version(1)
+class _Version1(PooledIDS):
+    """For stored runs and policies: the opening rounds depend on the numbering of the arms."""
+
+    _version = 1

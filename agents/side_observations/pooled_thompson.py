@@ -22,16 +22,15 @@ import numpy as np
 
 from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
-from bandits.registry import register_agent
+from bandits.registry import former_version, register_agent
 
 from ..stochastic import thompson_gaussian
-from ._pooled import PooledPolicy, keeps_version_1
+from ._pooled import PooledPolicy
 
 __all__ = ["PooledThompson"]
 
 
 @register_agent("pooled_thompson", source="this project; without side information Korda et al. (2013)", version=2)
-@keeps_version_1
 class PooledThompson(PooledPolicy):
     """Thompson sampling with Gaussian posteriors that pool all side observations.
 
@@ -48,3 +47,10 @@ class PooledThompson(PooledPolicy):
     def choose(self, t: int) -> IntArray:
         thompson_gaussian.choose(self._key, self.mean, self.width, self._normals, self._best, t, self._action)
         return self._action
+
+
+@former_version(1)
+class _Version1(PooledThompson):
+    """For stored runs and policies: the opening rounds depend on the numbering of the arms."""
+
+    _version = 1

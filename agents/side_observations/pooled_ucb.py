@@ -36,12 +36,12 @@ from bandits.numerics.arrays import empty
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
+from bandits.registry import former_version, register_agent
 
 from .._policy import Tie
 from ..stochastic import ucb1
 from ..stochastic.kl_ucb import common_budget
-from ._pooled import PooledPolicy, is_overpaid, keeps_version_1
+from ._pooled import PooledPolicy, is_overpaid
 
 __all__ = ["PooledUCB"]
 
@@ -82,7 +82,6 @@ def ask_observers(
 
 
 @register_agent("pooled_ucb", source="this project; for one noise level Caron et al. (2012)", version=2)
-@keeps_version_1
 class PooledUCB(PooledPolicy):
     """Pooled UCB: upper confidence bounds on precision-weighted means of all side observations.
 
@@ -119,3 +118,10 @@ class PooledUCB(PooledPolicy):
 
     def _factor(self, t: int) -> float:
         return math.sqrt(2.0 * common_budget(t, self.c))
+
+
+@former_version(1)
+class _Version1(PooledUCB):
+    """For stored runs and policies: the opening rounds depend on the numbering of the arms."""
+
+    _version = 1

@@ -24,9 +24,8 @@ import numpy as np
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import register_agent
+from bandits.registry import former_version, register_agent
 
-from ._pooled import keeps_version_1
 from ._side_information import Edges
 from .ucb_n import UCBN
 
@@ -47,7 +46,6 @@ def best_seen(mean: FloatArray, shown: Edges, best_observer: IntArray, action: I
 
 
 @register_agent("ucb_max_n", source="Caron et al. (2012), UCB-MaxN", version=2)
-@keeps_version_1
 class UCBMaxN(UCBN):
     """UCB-MaxN: UCB-N that plays the chosen arm's best neighbour; linear regret on asymmetric graphs."""
 
@@ -59,3 +57,10 @@ class UCBMaxN(UCBN):
         action = super().choose(t)
         best_seen(self.mean, self.side.shown, self._best_observer, action)
         return action
+
+
+@former_version(1)
+class _Version1(UCBMaxN):
+    """For stored runs and policies: the opening rounds depend on the numbering of the arms."""
+
+    _version = 1

@@ -22,17 +22,15 @@ import numpy as np
 from bandits import checks
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
-from bandits.registry import register_agent
+from bandits.registry import former_version, register_agent
 
 from .._policy import Tie
-from ._pooled import keeps_version_1
 from .pooled_ucb import PooledUCB
 
 __all__ = ["UCBN"]
 
 
 @register_agent("ucb_n", source="Caron et al. (2012), UCB-N", version=2)
-@keeps_version_1
 class UCBN(PooledUCB):
     """UCB-N: UCB1 on a feedback graph, with unweighted means of all side observations.
 
@@ -63,3 +61,10 @@ def _in_unit_interval(problem: Problem) -> bool:
     graph = problem.feedback_graph
     bounded = problem.reward_range == (0.0, 1.0) and problem.noise_sd is None
     return bounded and graph is not None and bool((graph.sd == 0.5).all())
+
+
+@former_version(1)
+class _Version1(UCBN):
+    """For stored runs and policies: the opening rounds depend on the numbering of the arms."""
+
+    _version = 1

@@ -28,9 +28,8 @@ from bandits import checks
 from bandits.numerics.kernels import kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
+from bandits.registry import former_version, register_agent
 
-from ._pooled import keeps_version_1
 from ._tracking import TrackingPolicy
 
 __all__ = ["WGS"]
@@ -55,7 +54,6 @@ def seen_enough(budget: float, mean: FloatArray, width: FloatArray, leader: IntA
 
 
 @register_agent("wgs", source="Wu, Gyorgy and Szepesvari (2015), Alg. 1", version=2)
-@keeps_version_1
 class WGS(TrackingPolicy):
     """Wu-Gyorgy-Szepesvari: tracks the lower-bound linear program, at ``4 alpha`` times its rate.
 
@@ -73,3 +71,10 @@ class WGS(TrackingPolicy):
 
     def certify(self, budget: float, leader: IntArray, certain: BoolArray) -> None:
         seen_enough(budget, self.mean, self.width, leader, certain)
+
+
+@former_version(1)
+class _Version1(WGS):
+    """For stored runs and policies: the opening rounds depend on the numbering of the arms."""
+
+    _version = 1

@@ -31,7 +31,7 @@ References:
 from __future__ import annotations
 
 import math
-from typing import Any, ClassVar, Literal
+from typing import Any, Literal
 
 import numpy as np
 
@@ -40,7 +40,7 @@ from bandits.errors import UnsupportedProblem
 from bandits.numerics.kernels import HUGE, inline, kernel, lane_of, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import register_agent
+from bandits.registry import former_version, register_agent
 
 from ._index import IndexPolicy, Tie, add_reward
 from ._kl import negative_entropy
@@ -206,7 +206,6 @@ class GLRKLUCB(IndexPolicy):
 
     uses_horizon = True
     changes_played_arm_only = False
-    former_versions: ClassVar[dict[int, type]]
 
     def __init__(
         self,
@@ -274,6 +273,7 @@ class GLRKLUCB(IndexPolicy):
         )  # fmt: skip
 
 
+@former_version(1)
 class _Version1(GLRKLUCB):
     """GLR-klUCB of 0.1.0: the budget of the code, twice the exploration, and K in both formulas with any restart."""
 
@@ -289,6 +289,3 @@ class _Version1(GLRKLUCB):
             problem, streams, changes=changes, delta=delta, exploration=exploration, every=every, restart=restart,
             budget="code", tie=tie,
         )  # fmt: skip  # arguments in rows
-
-
-GLRKLUCB.former_versions = {1: _Version1}

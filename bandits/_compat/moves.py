@@ -9,6 +9,16 @@ def _from(old: str, new: str, names: str = "", **renamed: str) -> dict[str, str]
     return {f"{old}.{was}".lstrip("."): f"{new}.{now}" for was, now in pairs.items()}
 
 
+def _into_folders(package: str, folders: dict[str, str]) -> dict[str, str]:
+    """Moves into subfolders of a package. A folder lists its modules, each as ``name`` or ``old:new``."""
+    moves = {}
+    for folder, modules in folders.items():
+        for module in modules.split():
+            old, _, new = module.partition(":")
+            moves[f"{package}.{old}"] = f"{package}.{folder}.{new or old.removeprefix('_')}"
+    return moves
+
+
 _SETTINGS = {"populations": "multi_agent", "lists": "combinatorial", "budgets": "knapsacks", "pools": "active_learning"}
 _METHODS = {
     "attention": "contexts controls patients prompts window window_theory",
@@ -19,6 +29,35 @@ _METHODS = {
     "representations": "clusters exact_infonce images infonce multitask_relu",
     "unlearning": "baselines colours deletion documents exact methods minnorm_og own_images request resnet "
     "tuned_parameters",
+}
+_CONTEXTUAL_HELPERS = {
+    "_hashed": "_hashed_model:model _hashed_weights:weights",
+    "_networks": "_adapted_encoder _network _trained",
+    "_oracles": "_allowed _estimators _oracle",
+    "_regression": "_bulk_kernels _discounted _packed _panels _ridge _standardised _wide",
+    "_stacked": "_experts _forest _sparse_process _stack",
+}
+_EXPERIMENTS = {
+    "active_learning": "failures:error_discovery labels:active_regression",
+    "combinatorial": "front_page:cascade_ranking",
+    "contextual": "changing_tastes:non_stationary_contextual classification contextual_showdown:untuned_contextual "
+    "linear_contextual misspecified_linear routing",
+    "delayed": "chapelle_li_delay late_feedback:delayed_feedback lost_conversions:censored_conversions",
+    "dueling": "preferences:dueling_condorcet preferences_upset:dueling_borda",
+    "episodic": "asking:preference_queries deep_exploration planning_ahead:river_swim",
+    "knapsacks": "ad_budget",
+    "multi_agent": "collaborative collaborative_faults collaborative_quick collaborative_robustness "
+    "collaborative_scaling consensus gosine",
+    "non_stationary": "drifting:drifting_means jumping:random_change_points nonstationary",
+    "pure_exploration": "best_arm",
+    "side_information": "_side_observations:_instances side_observations side_observations_quick worked_instances",
+    "stochastic": "best_of_both_worlds chapelle_li short_trial:clinical_trial similar_arms:correlated_arms "
+    "sutton_barto",
+    "tuning": "heat_equation learning_to_relax optimisers",
+}
+_TRIAL_MACHINERY = {
+    "trials": "batch_tables cache:model_cache cell_table checkpoints early_stopping listeners sizes snapshot "
+    "trainer_callback trial_cells:cells trial_interfaces:interfaces trial_job:job warm"
 }
 
 MOVED = {  # without "bandits."; a key is today's path of the package that held the module, then the module's old name
@@ -60,6 +99,9 @@ MOVED = {  # without "bandits."; a key is today's path of the package that held 
     **_from("simulation", "simulation.delays", reminder="round_state", renewal="arm_reset", withheld="masked_update"),
     **_from("simulation", "simulation.wrappers", foreign="external_agent", foreign_optimiser="external_optimiser"),
     **_from("simulation", "simulation.wrappers", places="slate", shuffled="shuffled_arms"),
+    **_into_folders("agents.contextual", _CONTEXTUAL_HELPERS),
+    **_into_folders("experiments", _EXPERIMENTS),
+    **_into_folders("neural", _TRIAL_MACHINERY),
 }
 
 
@@ -69,6 +111,7 @@ def current(name: str) -> str:
     for part in name.split("."):
         path = f"{path}.{part}" if path else part
         path = MOVED.get(path) or _without_underscore(path)
+        path = MOVED.get(path, path)  # it lost its underscore in one release, and moved in a later one
     return path
 
 

@@ -53,7 +53,7 @@ RENAMED = {  # by the module that had them: names that live elsewhere, and their
     "neural.methods.language.texts": _in(".with_torch", "Manual"),
     "neural.methods.unlearning.request": _in("neural.methods.unlearning.request", Answers="Readout"),
     "neural.devices": _in(".neural", "memory_limit"),
-    "neural.listeners": _in("neural.listeners", Telling="Listeners"),
+    "neural.trials.listeners": _in("neural.trials.listeners", Telling="Listeners"),
     **{
         f"neural.pipelines.{family}": _in(f"neural.pipelines.{family}", load=f"{kind}.load", look_at=f"{kind}.look_at")
         for family, kind in _PIPELINES.items()
@@ -197,7 +197,7 @@ CALLS: dict[
         **{f"{kind}.{name}": _OUTPUT for kind in ("Labels", "Numbers", "Readout") for name in ("loss", "outputs")},
         **{f"Labels.{name}": _OUTPUT for name in ("divergence", "log_likelihood", "log_probabilities")},
     },
-    "neural.checkpoints": {"Checkpoint.__init__": {"count": "size"}},
+    "neural.trials.checkpoints": {"Checkpoint.__init__": {"count": "size"}},
     "neural.pipelines.encoder": {"load": ".neural:load_encoder"},
     "neural.pipelines.folder": {**_in(".neural", "check_parts open_pipeline")},
     "neural.pipelines.stable_diffusion": {"load": {"folder": "model"}},

@@ -8,7 +8,8 @@ from collections.abc import Iterable
 
 from ..registry import Entry
 
-_FIRST = ("side_observations", "multi_agent", "contextual", "stochastic")  # folders that lead every list
+# The folders that lead every list: the core settings. experiments/ has the first under its other name.
+_FIRST = ("side_observations", "side_information", "multi_agent", "contextual", "stochastic")
 
 
 def _folder(entry: Entry) -> str:

@@ -103,7 +103,7 @@ def _check_gpu_options(declared: Experiment, settings: Settings) -> None:
 def _changed_trials(declared: NeuralExperiment, changes: Changes, settings: Settings) -> tuple[Any, list[str]]:
     from ..neural.devices import need_torch
     from ..neural.pipelines.pretrained import remark
-    from ..neural.sizes import sized
+    from ..neural.trials.sizes import sized
 
     usual = Changes()
     for name in (field.name for field in fields(Changes)[len(fields(TrialChanges)) :]):

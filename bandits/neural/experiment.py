@@ -29,8 +29,8 @@ from ..simulation.sizes import MAX_REPLICATIONS, common, declared, whole
 from ..simulation.specs import Spec, alike, key_of, only_known, written
 from ..simulation.sweeps import check_targets, expanded, rows_of
 from . import NOISE_VERSION
-from .trial_cells import Training, TrainingCell, TrialCell, properties_of
-from .trial_interfaces import SupportsCheck, SupportsRun
+from .trials.cells import Training, TrainingCell, TrialCell, properties_of
+from .trials.interfaces import SupportsCheck, SupportsRun
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -330,7 +330,7 @@ class NeuralExperiment:
 
     def describe(self, cells: Sequence[TrialCell | TrainingCell]) -> tuple[list[dict[str, Any]], pa.Schema]:
         """Return the rows of cells.parquet and its schema."""
-        from .cell_table import describe
+        from .trials.cell_table import describe
 
         return describe(cells)
 
@@ -344,7 +344,7 @@ class NeuralExperiment:
         """
         from .devices import device_for, need_packages, need_torch
         from .training.training_job import TrainingJob
-        from .trial_job import TrialJob
+        from .trials.job import TrialJob
 
         need_torch(f"experiment '{self.name}'")
         if any(isinstance(cell, TrainingCell) for cell in cells):

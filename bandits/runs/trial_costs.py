@@ -7,8 +7,8 @@ from collections.abc import Hashable, Sequence
 from ..analysis.results.grouping import grouped
 from ..errors import BadParameter, PlayError
 from ..neural.training.training_job import TrainingJob
-from ..neural.trial_cells import properties_of
-from ..neural.trial_job import TrialJob
+from ..neural.trials.cells import properties_of
+from ..neural.trials.job import TrialJob
 from ..scheduler.gpus import gpu_count
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import Estimate, Job

@@ -21,7 +21,7 @@ from .tasks import Result, Task
 
 _log = logging.getLogger(__name__)
 
-TASK_SECONDS = 2.0  # how long a task should take: see benchmarks/cluster_overhead.py
+TASK_SECONDS = 2.0  # how long a task should take: see benchmarks/speed/cluster_overhead.py
 MAX_ROWS = 2_000_000  # log rows per task: bounds the memory of a worker
 NEAR = 200  # jobs that are looked at for the next task, so that thousands of others cost nothing
 MAX_ATTEMPTS = 3  # a task that ends its worker so often is to blame

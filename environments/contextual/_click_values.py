@@ -14,7 +14,7 @@ effect plus the mean level of the log.
 Differences from [1], whose rewards are stationary and whose logs hold the propensities of all arms: the share in a
 period stands in for the propensity, so the weights do not depend on the context; the levels take up a trend; no
 variance is below that of equally noisy rows; and an arm may be dropped. The theorem of [1] does not cover this. The
-evidence is a simulation, benchmarks/adaptive_logs.py.
+evidence is a simulation, benchmarks/calibration/adaptive_logs.py.
 
 References:
     [1] Hadad, Hirshberg, Zhan, Wager and Athey, "Confidence intervals for policy evaluation in adaptive experiments",

@@ -11,7 +11,7 @@ from agent_rules import cell_of, same_in_two_batches
 from scipy import sparse
 
 from bandits import Context, Feedback, Policy, Problem, Streams, agent, environment
-from bandits.agents.contextual._stack import restack
+from bandits.agents.contextual._stacked.stack import restack
 from bandits.agents.contextual.hashed_ucb import HashedUCB
 from bandits.numerics.sparse_rows import SparseRows
 from bandits.simulation.delays.queues import _bits, _value

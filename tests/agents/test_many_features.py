@@ -8,8 +8,9 @@ import numpy as np
 import pytest
 
 from bandits import Experiment, Feedback, Policy, Streams, agent, environment
-from bandits.agents.contextual import _panels, _ridge
-from bandits.agents.contextual._ridge import REFRESH, WIDE, Posterior
+from bandits.agents.contextual._regression import panels as _panels
+from bandits.agents.contextual._regression import ridge as _ridge
+from bandits.agents.contextual._regression.ridge import REFRESH, WIDE, Posterior
 from bandits.numerics import vectors
 from bandits.simulation.job import SimulationJob
 

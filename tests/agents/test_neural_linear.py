@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from bandits import Feedback, Streams, agent, environment, simulate
-from bandits.agents.contextual._network import Network, first_network
+from bandits.agents.contextual._networks.network import Network, first_network
 from bandits.errors import BadParameter
 
 

@@ -16,9 +16,9 @@ from sklearn.utils import all_estimators
 from sklearn.utils._param_validation import StrOptions
 
 from bandits import Context, Policy, Problem, agent
-from bandits.agents.contextual import _allowed
-from bandits.agents.contextual._estimators import text_of
-from bandits.agents.contextual._oracle import Model
+from bandits.agents.contextual._oracles import allowed as _allowed
+from bandits.agents.contextual._oracles.estimators import text_of
+from bandits.agents.contextual._oracles.oracle import Model
 from bandits.applications.serving import file
 from bandits.errors import BadParameter, PolicyFileError
 

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from bandits import Feedback, Streams, agent, environment
-from bandits.agents.contextual._ridge import REFRESH, Posterior, Ridge
+from bandits.agents.contextual._regression.ridge import REFRESH, Posterior, Ridge
 from bandits.errors import BadParameter
 
 

@@ -3,7 +3,7 @@
 import numpy as np
 from scipy.optimize import minimize
 
-from bandits.agents.contextual._stack import restack
+from bandits.agents.contextual._stacked.stack import restack
 
 
 def test_the_weights_solve_the_quadratic_program_in_any_units():

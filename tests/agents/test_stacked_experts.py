@@ -8,10 +8,10 @@ from scipy.spatial.distance import cdist
 from scipy.stats import rankdata
 
 from bandits import Streams
-from bandits.agents.contextual import _forest
-from bandits.agents.contextual._experts import Experts, _landmarks_first
-from bandits.agents.contextual._forest import TREES, Draws, Forest
-from bandits.agents.contextual._sparse_process import LANDMARKS, SparseProcess
+from bandits.agents.contextual._stacked import forest as _forest
+from bandits.agents.contextual._stacked.experts import Experts, _landmarks_first
+from bandits.agents.contextual._stacked.forest import TREES, Draws, Forest
+from bandits.agents.contextual._stacked.sparse_process import LANDMARKS, SparseProcess
 
 DRAWS = Draws(Streams(3, 2).agent.key, 1, 50, 0)
 METRIC = np.array([6.0, 4.0, 2.0])

@@ -7,7 +7,7 @@ import pandas as pd
 import pytest
 
 from bandits import Context, Feedback, Policy, Problem, Streams, agent, environment
-from bandits.agents.contextual import _experts
+from bandits.agents.contextual._stacked import experts as _experts
 from bandits.errors import UnsupportedProblem
 
 

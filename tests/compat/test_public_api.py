@@ -37,7 +37,8 @@ def test_modules_of_the_engine_have_plain_names():
 def test_an_underscore_marks_the_helpers_that_register_nothing(folder):
     for path in (ROOT / folder).rglob("*.py"):
         registers = re.search(r"^@?register_(agent|environment)\(", path.read_text(), re.MULTILINE)
-        assert bool(registers) != path.name.startswith("_"), path
+        parts = path.relative_to(ROOT).parts
+        assert bool(registers) != any(part.startswith("_") for part in parts), path
 
 
 def test_a_star_import_of_an_internal_module_gives_its_names_of_today_and_its_former_ones():

@@ -75,7 +75,7 @@ def test_groups_of_options_that_never_met_are_refused():
         environment("duels", data=votes).build(Streams(0, 2))
 
 
-@pytest.mark.parametrize("name", ["preferences", "preferences_upset"])
+@pytest.mark.parametrize("name", ["dueling_condorcet", "dueling_borda"])
 def test_votes_replace_the_options_of_an_experiment(bandits, tmp_path, name):
     table(winner=["x", "y", "x"]).to_csv(tmp_path / "votes.csv", index=False)
     options = "--horizon", 10, "--replications", 2, "--agents", "uniform", "--backend", "serial"

@@ -9,7 +9,7 @@ import pytest
 
 from bandits import load, simulate
 from bandits.cli import main
-from bandits.experiments.sutton_barto import (
+from bandits.experiments.stochastic.sutton_barto import (
     EXPERIMENT,
     SHIFTED,
     STUDY,

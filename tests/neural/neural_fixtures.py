@@ -96,7 +96,7 @@ def nothing_runs_apart():
 def no_workers():
     """Small runs play trials of plug-ins in this process, as they play the package's; test_jobs.py has workers."""
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("bandits.neural.trial_job.TrialJob.built_in", True)
+        patch.setattr("bandits.neural.trials.job.TrialJob.built_in", True)
         yield
 
 
@@ -112,7 +112,7 @@ def _execute(connection, code):
 @contextmanager
 def no_models_but_in(folder):
     """Trained weights lie in that folder, and this process neither has models from before nor keeps any afterwards."""
-    from bandits.neural.cache import forget_models
+    from bandits.neural.trials.model_cache import forget_models
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("BANDITS_CACHE", str(folder))
@@ -133,7 +133,7 @@ def gpu():
     """The device ``cuda:0``: a real GPU where torch sees one, and else the strict stand-in."""
     from stand_in_cuda import strict_cuda
 
-    from bandits.neural.cache import forget_models
+    from bandits.neural.trials.model_cache import forget_models
 
     with nullcontext() if torch.cuda.is_available() else strict_cuda():
         yield torch.device("cuda:0")
@@ -145,7 +145,7 @@ def stand_in():
     """The state of a stand-in with two GPUs, also beside a real one: for tests that count waits or break CUDA."""
     from stand_in_cuda import strict_cuda
 
-    from bandits.neural.cache import forget_models
+    from bandits.neural.trials.model_cache import forget_models
 
     with strict_cuda(gpus=2) as cuda:
         yield cuda

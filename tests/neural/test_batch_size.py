@@ -13,7 +13,7 @@ from neural_fixtures import no_models_but_in
 from neural_models import DIGITS, SERIES, TRIALS, named
 
 from bandits.neural.experiment import TrialCell
-from bandits.neural.trial_job import TrialJob
+from bandits.neural.trials.job import TrialJob
 
 SIZES, REPLICATIONS = (3, 2), 3  # all together, or two and one alone
 ALLOWED = 1e-5  # the contract; what float64 leaves of it:

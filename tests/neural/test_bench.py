@@ -18,7 +18,7 @@ from bandits.errors import UsageError
 from bandits.neural.experiment import TrialCell
 from bandits.neural.methods.diffusion.models.data import load_digits
 from bandits.neural.methods.diffusion.models.recipes import RECIPES
-from bandits.neural.trial_job import TrialJob
+from bandits.neural.trials.job import TrialJob
 from bandits.scheduler.jobs import Output
 from bandits.text.installing import install_command
 

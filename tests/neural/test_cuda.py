@@ -20,7 +20,7 @@ from bandits.neural.experiment import TrialCell
 from bandits.neural.methods.diffusion.models.sampler import Diffusion, play
 from bandits.neural.noise import Noise
 from bandits.neural.pipelines.schedule import linear
-from bandits.neural.trial_job import TrialJob
+from bandits.neural.trials.job import TrialJob
 
 GPU = "cuda"
 REAL = torch.cuda.is_available()

@@ -25,7 +25,7 @@ from bandits.neural.pipelines.pixels import PixelDiffusion
 from bandits.neural.pipelines.pretrained import examine
 from bandits.neural.pipelines.stable_diffusion_3 import StableDiffusion3
 from bandits.neural.pipelines.stable_diffusion_xl import StableDiffusionXL, Words
-from bandits.neural.sizes import sized
+from bandits.neural.trials.sizes import sized
 from bandits.scheduler.settings import Settings
 
 pytestmark = pytest.mark.usefixtures("offline")  # nothing is downloaded

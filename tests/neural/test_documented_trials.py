@@ -45,7 +45,7 @@ def test_the_search_for_an_adapter_ends_with_one_that_peft_loads(bandits, monkey
     """With a tiny DistilBERT; tests/pretrained has the real one."""
     from transformers import BertTokenizer, DistilBertConfig, DistilBertModel
 
-    monkeypatch.setattr("bandits.neural.trial_job._QUICK_S", 0.0)  # no batch runs twice
+    monkeypatch.setattr("bandits.neural.trials.job._QUICK_S", 0.0)  # no batch runs twice
     words = ["[PAD]", "[UNK]", "[CLS]", "[SEP]", "[MASK]", "the", "a", "and", "film", "too", "of"]
     BertTokenizer(vocab={word: i for i, word in enumerate(words)}).save_pretrained("tiny")
     config = DistilBertConfig(vocab_size=len(words), dim=8, hidden_dim=8, n_layers=1, n_heads=1)

@@ -7,9 +7,9 @@ from types import SimpleNamespace
 import pytest
 
 from bandits import NeuralExperiment, register_trial, trial
-from bandits.neural import trial_job
 from bandits.neural.experiment import Training
 from bandits.neural.training.trained import is_trained, trained
+from bandits.neural.trials import job as trial_job
 from bandits.runs import costs
 from bandits.scheduler.settings import Settings
 

@@ -17,9 +17,9 @@ from bandits import NeuralExperiment, load, trial
 from bandits.errors import UnknownName
 from bandits.io.plugins import load_plugin
 from bandits.io.store.parts import encode, facts_of
-from bandits.neural.cache import forget_models
 from bandits.neural.training.declared import Declared
 from bandits.neural.training.model_files import digest_of
+from bandits.neural.trials.model_cache import forget_models
 from bandits.registry import register_recipe
 from bandits.runs import resume, start, verify
 from bandits.scheduler.settings import Settings

@@ -16,7 +16,7 @@ from bandits.neural.experiment import TrialCell
 from bandits.neural.methods.diffusion.models.recipes import RECIPES
 from bandits.neural.methods.unlearning.methods import CLASSIFICATION, REGRESSION
 from bandits.neural.training.trained import trained
-from bandits.neural.trial_job import TrialJob
+from bandits.neural.trials.job import TrialJob
 from bandits.registry import entries
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*does not have a deterministic implementation")

@@ -14,12 +14,13 @@ from bandits import trial
 from bandits.errors import BadParameter, UsageError
 from bandits.io.plugins import load_plugin
 from bandits.io.store.parts import encode
-from bandits.neural import checkpoints, trial_job
 from bandits.neural.batch import Batch
-from bandits.neural.cache import forget_models
 from bandits.neural.devices import device_for
 from bandits.neural.experiment import TrialCell
-from bandits.neural.trial_job import TrialJob
+from bandits.neural.trials import checkpoints
+from bandits.neural.trials import job as trial_job
+from bandits.neural.trials.job import TrialJob
+from bandits.neural.trials.model_cache import forget_models
 from bandits.scheduler import gpus
 from bandits.scheduler.gpus import slots_of
 from bandits.scheduler.settings import Settings

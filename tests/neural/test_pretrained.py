@@ -22,12 +22,12 @@ from bandits.experiments.diffusion.photographs import RestorePhotographs
 from bandits.experiments.diffusion.psld_study import EXPERIMENT as PSLD
 from bandits.io.store.run_folder import RunFolder, facts_of
 from bandits.neural.batch import Batch
-from bandits.neural.cache import size_of
 from bandits.neural.errors import AdapterError
 from bandits.neural.experiment import TrialCell
 from bandits.neural.pipelines import pretrained
 from bandits.neural.pipelines.stable_diffusion import StableDiffusion
-from bandits.neural.trial_job import TrialJob
+from bandits.neural.trials.job import TrialJob
+from bandits.neural.trials.model_cache import size_of
 from bandits.registry import lookup
 from bandits.runs import start
 from bandits.scheduler import Settings

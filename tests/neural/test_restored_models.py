@@ -14,11 +14,11 @@ from torch import nn
 from bandits import trial
 from bandits.errors import PlayError
 from bandits.io.plugins import load_plugin
-from bandits.neural import snapshot
 from bandits.neural.batch import Batch
-from bandits.neural.cache import ModelCache, forget_models, size_of
 from bandits.neural.experiment import TrialCell
-from bandits.neural.trial_job import TrialJob
+from bandits.neural.trials import snapshot
+from bandits.neural.trials.job import TrialJob
+from bandits.neural.trials.model_cache import ModelCache, forget_models, size_of
 
 CPU = torch.device("cpu")
 X = torch.linspace(-1, 2, 8 * 64).view(8, 64)

@@ -108,7 +108,7 @@ KINDS = ("plain", "broken")
 @pytest.fixture
 def search(bandits, plugin, no_workers, own_cache, monkeypatch):
     """Tune the bowl in this process."""
-    monkeypatch.setattr("bandits.neural.trial_job._QUICK_S", 0.0)  # no batch runs twice
+    monkeypatch.setattr("bandits.neural.trials.job._QUICK_S", 0.0)  # no batch runs twice
     file = plugin(BOWL)
 
     def run(*options, sweep=RATES, by="asha", budget=12, out="run", metric="loss"):
@@ -196,7 +196,7 @@ def test_two_workers_give_the_search_of_one_and_so_does_the_code_in_the_report(s
 
 def test_a_promoted_trial_goes_on_from_its_checkpoint(search, monkeypatch):
     """It saves after logging, so the step at which it was stopped runs again."""
-    monkeypatch.setattr("bandits.neural.checkpoints.Checkpoint.due", True)
+    monkeypatch.setattr("bandits.neural.trials.checkpoints.Checkpoint.due", True)
     options = {"sweep": "bowl.lr=[0.01,0.1]", "by": "asha(steps=16,grace=8)"}
     found = search("--json", "--set", "bowl.saves=true", **options).json
     assert [(trial["step"], trial["mean"]) for trial in found["trials"]] == [(16, 1 / 16), (8, 1 + 1 / 8)]
@@ -287,7 +287,7 @@ def test_best_has_the_files_of_the_latest_winner_and_those_of_the_user(uneven):
 def test_files_of_all_replications_are_kept_and_too_large_ones_are_not_lost(uneven, bandits, monkeypatch, tmp_path):
     bandits("run", uneven.file, "--out", "all", "--backend", "serial")
     assert load("all").files("uneven", 2) == {"1.0/weights": b"www"}
-    monkeypatch.setattr("bandits.neural.batch_tables.MOST_BYTES", 2)
+    monkeypatch.setattr("bandits.neural.trials.batch_tables.MOST_BYTES", 2)
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
     said = bandits("run", uneven.file, "--out", "large", "--backend", "serial").err
     assert (load("large").files("uneven", 0), load("large").files("uneven", 2)) == ({"1.0/weights": b"w"}, {})

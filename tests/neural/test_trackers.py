@@ -12,9 +12,9 @@ import torch
 from bandits import register_listener, register_trial, registry, trial
 from bandits.errors import BadParameter, PlayError
 from bandits.neural.batch import Batch
-from bandits.neural.early_stopping import Until
 from bandits.neural.experiment import TrialCell
-from bandits.neural.trial_job import TrialJob
+from bandits.neural.trials.early_stopping import Until
+from bandits.neural.trials.job import TrialJob
 
 
 @pytest.fixture

@@ -11,9 +11,9 @@ from transformers import Trainer, TrainerCallback, TrainingArguments
 from bandits import register_trial, trial
 from bandits.errors import BadParameter, PlayError
 from bandits.neural.batch import Batch
-from bandits.neural.checkpoints import remove_checkpoints
-from bandits.neural.early_stopping import Until
-from bandits.neural.trial_job import TrialCell, TrialJob
+from bandits.neural.trials.checkpoints import remove_checkpoints
+from bandits.neural.trials.early_stopping import Until
+from bandits.neural.trials.job import TrialCell, TrialJob
 
 ROWS = [{"x": torch.tensor([i / 8, 1.0]), "labels": i / 4} for i in range(8)]  # four steps in an epoch
 SCHEDULES = {

@@ -16,11 +16,12 @@ from torch import nn
 from bandits import NeuralExperiment, register_trial, trial
 from bandits.errors import PlayError, UsageError
 from bandits.io.store.parts import encode
-from bandits.neural import devices, snapshot
+from bandits.neural import devices
 from bandits.neural.batch import Batch
-from bandits.neural.cache import forget_models, models_on
-from bandits.neural.early_stopping import Until
-from bandits.neural.trial_job import TrialCell, TrialJob
+from bandits.neural.trials import snapshot
+from bandits.neural.trials.early_stopping import Until
+from bandits.neural.trials.job import TrialCell, TrialJob
+from bandits.neural.trials.model_cache import forget_models, models_on
 from bandits.scheduler.gpus import Kernels
 from bandits.scheduler.settings import Settings
 from bandits.scheduler.tasks import Task

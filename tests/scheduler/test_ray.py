@@ -238,7 +238,7 @@ def test_ray_still_starts_its_api_server_where_we_leave_it_out(ray):
     ],
 )
 def test_the_mode_of_authentication_is_that_of_the_cluster(monkeypatch, tmp_path, cluster, token, chosen, refusal):
-    """Whatever Ray's default is; benchmarks/ray_recipe.py asks real clusters."""
+    """Whatever Ray's default is; benchmarks/speed/ray_recipe.py asks real clusters."""
     monkeypatch.setattr(ray_address, "_TOKEN", tmp_path / "auth_token")
     environment = {"RAY_AUTH_TOKEN": "0"} if token else {}
     monkeypatch.setattr(os, "environ", environment | ({"RAY_AUTH_MODE": chosen} if chosen else {}))

@@ -12,7 +12,7 @@ the log's weights and rewards allow. This is Gaffke's bound [2], which for click
 Clopper and Pearson, and which becomes the normal one in long logs.
 
 Differences from [2]: the extreme is taken from the log, not known beforehand, so the level is not guaranteed; and the
-quantile is approximated from three moments. The evidence is a simulation, benchmarks/off_policy.py.
+quantile is approximated from three moments. The evidence is a simulation, benchmarks/calibration/off_policy.py.
 
 References:
     [1] Dudik, Langford and Li, "Doubly robust policy evaluation and learning", ICML 2011; formulas as in ``obp`` 0.4.1.

@@ -15,9 +15,9 @@ import pyarrow.compute as pc
 from ...errors import NotLogged, RunFolderError, did_you_mean
 from ...io.store.parts import facts_of
 from ...io.store.run_folder import RunFolder
-from ...neural.cell_table import describe
 from ...neural.experiment import NeuralExperiment
-from ...neural.trial_cells import TrainingCell, TrialCell
+from ...neural.trials.cell_table import describe
+from ...neural.trials.cells import TrainingCell, TrialCell
 from ...runs.continuity import check_sample
 from ...runs.declarations import reopen
 from ...runs.run import create, note_resumed

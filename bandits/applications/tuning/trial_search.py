@@ -13,9 +13,9 @@ from pathlib import Path
 from typing import Any, cast
 
 from ...errors import BadParameter
-from ...neural.early_stopping import Until
 from ...neural.experiment import NeuralExperiment
-from ...neural.trial_job import TrialJob
+from ...neural.trials.early_stopping import Until
+from ...neural.trials.job import TrialJob
 from ...registry import lookup
 from ...runs.provenance import versions
 from ...runs.run import Run, follow
@@ -91,7 +91,7 @@ def search_trials(
     with record.opened(first, settings):
         run = follow(search, record.folder, record.facts, settings, _LinesOnly(progress))
     if not run.interrupted:
-        from ...neural.checkpoints import remove_checkpoints
+        from ...neural.trials.checkpoints import remove_checkpoints
 
         remove_checkpoints(record.cells)
     return replace(run, cells=list(record.cells.values()))

@@ -9,7 +9,7 @@ from typing import Any
 
 from ...errors import BadParameter, UsageError
 from ...neural.experiment import NeuralExperiment
-from ...neural.trial_cells import TrainingCell, TrialCell
+from ...neural.trials.cells import TrainingCell, TrialCell
 from ...simulation.specs import Spec, written
 from ...simulation.sweeps import rows_of, versions
 from ...text.wording import one_line

@@ -20,7 +20,7 @@ from ...analysis.statistics.direction import metric_goal
 from ...errors import BadParameter, NotLogged, RunFolderError, did_you_mean
 from ...io.store.run_folder import RunFolder
 from ...neural.experiment import NeuralExperiment
-from ...neural.trial_cells import TrialCell, properties_of
+from ...neural.trials.cells import TrialCell, properties_of
 from ...runs.continuity import check_sample
 from ...runs.run import Run, extend, resume, start
 from ...scheduler.progress import Progress, SilentProgress

@@ -21,8 +21,8 @@ import pyarrow as pa
 from ...errors import UsageError, in_one_line
 from ...neural.devices import device_for, need_torch
 from ...neural.experiment import trial
-from ...neural.trial_cells import TrialCell
-from ...neural.trial_job import TrialJob
+from ...neural.trials.cells import TrialCell
+from ...neural.trials.job import TrialJob
 from ...scheduler.settings import Settings
 from ...text.installing import install_command
 from ...text.numbers import number

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ...numerics.memory import memory
 
-# Measured by benchmarks/table_memory.py
+# Measured by benchmarks/speed/table_memory.py
 MOST_TIMES = 6  # memory that a usual table takes while it is read, in sizes of the unpacked file
 PER_CELL = 36  # bytes, which count where cells are short
 LOG_TIMES = 3  # a log of another program takes so many times as much as a table of its size

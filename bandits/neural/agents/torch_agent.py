@@ -138,7 +138,7 @@ class TorchAgent:
     @property
     def batch(self) -> Batch:
         """The replications as a trial sees them, for frozen models: `Batch.model` and `Batch.pretrained`."""
-        from ..cache import models_on
+        from ..trials.model_cache import models_on
 
         replications = self._streams.replications.tolist()
         return Batch(self._streams.seed, replications, self.device, models_on(self.device, self._share))

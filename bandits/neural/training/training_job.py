@@ -15,7 +15,7 @@ from ...io.store.run_folder import SCHEMA
 from ...registry import lookup
 from ...scheduler.jobs import Estimate, Job, Output, Replayed
 from ..devices import computing, describe, torch_device
-from ..trial_cells import TrainingCell
+from ..trials.cells import TrainingCell
 from .declared import changed
 
 _STEP_S = 0.01  # a guess, of the small models here
@@ -35,7 +35,7 @@ class TrainingJob(Job):
     device: str = "cpu"
     gpus: float = 0.0
     preparing: ClassVar[str] = "loading"
-    imports: ClassVar[str] = "bandits.neural.warm"
+    imports: ClassVar[str] = "bandits.neural.trials.warm"
 
     @property
     def built_in(self) -> bool:

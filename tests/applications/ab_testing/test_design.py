@@ -14,7 +14,7 @@ from scipy import stats
 from bandits import abtest
 from bandits.errors import BadParameter
 
-CALIBRATION = runpy.run_path(str(Path(__file__).parents[3] / "benchmarks" / "false_winners.py"))
+CALIBRATION = runpy.run_path(str(Path(__file__).parents[3] / "benchmarks/calibration/false_winners.py"))
 ROW = np.arange(2000)
 AB = np.array(["A", "B"])[ROW % 2]
 YES = 1 * (ROW // 2 % 10 < 1 + ROW % 2)  # 10 % with A, 20 % with B

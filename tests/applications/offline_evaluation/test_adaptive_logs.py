@@ -13,7 +13,7 @@ from scipy import stats
 from bandits import clicks
 from bandits.environments.contextual._click_values import arm_values
 
-SIMULATION = runpy.run_path(str(snippets.ROOT / "benchmarks/adaptive_logs.py"))
+SIMULATION = runpy.run_path(str(snippets.ROOT / "benchmarks/calibration/adaptive_logs.py"))
 collect, judge = SIMULATION["collect"], SIMULATION["judge"]
 
 

@@ -59,7 +59,7 @@ def test_without_weights_the_interval_is_that_of_clopper_and_pearson(clicks, n):
 
 @pytest.mark.parametrize("kind", ["uniform logging", "skewed amounts", "a bandit's, no floor"])
 def test_intervals_cover_the_true_value(kind):
-    script = runpy.run_path(str(Path(__file__).parents[3] / "benchmarks" / "off_policy.py"))
+    script = runpy.run_path(str(Path(__file__).parents[3] / "benchmarks/calibration/off_policy.py"))
     found = script["measure"](script["KINDS"][kind], 30)
     assert min(found[name] for name in ("dr", "difference", "snips", "ips", "dm")) >= 90
     assert found["normal dm"] < 30  # the model is wrong

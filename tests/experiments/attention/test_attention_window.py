@@ -13,7 +13,7 @@ from bandits.neural.methods.attention.controls import cross_validated, least_squ
 from bandits.neural.methods.attention.window import SoftmaxAttention, Window, projection_error
 from bandits.neural.methods.attention.window_theory import best_kappa, exponent, flattening, variance
 from bandits.neural.noise import Noise
-from bandits.neural.trial_job import TrialJob
+from bandits.neural.trials.job import TrialJob
 
 F64 = torch.float64
 

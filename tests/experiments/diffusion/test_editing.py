@@ -9,11 +9,11 @@ from bandits.experiments.diffusion.edit_images import PAIRS, EditMnist
 from bandits.experiments.diffusion.editing_arms import EDITS, METHODS, candidates, contenders, tuned
 from bandits.experiments.diffusion.style_images import StyleMnist
 from bandits.neural.batch import Batch
-from bandits.neural.cache import ModelCache
 from bandits.neural.errors import FeatureError
 from bandits.neural.methods.diffusion.flows.editing import nearest, strokes
 from bandits.neural.methods.diffusion.models.data import load_images
 from bandits.neural.methods.diffusion.styles.steered import features_cost
+from bandits.neural.trials.model_cache import ModelCache
 
 MODELS = ModelCache(2**28)  # loading a network encodes its data again, to see that they are the same
 

@@ -23,7 +23,6 @@ from bandits.experiments.diffusion.photographs import LATENT, RestorePhotographs
 from bandits.experiments.diffusion.psld_study import EXPERIMENT as PSLD
 from bandits.experiments.diffusion.stsl_study import EXPERIMENT as STSL
 from bandits.neural.batch import Batch
-from bandits.neural.cache import ModelCache
 from bandits.neural.experiment import TrialCell
 from bandits.neural.methods.diffusion.inverse import restoration
 from bandits.neural.methods.diffusion.inverse.restoration import photograph_operator
@@ -31,7 +30,8 @@ from bandits.neural.methods.diffusion.models.data import PHOTOGRAPHS, photograph
 from bandits.neural.methods.diffusion.models.own_images import load_photographs
 from bandits.neural.pipelines import pretrained
 from bandits.neural.pipelines.stable_diffusion import StableDiffusion
-from bandits.neural.trial_job import TrialJob
+from bandits.neural.trials.job import TrialJob
+from bandits.neural.trials.model_cache import ModelCache
 
 MODELS = ModelCache(2**28)
 REAL = os.environ.get("BANDITS_STABLE_DIFFUSION")

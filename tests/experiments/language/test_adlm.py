@@ -22,7 +22,7 @@ from bandits.neural.methods.language.masked_diffusion import earlier, hide, subs
 from bandits.neural.methods.language.own_text import tokens_of
 from bandits.neural.methods.language.texts import Pieces, RareWord, characters, manual
 from bandits.neural.noise import Noise
-from bandits.neural.trial_job import TrialJob
+from bandits.neural.trials.job import TrialJob
 from bandits.registry import lookup
 
 COMMON, RARE = (1, 0, 0), (0, 1, 1)

@@ -10,9 +10,9 @@ import torch
 
 from bandits import trial
 from bandits.errors import BadParameter
-from bandits.neural import checkpoints
 from bandits.neural.experiment import TrialCell
-from bandits.neural.trial_job import TrialJob
+from bandits.neural.trials import checkpoints
+from bandits.neural.trials.job import TrialJob
 
 pytest.importorskip("peft", reason="peft is not installed: the extra neural has it")
 
@@ -37,7 +37,7 @@ def table(tmp_path):
 
 @pytest.fixture
 def job(table, own_cache, monkeypatch):
-    monkeypatch.setattr("bandits.neural.trial_job._QUICK_S", 0.0)  # no batch runs twice
+    monkeypatch.setattr("bandits.neural.trials.job._QUICK_S", 0.0)  # no batch runs twice
 
     def of(device="cpu", **parameters):
         sizes = {"workers": 3, "steps": 4, "batch_size": 4, "length": 4, "rank": 4}

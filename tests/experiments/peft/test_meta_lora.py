@@ -10,7 +10,7 @@ from bandits import load, trial
 from bandits.experiments.peft.meta_lora import EXPERIMENT
 from bandits.neural.experiment import TrialCell
 from bandits.neural.methods.peft import digit_retraining
-from bandits.neural.trial_job import TrialJob
+from bandits.neural.trials.job import TrialJob
 
 SMALL = """
 from bandits import NeuralExperiment, register_experiment, trial

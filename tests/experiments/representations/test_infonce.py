@@ -13,7 +13,7 @@ from bandits.errors import BadParameter
 from bandits.neural.experiment import TrialCell
 from bandits.neural.methods.representations.exact_infonce import exact_loss, minimisers, step_functions
 from bandits.neural.methods.representations.infonce import info_nce
-from bandits.neural.trial_job import TrialJob
+from bandits.neural.trials.job import TrialJob
 
 PAIRS = [(0, 1), (2, 3), (4, 5), (6, 7)]  # a line of eight points in two clusters: samples with two augmentations each
 CHAINED = [(0, 1), (1, 2), (2, 3), (4, 5), (5, 6), (6, 7)]

@@ -11,7 +11,7 @@ from bandits import trial
 from bandits.neural.experiment import TrialCell
 from bandits.neural.methods.representations.multitask_relu import PENALTIES, alignment, learn_features, probe
 from bandits.neural.noise import Noise
-from bandits.neural.trial_job import TrialJob
+from bandits.neural.trials.job import TrialJob
 
 F64 = torch.float64
 

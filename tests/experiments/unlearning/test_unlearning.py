@@ -21,7 +21,7 @@ from bandits.neural.methods.unlearning.request import Labels, Numbers, Request, 
 from bandits.neural.methods.unlearning.resnet import ResNet
 from bandits.neural.noise import Noise
 from bandits.neural.training.networks import Networks
-from bandits.neural.trial_job import TrialJob
+from bandits.neural.trials.job import TrialJob
 
 F64 = torch.float64
 

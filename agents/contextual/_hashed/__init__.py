@@ -1,0 +1,1 @@
+"""The sparse online regression of `hashed_ucb`."""

@@ -1,0 +1,1 @@
+"""The networks of the neural contextual agents, and their training."""

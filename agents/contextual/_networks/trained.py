@@ -1,0 +1,175 @@
+"""Base of neural contextual agents: a network in every lane, retrained on the observations of that lane.
+
+It is trained whenever there are a tenth more observations, on the last ones that fit its memory. The largest reward
+counts as 1 while it learns: see `_network`.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterator
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from bandits import checks
+from bandits.numerics.arrays import full, zeros
+from bandits.numerics.streams import Streams
+from bandits.protocol import BoolArray, Context, Feedback, FloatArray, IntArray, Problem
+
+from ..._policy import ScorePolicy, Tie
+from .._linear import models_of
+from .._regression.packed import take
+from .._regression.ridge import Ridge, check_ridge
+from .network import Network, first_network
+
+__all__ = ["NeuralPolicy"]
+
+_LEAST = 20  # observations between two trainings, at least
+_TOGETHER = 32  # replications that are trained at once: the units of all their observations take memory
+
+
+class Lesson(NamedTuple):
+    """Training data of the lanes that were just trained: n observations each.
+
+    Attributes:
+        lanes: The lanes, (L,).
+        network: Their networks.
+        x: Features, (d, n, L).
+        model: Which prediction each observation belongs to, (n, L).
+        reward: Rewards, (n, L).
+    """
+
+    lanes: IntArray
+    network: Network
+    x: FloatArray
+    model: IntArray
+    reward: FloatArray
+
+    def regression(self, n_models: int, ridge: float) -> Ridge:
+        """Gram and moment of the regression of the rewards on the hidden units."""
+        models = Ridge(n_models, len(self.network.inner), self.lanes.size, ridge)
+        models.accumulate(self.model, self.network.units(self.x), self.reward)
+        return models
+
+
+class TrainedNetwork:
+    """A network with ``n_models`` predictions, and its replay buffer. `NeuralPolicy` explains the parameters.
+
+    Attributes:
+        network: It predicts rewards in units of ``unit``.
+        unit: A power of two for each lane, (B,), at least 1 and the largest reward so far.
+    """
+
+    def __init__(
+        self, context: Context, n_models: int, streams: Streams, units: int, passes: int, rate: float, memory: int
+    ) -> None:
+        checks.at_least("units", units, 1)
+        checks.at_least("passes", passes, 1)
+        checks.at_least("memory", memory, 1)
+        checks.within("rate", rate, "(0, 2)", "it is the share of the error that one step removes")
+        length = context.feature_norm or math.sqrt(context.n_features)
+        self._one = length / math.sqrt(context.n_features)  # a constant feature, as large as the others
+        d = context.n_features + 1
+        size = streams.size
+        self.network = first_network(d, length, n_models, units, streams.agent)
+        self.unit = np.ones(size)
+        self._passes = passes
+        self._rate = rate
+        self.seen: tuple[Any, Any, Any] = (  # features, models and rewards
+            np.zeros((d, memory, size)), np.zeros((memory, size), np.int64), np.zeros((memory, size))
+        )  # fmt: skip  # not filled, so that memory is taken as it is needed
+        self.count = zeros(size, np.int64)
+        self.next = full(size, _LEAST, np.int64)
+
+    def with_constant(self, x: FloatArray) -> FloatArray:
+        """Features (d, n, B) with a constant as the last one."""
+        return np.concatenate([x, np.full((1, *x.shape[1:]), self._one)])
+
+    def see(self, x: FloatArray, model: IntArray, reward: FloatArray, seen: BoolArray) -> Iterator[Lesson]:
+        """Remember an observation where ``seen`` is true, and train the networks for which it is time.
+
+        x (d, B) has the features with the constant, and ``model`` (B,) says which prediction the reward belongs to.
+        Yields the networks that were trained, with their observations.
+        """
+        lanes = np.flatnonzero(seen)
+        features, models, rewards = self.seen
+        at = self.count[lanes] % len(rewards)
+        features[:, at, lanes] = x[:, lanes]
+        models[at, lanes] = model[lanes]
+        rewards[at, lanes] = reward[lanes]
+        self.count[lanes] += 1
+        due = lanes[self.count[lanes] == self.next[lanes]]
+        for n in np.unique(self.count[due]):
+            alike = due[self.count[due] == n]
+            for start in range(0, alike.size, _TOGETHER):
+                yield self._train(alike[start : start + _TOGETHER], int(n))
+
+    def _train(self, lanes: IntArray, n: int) -> Lesson:
+        """Train the networks of replications that have n observations each."""
+        self.next[lanes] += max(_LEAST, n // 10)
+        network = Network(*(np.take(table, lanes, axis=-1) for table in self.network))
+        x, model, reward = (np.take(table[..., :n, :], lanes, axis=-1) for table in self.seen)
+        unit = np.maximum(self.unit[lanes], power_of_two(np.abs(reward).max(axis=0)))
+        network.outer[:] *= self.unit[lanes] / unit
+        self.unit[lanes] = unit
+        for _ in range(self._passes):
+            network.learn(x, model, reward / unit, self._rate)
+        for table, values in zip(self.network, network, strict=True):
+            table[..., lanes] = values
+        return Lesson(lanes, network, x, model, reward)
+
+
+class NeuralPolicy(ScorePolicy):
+    """Chooses arms with a network trained on past observations. A subclass defines `act` and ``update_some``.
+
+    Args:
+        units: Number of hidden units.
+        passes: Number of epochs over the observations in each training.
+        rate: Normalised learning rate: the share of the error that one training step removes.
+        memory: Size of the replay buffer: each training uses only this many of the latest observations.
+        ridge: Ridge regularisation lambda.
+        disjoint: Separate output weights for every arm. Default: only if all arms have the same features.
+    """
+
+    leaves_out_arms = True
+    update_some: Callable[[int, IntArray, Feedback, BoolArray], None]
+
+    def __init__(
+        self,
+        problem: Problem,
+        streams: Streams,
+        *,
+        units: int = 50,
+        passes: int = 2,
+        rate: float = 0.1,
+        memory: int = 5000,
+        ridge: float = 1.0,
+        disjoint: bool | None = None,
+        tie: Tie = "first",
+    ) -> None:
+        check_ridge(ridge)
+        super().__init__(problem, streams, tie)
+        context, self._n_models = models_of(problem, disjoint)
+        self.trained = TrainedNetwork(context, self._n_models, streams, units, passes, rate, memory)
+        self._ridge = ridge
+        d = context.n_features + 1
+        size = streams.size
+        self._x = zeros((d, 1, size))
+        self._chosen = zeros((d, size))
+
+    def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
+        self.update_some(t, action, feedback, np.ones(action.size, dtype=np.bool_))
+
+    def _observation(self, action: IntArray) -> tuple[FloatArray, IntArray]:
+        """Features (d, B) of the arms that were played, and which prediction (B,) belongs to them."""
+        take(self._x, action, self._chosen)
+        model = action if self._n_models > 1 else np.zeros_like(action)
+        return self._chosen, model
+
+
+def power_of_two(x: FloatArray) -> FloatArray:
+    """Return the least power of two that is not below x > 0: dividing by it changes no digit."""
+    fraction, exponent = np.frexp(x)
+    power: FloatArray = np.ldexp(1.0, exponent - (fraction == 0.5))
+    return power

@@ -1,0 +1,1 @@
+"""Regression oracles: third-party estimators, and the allow-list for their declarations."""

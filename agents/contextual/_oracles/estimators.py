@@ -1,0 +1,204 @@
+"""scikit-learn estimators as text, such as ``make_pipeline(StandardScaler(), Ridge(alpha=3))``.
+
+An agent's parameters are plain data: they are hashed into the key of a cell, stored, and sent to workers. So an
+estimator is written as a call with those of its parameters that are not defaults, and built again from that. The text
+is parsed, not evaluated, and `_allowed` decides what it may hold.
+"""
+
+from __future__ import annotations
+
+import ast
+import inspect
+from contextlib import suppress
+from typing import Any
+
+import numpy as np
+
+from bandits.simulation.values import parse
+from bandits.text.installing import import_of_extra
+
+from . import allowed as _allowed
+
+__all__ = ["estimator_of", "text_of"]
+
+_EXAMPLE = "such as RandomForestRegressor(n_estimators=20)"
+_CONSTANTS = {"inf": np.inf, "-inf": -np.inf, "nan": np.nan, "true": True, "false": False, "null": None}
+
+
+def text_of(oracle: Any) -> str:
+    """Return the canonical text of an estimator, or of a text for it. Fitted state is left out.
+
+    Raises:
+        ValueError: It is no regressor or classifier, or has a part that cannot be written or is not allowed.
+    """
+    if not isinstance(oracle, str):
+        if not hasattr(oracle, "get_params") or isinstance(oracle, type):
+            _check(oracle)
+        oracle = _written(oracle)
+    return _written(estimator_of(oracle))
+
+
+def estimator_of(text: str) -> Any:
+    """Build the regressor or classifier that a text names. A class without brackets has its defaults.
+
+    Raises:
+        ValueError: It names none, is too large, or holds something that is not allowed.
+    """
+    if len(text) > _allowed.MAX_CHARACTERS:
+        raise ValueError(
+            f"oracle has {len(text):,} characters, but the limit is {_allowed.MAX_CHARACTERS:,}: shorten it"
+        )
+    try:
+        tree = parse(text.strip())
+    except SyntaxError:
+        raise ValueError(f"oracle must be an estimator, {_EXAMPLE}, got {text!r:.80}") from None
+    _check_size(tree)
+    estimator = _read(tree)
+    _check(estimator)
+    return estimator
+
+
+def _check_size(tree: ast.expr) -> None:
+    parts = sum(isinstance(node, ast.Call) for node in ast.walk(tree))
+    if parts > _allowed.MAX_PARTS:
+        raise ValueError(f"oracle has {parts:,} parts, but the limit is {_allowed.MAX_PARTS}: use fewer")
+    _check_nesting(_nesting(tree))
+
+
+def _nesting(node: ast.AST) -> int:
+    """Return the largest number of calls in each other."""
+    return isinstance(node, ast.Call) + max(map(_nesting, ast.iter_child_nodes(node)), default=0)
+
+
+def _check_nesting(depth: int) -> None:
+    if depth > _allowed.MAX_NESTING:
+        raise ValueError(f"oracle nests estimators more than {_allowed.MAX_NESTING} deep: use a flatter one")
+
+
+def _check(oracle: Any) -> None:
+    base = import_of_extra("sklearn.base", "data")
+    if isinstance(oracle, type) and issubclass(oracle, base.BaseEstimator):
+        raise ValueError(f"oracle must be an estimator, got the class {oracle.__name__}: write {oracle.__name__}()")
+    if not isinstance(oracle, base.BaseEstimator) or not (base.is_regressor(oracle) or base.is_classifier(oracle)):
+        raise ValueError(f"oracle must be a scikit-learn regressor or classifier, {_EXAMPLE}, got {oracle!r:.80}")
+
+
+def _written(value: Any, depth: int = 0) -> str:
+    """Write a value as `_read` reads it; it lies inside ``depth`` estimators."""
+    if isinstance(value, np.ndarray | np.generic):
+        value = value.tolist()
+    match value:
+        case float(number) if not np.isfinite(number):
+            return str(number)
+        case None | bool() | int() | float() | str():
+            return repr(value)
+        case list():
+            return f"[{_joined(value, depth)}]"
+        case range() if len(value) <= _allowed.MAX_CHARACTERS:
+            return f"[{_joined(value, depth)}]"
+        case tuple([item]):
+            return f"({_written(item, depth)},)"
+        case tuple():
+            return f"({_joined(value, depth)})"
+        case dict():
+            entries = sorted(f"{_written(key)}: {_written(item, depth)}" for key, item in value.items())
+            return "{" + ", ".join(entries) + "}"
+    if inspect.isroutine(value) or isinstance(value, np.ufunc | type):
+        return _name_of(value, called=False)
+    _check_nesting(depth + 1)
+    name, arguments, keywords = _as_call(value)
+    inside = [_written(argument, depth + 1) for argument in arguments]
+    inside += [f"{key}={_written(keywords[key], depth + 1)}" for key in sorted(keywords)]
+    return f"{name}({', '.join(inside)})"
+
+
+def _joined(items: Any, depth: int) -> str:
+    return ", ".join(_written(item, depth) for item in items)
+
+
+def _as_call(value: Any) -> tuple[str, list[Any], dict[str, Any]]:
+    """Return the name, the arguments and the keywords of the call that builds an object."""
+    distribution = getattr(getattr(value, "dist", None), "name", None)  # a frozen distribution of scipy.stats
+    if distribution in _allowed.DISTRIBUTIONS:
+        return f"scipy.stats.{distribution}", list(value.args), value.kwds
+    name = _name_of(type(value), called=True)
+    given = _changed(value)
+    if name == "Pipeline" and given.keys() == {"steps"}:
+        steps = [step for _, step in value.steps]
+        automatic = _allowed.named("make_pipeline")(*steps)
+        if [label for label, _ in automatic.steps] == [label for label, _ in value.steps]:
+            return "make_pipeline", steps, {}
+    return name, [], given
+
+
+def _changed(value: Any) -> dict[str, Any]:
+    """Return the parameters of an estimator, kernel or splitter that are not its defaults."""
+    defaults = {name: parameter.default for name, parameter in inspect.signature(type(value)).parameters.items()}
+    if hasattr(value, "get_params"):
+        given = value.get_params(deep=False)
+    else:
+        kept = vars(value) | getattr(value, "cvargs", {})  # repeated splitters keep n_splits there
+        given = {name: kept[name] for name in defaults}
+    return {name: item for name, item in given.items() if not _is_default(item, defaults.get(name))}
+
+
+def _is_default(value: Any, default: Any) -> bool:
+    # by repr, so that NaN equals NaN; the types first, because the repr of nested estimators is slow
+    return type(value) is type(default) and repr(value) == repr(default)
+
+
+def _name_of(target: Any, *, called: bool) -> str:
+    """Return the name by which `_allowed.named` finds a class that is to be ``called``, or a function."""
+    name: str = target.__name__
+    module = getattr(target, "__module__", None) or ""
+    package = module.partition(".")[0]
+    candidates = [f"np.{name}" if isinstance(target, np.ufunc) else name]
+    if _allowed.builds_on_scikit_learn(package):
+        candidates = [f"{package}.{name}", f"{module}.{name}", *candidates]
+    if called or not isinstance(target, type):  # a class without brackets would be read as an instance
+        for candidate in candidates:
+            with suppress(ValueError):
+                if _allowed.named(candidate) is target:
+                    return candidate
+    raise ValueError(
+        f"oracle has a part that cannot be stored, {name}: use numbers, words, lists and scikit-learn's classes, or "
+        "put your code into a subclass of BaseEstimator with a name of its own"
+    )
+
+
+def _read(node: ast.expr) -> Any:
+    """Return the value of an expression."""
+    match node:
+        case ast.List(items):
+            return [_read(item) for item in items]
+        case ast.Tuple(items):
+            return tuple(_read(item) for item in items)
+        case ast.Dict(keys, values) if all(isinstance(key, ast.Constant) for key in keys):
+            return {_read(key): _read(value) for key, value in zip(keys, values, strict=True) if key}
+        case ast.Name() | ast.UnaryOp() if ast.unparse(node) in _CONSTANTS:
+            return _CONSTANTS[ast.unparse(node)]
+        case ast.Name(word) if word.islower() and word not in _allowed.known_names():
+            return word  # as in the parameters of an agent, it needs no quotes
+        case ast.Name() | ast.Attribute():
+            target = _allowed.named(ast.unparse(node))
+            return _read(ast.Call(node, [], [])) if isinstance(target, type) else target
+        case ast.Call(ast.Name() | ast.Attribute() as callee, arguments, keywords) if all(k.arg for k in keywords):
+            positional = [_read(argument) for argument in arguments]
+            return _called(ast.unparse(callee), positional, {str(key.arg): _read(key.value) for key in keywords})
+        case ast.Constant(None | int() | float() | str() as literal):
+            return literal
+        case ast.UnaryOp(ast.USub() | ast.UAdd(), ast.Constant(int() | float())):
+            return ast.literal_eval(node)
+    raise ValueError(f"oracle may hold only estimators and literals, got {ast.unparse(node):.80}")
+
+
+def _called(name: str, arguments: list[Any], keywords: dict[str, Any]) -> Any:
+    """Make a call of a text, if it is allowed. Nothing else in this module runs what a text names."""
+    if name in _allowed.DISTRIBUTIONS:
+        name = f"scipy.stats.{name}"
+    target = _allowed.named(name)
+    try:
+        _allowed.check_call(name, target, arguments, keywords)
+        return target(*arguments, **keywords)
+    except TypeError as error:
+        raise ValueError(f"oracle cannot be built: {name}: {error}") from error

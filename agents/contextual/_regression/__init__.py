@@ -1,0 +1,1 @@
+"""Ridge regression for the linear agents: incremental, discounted, standardised and wide kernels."""

@@ -1,0 +1,180 @@
+"""Discounted ridge regression: in round t the observation of round s has weight ``gamma^(t - s)``.
+
+    gram   = ridge I + sum gamma^(t - s) x x'          second = ridge I + sum gamma^(2 (t - s)) x x'
+    theta  = gram^-1 sum gamma^(t - s) r x             spread = gram^-1 second gram^-1
+
+With independent noise of variance R^2, ``R^2 spread`` bounds the covariance of theta (Russac, Vernade and Cappe, 2019).
+The ridge does not fade, so no formula of rank one gives the next inverse: the gram is factorised afresh in every round.
+"""
+
+from __future__ import annotations
+
+import numpy as np
+
+from bandits import checks
+from bandits.errors import UnsupportedProblem
+from bandits.numerics.arrays import empty
+from bandits.numerics.kernels import kernel, power, unsigned
+from bandits.numerics.streams import Stream
+from bandits.protocol import FloatArray, IntArray, Problem
+
+from ..._requirements import known_horizon
+from .packed import solve, solve_lower, write_squares
+from .ridge import Ridge, cholesky
+
+__all__ = ["DiscountedRidge", "discount_for"]
+
+
+@kernel
+def discounts(latest: IntArray, t: int, gamma: float, weight: FloatArray) -> FloatArray:
+    """Gamma for each round since the latest observation, and 1 where there is none now: all (B,)."""
+    factor = np.ones(latest.size)
+    for b in range(latest.size):
+        if weight[b] > 0.0:
+            for _ in range(latest[b], t):
+                factor[b] *= gamma
+            latest[b] = t
+    return factor
+
+
+@kernel
+def fade(packed: FloatArray, d: int, ridge: float, factor: FloatArray) -> None:
+    """Multiply a matrix (n, B) by factor (B,), but for its ridge."""
+    p = 0
+    for i in range(d):
+        for j in range(i + 1):
+            for b in range(factor.size):
+                packed[p, b] *= factor[b]
+                if i == j:
+                    packed[p, b] += (1.0 - factor[b]) * ridge
+            p += 1
+
+
+@kernel
+def add(
+    gram: FloatArray, second: FloatArray, moment: FloatArray,
+    model: IntArray, x: FloatArray, reward: FloatArray, weight: FloatArray,
+) -> None:  # fmt: skip  # arguments in rows that belong together
+    """Add ``x x'`` to both matrices (M, n, B) of each lane's model, and ``r x`` to its moment (d, M, B)."""
+    own = 1 if gram.shape[0] > 1 else 0
+    p = 0
+    for i in range(x.shape[0]):
+        for b in range(reward.size):
+            moment[i, unsigned(own * model[b]), b] += weight[b] * reward[b] * x[i, b]
+        for j in range(i + 1):
+            for b in range(reward.size):
+                m = unsigned(own * model[b])
+                square = weight[b] * x[i, b] * x[j, b]
+                gram[m, p, b] += square
+                second[m, p, b] += square
+            p += 1
+
+
+@kernel
+def write_spreads(lower: FloatArray, second: FloatArray, x: FloatArray, out: FloatArray) -> None:
+    """``x' spread x`` of every arm (K, B), as ``u' second u`` with ``u = gram^-1 x``.
+
+    x is (d, K, B) or (d, 1, B), lower and second (M, n, B) with one model for all arms or one for each.
+    """
+    own_x = 1 if x.shape[1] > 1 else 0
+    own_model = 1 if lower.shape[0] > 1 else 0
+    for a in range(out.shape[0]):
+        m = a * own_model
+        u = solve(lower[m], x[:, a * own_x])
+        write_squares(second[m : m + 1], u.reshape((u.shape[0], 1, u.shape[1])), out[a : a + 1])
+
+
+@kernel
+def write_inverse_squares(lower: FloatArray, x: FloatArray, out: FloatArray) -> None:
+    """``x' gram^-1 x`` of every arm (K, B), from the factors of the grams."""
+    own_x = 1 if x.shape[1] > 1 else 0
+    own_model = 1 if lower.shape[0] > 1 else 0
+    for a in range(out.shape[0]):
+        u = x[:, a * own_x].copy()
+        solve_lower(lower[a * own_model], u)
+        for b in range(out.shape[1]):
+            out[a, b] = 0.0
+        for i in range(x.shape[0]):
+            for b in range(out.shape[1]):
+                out[a, b] += u[i, b] * u[i, b]
+
+
+@kernel
+def lower_product(lower: FloatArray, x: FloatArray) -> FloatArray:
+    """Product (d, B) of a lower triangular matrix (n, B) and a vector (d, B)."""
+    out = np.zeros(x.shape)
+    p = 0
+    for i in range(x.shape[0]):
+        for j in range(i + 1):
+            for b in range(x.shape[1]):
+                out[i, b] += lower[p, b] * x[j, b]
+            p += 1
+    return out
+
+
+class DiscountedRidge(Ridge):
+    """M discounted ridge regressions in each of B lanes; arguments as for `Ridge`, whose inverse is not kept.
+
+    Attributes:
+        gamma: Discount per round, which the agent sets.
+        second: Packed lower triangles, shape (M, n, B).
+        lower: Factors, ``lower lower' = gram``, shape (M, n, B).
+    """
+
+    def __init__(self, n_models: int, n_features: int, size: int, ridge: float) -> None:
+        super().__init__(n_models, n_features, size, ridge)
+        self.second = self.gram.copy()
+        self.lower = np.sqrt(self.gram)
+        self.gamma = 1.0
+        self.latest = np.zeros(size, dtype=np.int64)
+
+    @staticmethod
+    def is_wide(n_features: int) -> bool:
+        """Never: only its factorisations, which take most of the time, run along the features."""
+        return False
+
+    def learn(self, t: int, model: IntArray, x: FloatArray, reward: FloatArray, weight: FloatArray) -> None:
+        """Forget a little, and absorb one observation in the model of each lane whose weight is 1 and not 0."""
+        factor = discounts(self.latest, t, self.gamma, weight)
+        self.moment *= factor
+        for gram, second in zip(self.gram, self.second, strict=True):
+            fade(gram, self.d, self.ridge, factor)
+            fade(second, self.d, self.ridge, factor * factor)
+        add(self.gram, self.second, self.moment, model, x, reward, weight)
+        for m, gram in enumerate(self.gram):
+            cholesky(gram, self.d, self.ridge, self.lower[m])
+            self.theta[:, m] = solve(self.lower[m], self.moment[:, m])
+
+    def squares(self, x: FloatArray, out: FloatArray) -> None:
+        """Write ``x' gram^-1 x`` for every arm: x is (d, K, B) or (d, 1, B), out (K, B)."""
+        write_inverse_squares(self.lower, x, out)
+
+    def spreads(self, x: FloatArray, out: FloatArray) -> None:
+        """Write ``x' spread x``, in the same way."""
+        write_spreads(self.lower, self.second, x, out)
+
+    def sample(self, t: int, v: float | FloatArray, stream: Stream) -> FloatArray:
+        """Draw every model's parameter from N(theta, v^2 spread) for round t: (d, M, B)."""
+        out = self.theta.copy()
+        factor = empty(self.gram[0].shape)
+        normals = stream.normals(t, self.dimension).reshape(len(self.gram), self.d, -1)
+        for m, z in enumerate(normals):
+            cholesky(self.second[m], self.d, self.ridge, factor)
+            out[:, m] += v * solve(self.lower[m], lower_product(factor, z))
+        return out
+
+
+def discount_for(problem: Problem, dimension: int, variation: float, gamma: float | None) -> float:
+    """``1 - (variation / (d T))^(2 / 3)``, unless gamma is given."""
+    if gamma is not None:
+        checks.within("gamma", gamma, "(0, 1]", "1 means no discounting", optional=True)
+        return gamma
+    checks.positive("variation", variation, "for a stationary problem, use linucb")
+    horizon = known_horizon(problem, "to choose the discount", "pass gamma=")
+    gamma = 1.0 - power(variation / (dimension * horizon), 2.0 / 3.0)
+    if gamma <= 0.0:
+        raise UnsupportedProblem(
+            f"the formula 1 - (variation / (d T))^(2/3) gives no discount for T = {horizon} and variation = "
+            f"{variation:g}: pass gamma= in (0, 1]"
+        )
+    return gamma

@@ -1,0 +1,265 @@
+"""Online ridge regression: M models in every lane, updated with each observation.
+
+Each model has seen features x with rewards r and weights w, and holds
+
+    gram    = ridge I + sum w x x'        inverse = gram^-1
+    moment  = sum w r x                   theta   = inverse moment
+    log_det = log(det(gram) / ridge^d)
+
+An observation changes the inverse by the formula of Sherman and Morrison; every 1000 rounds inverse, theta and log_det
+are computed afresh from gram and moment, by Cholesky's factorisation, so that rounding errors do not pile up.
+
+Matrices are packed as in `_packed`, n = d (d + 1) / 2 numbers each, in arrays of shape (M, n, B). With few features,
+kernels run over all lanes at once (`_packed`). From `WIDE` features on, they run along the features (`_wide`), and the
+lane is the outermost axis in memory. Shapes are the same, and so are the bits of a `Ridge`.
+"""
+
+from __future__ import annotations
+
+import numpy as np
+
+from bandits import checks
+from bandits.numerics.arrays import empty, zeros
+from bandits.numerics.kernels import FEW_LANES
+from bandits.numerics.streams import Stream
+from bandits.protocol import FloatArray, IntArray
+
+from . import packed as _packed
+from . import panels as _panels
+from . import wide as _wide
+
+__all__ = ["FreshPosterior", "Posterior", "Ridge", "check_ridge", "cholesky"]
+
+REFRESH = 1000  # rounds between factorisations
+WIDE = 32  # features; another number would change the last bits of a `Posterior`
+
+
+class Ridge:
+    """M ridge regressions of d features in each of B lanes; ``ridge`` is lambda, the weight of the prior.
+
+    Attributes:
+        gram, inverse: Packed lower triangles, shape (M, n, B).
+        moment, theta: Shape (d, M, B).
+        log_det: ``log(det(gram) / ridge^d)``, shape (M, B).
+    """
+
+    def __init__(self, n_models: int, n_features: int, size: int, ridge: float) -> None:
+        check_ridge(ridge)
+        self.ridge = ridge
+        self.d = n_features
+        self._wide = self.is_wide(n_features)
+        self.moment = zeros((n_features, n_models, size))
+        self.theta = zeros((n_features, n_models, size))
+        self.log_det = zeros((n_models, size))
+        self.gram = self._identities(ridge)
+        self.inverse = self._identities(1.0 / ridge)
+        copied = self._tables if n_models > 1 and not self._wide else []
+        self._taken = [empty((table.shape[0], size)) for table in copied]
+
+    @staticmethod
+    def is_wide(n_features: int) -> bool:
+        """Whether kernels run along the features, one lane after the other."""
+        return n_features >= WIDE
+
+    @property
+    def dimension(self) -> int:
+        """Number of parameters of all models, d M."""
+        return self.d * len(self.gram)
+
+    def _identities(self, factor: float) -> FloatArray:
+        """A multiple of the identity for each model and lane, (M, n, B)."""
+        n_models, size = self.log_det.shape
+        n = self.d * (self.d + 1) // 2
+        matrices = zeros((size, n_models, n)).transpose(1, 2, 0) if self._wide else zeros((n_models, n, size))
+        matrices[:, [i * (i + 1) // 2 + i for i in range(self.d)]] = factor
+        return matrices
+
+    def _by_lane(self, name: str) -> FloatArray:
+        """The matrices of this name as a contiguous view (B, M, n)."""
+        matrices: FloatArray = getattr(self, name).transpose(2, 0, 1)
+        if not matrices.flags.c_contiguous:  # pickling does not keep the order in memory
+            matrices = matrices.copy()
+            setattr(self, name, matrices.transpose(1, 2, 0))
+        return matrices
+
+    @property
+    def _tables(self) -> list[FloatArray]:
+        """State as (n, M, B), in the order in which `add` and `absorb` need it."""
+        return [self.gram.swapaxes(0, 1), self.moment, self.inverse.swapaxes(0, 1), self.theta, self.log_det[None]]
+
+    def absorb(self, model: IntArray, x: FloatArray, reward: FloatArray, weight: FloatArray) -> None:
+        """Absorb one observation in the model of each lane: x is (d, B), the rest is (B,)."""
+        if self._wide:
+            self._add(model, x, reward, weight)
+            _wide.sherman_morrison(self._by_lane("inverse"), self.theta, self.log_det, model, x, reward, weight)
+            return
+        gram, moment, inverse, theta, log_det = self._take(5, model)
+        _packed.add_observation(gram, moment, x, reward, weight)
+        _packed.sherman_morrison(inverse, theta, log_det[0], x, reward, weight)
+        self._put(5, model)
+
+    def accumulate(self, model: IntArray, x: FloatArray, reward: FloatArray) -> None:
+        """Add N observations to gram and moment alone: x is (d, N, B), model and reward are (N, B)."""
+        ones = np.ones(x.shape[2])
+        for at, features in enumerate(np.ascontiguousarray(x.swapaxes(0, 1))):
+            self._add(model[at], features, reward[at], ones)
+
+    def _add(self, model: IntArray, x: FloatArray, reward: FloatArray, weight: FloatArray) -> None:
+        """Add one observation to gram and moment alone."""
+        if self._wide:
+            _wide.add_observation(self._by_lane("gram"), self.moment, model, x, reward, weight)
+            return
+        gram, moment = self._take(2, model)
+        _packed.add_observation(gram, moment, x, reward, weight)
+        self._put(2, model)
+
+    def learn(self, t: int, model: IntArray, x: FloatArray, reward: FloatArray, weight: FloatArray) -> None:
+        """Absorb the observation of round t."""
+        self.absorb(model, x, reward, weight)
+        self.refresh(t, weight)
+
+    def _take(self, n_tables: int, model: IntArray) -> list[FloatArray]:
+        """State of each lane's model, the first ``n_tables``: a view where there is one model, else a copy."""
+        if self.log_det.shape[0] == 1:
+            return [table[:, 0] for table in self._tables[:n_tables]]
+        for table, taken in zip(self._tables[:n_tables], self._taken, strict=False):
+            _packed.take(table, model, taken)
+        return self._taken[:n_tables]
+
+    def _put(self, n_tables: int, model: IntArray) -> None:
+        for table, taken in zip(self._tables[:n_tables], self._taken, strict=False):
+            _packed.put(taken, model, table)
+
+    def refresh(self, t: int, weight: FloatArray | None = None) -> None:
+        """Every 1000 rounds, `recompute` all models; not where weight (B,) is 0."""
+        if t % REFRESH == 0:
+            lanes = np.arange(self.gram.shape[2]) if weight is None else np.flatnonzero(weight)
+            for m in range(len(self.gram)):
+                self.recompute(m, lanes)
+
+    def recompute(self, m: int, lanes: IntArray) -> None:
+        """Compute inverse, theta and log_det of model m from its gram and moment, in these lanes: O(d^3)."""
+        groups = lanes[:, None] if self._wide else lanes[None]  # one lane at a time, or all at once
+        for some in groups:
+            gram = np.ascontiguousarray(self.gram[m][:, some])
+            log_det = np.empty(some.size)
+            lower, inverse = np.empty_like(gram), np.empty_like(gram)
+            cholesky(gram, self.d, self.ridge, lower)
+            self.theta[:, m, some] = _packed.solve(lower, np.ascontiguousarray(self.moment[:, m, some]))
+            _packed.log_determinant(lower, self.d, self.ridge, log_det)
+            if self._wide:
+                _panels.invert_factor(lower[:, 0], self.d, inverse[:, 0])
+            else:
+                _packed.invert_factor(lower, self.d, inverse)
+            self.inverse[m][:, some] = inverse
+            self.log_det[m, some] = log_det
+
+    def squares(self, x: FloatArray, out: FloatArray) -> None:
+        """Write ``x' inverse x`` for every arm: x is (d, K, B) or (d, 1, B), out (K, B)."""
+        if not self._wide:
+            _packed.write_squares(self.inverse, x, out)
+        elif len(self.gram) == 1 and x.shape[1] > 1:
+            _wide.write_shared_squares(self._by_lane("inverse"), x, out)
+        else:
+            _wide.write_squares(self._by_lane("inverse"), x, out)
+
+
+class Posterior(Ridge):
+    """Ridge regressions with the Cholesky factors of their grams, to draw parameters from N(theta, v^2 gram^-1).
+
+    With few features a factor is computed afresh after each observation. From `WIDE` features on, the observation is
+    rotated into it, in O(d^2).
+
+    Attributes:
+        lower: Factors, ``lower lower' = gram``, shape (M, n, B).
+    """
+
+    def __init__(self, n_models: int, n_features: int, size: int, ridge: float) -> None:
+        super().__init__(n_models, n_features, size, ridge)
+        self.lower = self._identities(np.sqrt(ridge))
+        self._sample = zeros(self.theta.shape)
+        self._drawn = [0, 0]  # the round and the first replication that the sample is for
+        if self._wide:  # lower^-1 moment, and the models that have changed since it was computed
+            self._whitened = zeros(self.theta.shape)
+            self._stale = np.ones((n_models, size), np.bool_)
+        else:
+            self._factor = empty(self.gram[0].shape)
+
+    def add(self, model: IntArray, x: FloatArray, reward: FloatArray, weight: FloatArray) -> None:
+        """Like `absorb`, for an agent that only draws: inverse, theta and log_det are left behind."""
+        self._add(model, x, reward, weight)
+        self._update_factor(model, x, weight)
+
+    def absorb(self, model: IntArray, x: FloatArray, reward: FloatArray, weight: FloatArray) -> None:
+        super().absorb(model, x, reward, weight)
+        self._update_factor(model, x, weight)
+
+    def _update_factor(self, model: IntArray, x: FloatArray, weight: FloatArray) -> None:
+        """Let the factor follow the gram, to which ``weight x x'`` was just added; `_take` still has that."""
+        self._drawn = [0, 0]
+        if self._wide:
+            _wide.rotate(self._by_lane("lower"), self._stale, model, x, weight)
+        elif len(self.lower) == 1:
+            cholesky(self.gram[0], self.d, self.ridge, self.lower[0])
+        else:
+            cholesky(self._taken[0], self.d, self.ridge, self._factor)
+            _packed.put(self._factor, model, self.lower.swapaxes(0, 1))
+
+    def factorise(self, m: int, lanes: IntArray) -> None:
+        """Compute the factor of model m in these lanes, after its gram or moment was written directly: O(d^3)."""
+        gram = np.ascontiguousarray(self.gram[m][:, lanes])
+        lower = np.empty_like(gram)
+        cholesky(gram, self.d, self.ridge, lower)
+        self.lower[m][:, lanes] = lower
+        self._drawn = [0, 0]
+        if self._wide:
+            self._stale[m, lanes] = True
+
+    def sample(self, t: int, v: float | FloatArray, stream: Stream) -> FloatArray:
+        """Draw every model's parameter (d, M, B) for round t, or return it again to an agent that is asked again."""
+        now = [t, int(stream.key.first)]
+        if self._drawn != now:
+            self.draw(v * stream.normals(t, self.dimension), self._sample)
+            self._drawn = now
+        return self._sample
+
+    def draw(self, noise: FloatArray, out: FloatArray) -> None:
+        """Write every model's parameter, ``lower'^-1 (lower^-1 moment + noise)``: noise is (M d, B), out (d, M, B)."""
+        if self._wide:
+            _wide.draw(self._by_lane("lower"), self.moment, self._whitened, self._stale, noise, out)
+            return
+        for m, z in enumerate(noise.reshape(-1, self.d, noise.shape[1])):
+            sample = self.moment[:, m].copy()
+            _packed.solve_lower(self.lower[m], sample)
+            sample += z
+            _packed.solve_upper(self.lower[m], sample)
+            out[:, m] = sample
+
+
+class FreshPosterior(Posterior):
+    """A `Posterior` that is factorised afresh after each observation, however many features there are.
+
+    Draws without noise can tie, and then the last bits of the factor choose the arm. Stored runs have these bits.
+    """
+
+    @staticmethod
+    def is_wide(n_features: int) -> bool:
+        """Never: wide kernels would rotate each observation into the factor."""
+        return False
+
+
+def cholesky(gram: FloatArray, d: int, ridge: float, lower: FloatArray) -> None:
+    """Factorise one model in every lane, ``lower lower' = gram``, both (n, B); either kernel gives the same bits."""
+    wide_from = WIDE if gram.shape[1] < FEW_LANES else 3 * WIDE  # many lanes keep the packed kernel faster for longer
+    if d < wide_from:
+        _packed.cholesky(gram, d, ridge, lower)
+        return
+    factor = np.empty(len(gram))
+    for b in range(gram.shape[1]):
+        _panels.cholesky(np.ascontiguousarray(gram[:, b]), d, ridge, factor)
+        lower[:, b] = factor
+
+
+def check_ridge(ridge: float) -> None:
+    """Refuse a lambda that is not positive and finite."""
+    checks.positive("ridge", ridge, "without it the Gram matrix is singular in round 1")

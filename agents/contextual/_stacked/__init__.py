@@ -1,0 +1,1 @@
+"""The non-linear experts of `stacked_ucb`, and the stacking of their predictions."""

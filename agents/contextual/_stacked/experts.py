@@ -1,0 +1,178 @@
+"""The non-linear experts of `stacked_ucb` in one lane: their latest rows, the ranks of features, and their refits.
+
+The experts see each feature as its mid-rank in [0, 1], interpolated between 33 quantiles, so neither units nor outliers
+matter. They learn from every reward at once, and are fitted afresh to the latest `MEMORY` rows whenever half as many
+have come as they were last fitted to, or the range of rewards has doubled. So memory is bounded, and so is the mean
+time of a round.
+"""
+
+from __future__ import annotations
+
+import numpy as np
+
+from bandits.numerics.kernels import kernel, log, unsigned
+from bandits.numerics.philox import Key, uniform_pair
+from bandits.protocol import FloatArray, IntArray
+
+from .forest import Draws, Forest
+from .sparse_process import SparseProcess
+
+__all__ = ["MEMORY", "Experts"]
+
+MEMORY = 20_000  # rows
+FIRST_FIT = 20  # rows
+_QUANTILES = 33
+_DRAWS = 2**20  # pairs of random numbers that one expert may use in a fit
+
+
+@kernel
+def write_ranks(x: FloatArray, knots: FloatArray, levels: FloatArray, out: FloatArray) -> None:
+    """Interpolate the ``levels`` (d, Q) of the quantiles ``knots`` (d, Q) at x (n, d); beyond them they stay level."""
+    last = knots.shape[1] - 1
+    for i in range(len(x)):
+        for f in range(len(knots)):
+            below = 0
+            for j in range(last + 1):
+                below += knots[f, j] < x[i, f]
+            if below == 0 or below > last:
+                out[i, f] = levels[f, min(below, last)]
+                continue
+            left = unsigned(below - 1)
+            right = unsigned(below)
+            share = (x[i, f] - knots[f, left]) / (knots[f, right] - knots[f, left])
+            out[i, f] = levels[f, left] + share * (levels[f, right] - levels[f, left])
+
+
+@kernel
+def write_waiting_times(rates: FloatArray, draws: Draws, out: FloatArray) -> None:
+    """Write exponential times: their order is a sample without replacement, in proportion to the rates (n,)."""
+    for i in range(rates.size):
+        uniform, _ = uniform_pair(draws.key, draws.lane, draws.t, draws.first + i)
+        out[i] = -log(uniform) / rates[i]
+
+
+class Experts:
+    """A sparse Gaussian process, a forest and a forest of rivals, in this order, for M models.
+
+    Attributes:
+        x, model, reward, error: The latest rows, as a ring, each with the size of the stack's error on it. The arrays
+            grow up to `MEMORY`.
+        count: Number of rows so far.
+        knots, levels: Quantiles of each feature and their mid-ranks, (d, Q).
+        span: The range of rewards at the last fit; 0 before the first.
+        next_fit: The count at which the next fit is due.
+    """
+
+    def __init__(self, n_arms: int, n_models: int, n_features: int) -> None:
+        self.process = SparseProcess(n_arms, n_models, n_features)
+        self.forest = Forest(n_models, shrinkage=3.0, fewest=4, rivals=False)
+        self.rivals = Forest(n_models, shrinkage=1.0, fewest=2, rivals=True)
+        self.x = np.zeros((0, n_features))
+        self.model = np.zeros(0, np.int64)
+        self.reward = np.zeros(0)
+        self.error = np.zeros(0)
+        self.count = 0
+        self.knots = np.zeros((n_features, _QUANTILES))
+        self.levels = np.zeros((n_features, _QUANTILES))
+        self.span = 0.0
+        self.next_fit = 0
+
+    @property
+    def is_fitted(self) -> bool:
+        """Whether the experts can predict and learn."""
+        return self.span > 0.0
+
+    def ranks(self, x: FloatArray) -> FloatArray:
+        """Return the ranks of n contexts, (n, d)."""
+        z = np.empty(x.shape)
+        write_ranks(x, self.knots, self.levels, z)
+        return z
+
+    def predict(self, x: FloatArray, out: FloatArray) -> None:
+        """Write each expert's mean reward of every arm, (3, K): x is (1, d) for K models, or (K, d) for one."""
+        z = self.ranks(x)
+        self.process.predict(z, out[0])
+        self.forest.predict(z, out[1])
+        self.rivals.predict(z, out[2])
+
+    def learn(self, x: FloatArray, model: int, reward: float) -> list[float]:
+        """Learn one reward at x (1, d); return each expert's prediction for it from before."""
+        z = self.ranks(x)[0]
+        return [expert.learn(z, model, reward) for expert in (self.process, self.forest, self.rivals)]
+
+    def remember(self, x: FloatArray, model: int, reward: float, error: float) -> None:
+        """Keep a row for later fits, in place of the oldest one if there are `MEMORY`."""
+        at = self.count % MEMORY
+        if at == len(self.reward):
+            more = min(max(at, 32), MEMORY - at)
+            self.x = np.concatenate([self.x, np.zeros((more, self.x.shape[1]))])
+            self.model = np.concatenate([self.model, np.zeros(more, np.int64)])
+            self.reward = np.concatenate([self.reward, np.zeros(more)])
+            self.error = np.concatenate([self.error, np.zeros(more)])
+        self.x[at] = x
+        self.model[at] = model
+        self.reward[at] = reward
+        self.error[at] = error
+        self.count += 1
+
+    def is_due(self, span: float) -> bool:
+        """Whether it is time to `fit`, now that the rewards have this range."""
+        return self.count >= FIRST_FIT and span > 0.0 and (self.count >= self.next_fit or span > 2.0 * self.span)
+
+    def fit(self, span: float, prior: float, shares: FloatArray, key: Key, lane: int) -> None:
+        """Fit the ranks and the experts to the rows that are kept.
+
+        Args:
+            span: The range of all rewards so far.
+            prior: The reward to expect of an arm that has none.
+            shares: The stack's weights of the two forests.
+            key: The key of the agent's stream. The number of rows takes the place of the round.
+            lane: The lane in that stream.
+        """
+        n = min(self.count, MEMORY)
+        model = self.model[:n]
+        reward = self.reward[:n]
+        self.span = span
+        self.next_fit = self.count + n // 2
+        self._fit_ranks(self.x[:n])
+        z = self.ranks(self.x[:n])
+        importance = np.zeros(z.shape[1])
+        for i, forest in enumerate((self.forest, self.rivals)):
+            gains = forest.fit(z, model, reward, prior, Draws(key, lane, self.count, i * _DRAWS))
+            if gains.any():
+                importance += (shares[i] + 0.05) * (gains / gains.sum())
+        order = _landmarks_first(self.error[:n], Draws(key, lane, self.count, 2 * _DRAWS))
+        self.process.fit(z[order], model[order], reward[order], _metric(z, importance), self.forest.low)
+
+    def _fit_ranks(self, x: FloatArray) -> None:
+        n = len(x)
+        columns = np.sort(x.T)
+        self.knots[:] = columns[:, np.arange(_QUANTILES) * (n - 1) // (_QUANTILES - 1)]
+        for column, knots, levels in zip(columns, self.knots, self.levels, strict=True):
+            levels[:] = (column.searchsorted(knots, "left") + column.searchsorted(knots, "right")) / (2 * n)
+
+
+def _landmarks_first(error: FloatArray, draws: Draws) -> IntArray:
+    """Return the rows in a random order that favours those where the stack was wrong: near the arms' borders."""
+    rates = np.full(len(error), 0.3)
+    if error.any():
+        rates += error / error.mean()
+    times = np.empty(len(error))
+    write_waiting_times(rates, draws, times)
+    return np.argsort(times, kind="stable")
+
+
+def _metric(z: FloatArray, importance: FloatArray) -> FloatArray:
+    """Return the factors (d,) on ranks for the process: their squares are half equal, half the importances.
+
+    Two rows are at a mean squared distance of 4.
+    """
+    variance = z.var(axis=0)
+    usual = variance.mean()
+    if usual < 1e-12:  # no feature varies
+        return np.ones(len(variance))
+    squares = np.ones(len(variance))
+    if importance.any():
+        squares += importance / importance.mean() * usual / (variance + 0.1 * usual)
+    metric: FloatArray = np.sqrt(2.0 * squares / (variance * squares).sum())
+    return metric

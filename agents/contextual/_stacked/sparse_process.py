@@ -1,0 +1,292 @@
+"""Sparse Gaussian processes for M models, updated with each reward: the projected process on a few landmarks.
+
+The kernel is Matern 3/2, ``k = (1 + r) exp(-r)``, of the distance r between features that are multiplied by a metric.
+With ``L L'`` the kernel matrix of a model's landmarks (inducing points), and k the similarities of z to them,
+
+    reward = level + phi' w + noise,        phi = L^-1 k,        w ~ N(0, signal^2 I).
+
+This is a Bayesian linear regression, so a reward costs O(landmarks^2). The variance at z is that of ``phi' w``, plus
+the share ``1 - |phi|^2`` that lies outside the span of the landmarks. While there is room, each new point becomes a
+landmark, and the process is exact [1].
+
+A fit draws the landmarks anew, and takes the level, the signal and the noise of all models from the marginal
+likelihood. Matrices are packed as in `_panels`, so one more landmark is one more row at the end.
+
+References:
+    [1] Csato and Opper, "Sparse On-Line Gaussian Processes", Neural Computation 2002.
+"""
+
+from __future__ import annotations
+
+import numpy as np
+
+from bandits.numerics.kernels import HUGE, exp, kernel, lean_kernel, log
+from bandits.protocol import FloatArray, IntArray
+
+from .._regression.bulk_kernels import add_rows
+from .._regression.panels import add_outer, cholesky, invert_factor, product, solve_lower, solve_upper, square, start
+
+__all__ = ["LANDMARKS", "SparseProcess"]
+
+LANDMARKS = 128  # of each model; a multiple of 8
+_NOVEL = 1e-4  # least variance outside the span for a new landmark: closer ones would make L singular
+_NOISES = (0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 3.0, 10.0, 30.0, 100.0)  # variances, as multiples of the signal's
+_USUAL_NOISE = 0.3  # the first one, and the median of a log-normal prior
+
+
+@lean_kernel
+def write_similarities(landmarks: FloatArray, size: int, metric: FloatArray, z: FloatArray, k: FloatArray) -> None:
+    """Write the kernel between z (d,) and the first ``size`` landmarks (d, capacity) into k, and 0 beyond them."""
+    for j in range(k.size):
+        k[j] = 0.0
+    for f in range(z.size):
+        own = z[f] * metric[f]
+        for j in range(size):
+            step = landmarks[f, j] - own
+            k[j] += step * step
+    for j in range(size):
+        distance = np.sqrt(k[j])
+        k[j] = (1.0 + distance) * exp(-distance)
+
+
+@lean_kernel
+def whiten(lower: FloatArray, size: int, k: FloatArray, block: FloatArray) -> float:
+    """Replace k by phi; return the share of the variance that lies outside the span of the landmarks."""
+    solve_lower(lower, size, k, block)
+    outside = 1.0
+    for j in range(size):
+        k[j] = -k[j]
+        outside -= k[j] * k[j]
+    for j in range(size, k.size):
+        k[j] = 0.0
+    return max(outside, 0.0)
+
+
+@lean_kernel
+def embed(
+    landmarks: FloatArray, lower: FloatArray, size: int, metric: FloatArray, z: FloatArray, phi: FloatArray,
+    block: FloatArray,
+) -> int:  # fmt: skip  # arguments in rows that belong together
+    """Write phi of z, which becomes a landmark if it is novel and there is room; return the number of landmarks."""
+    write_similarities(landmarks, size, metric, z, phi)
+    outside = whiten(lower, size, phi, block)
+    if size == phi.size or outside <= _NOVEL:
+        return size
+    phi[size] = np.sqrt(outside)
+    for j in range(size + 1):
+        lower[start(size) + j] = phi[j]
+    for f in range(z.size):
+        landmarks[f, size] = z[f] * metric[f]
+    return size + 1
+
+
+@kernel
+def embed_all(landmarks: FloatArray, lower: FloatArray, metric: FloatArray, z: FloatArray, phi: FloatArray) -> int:
+    """`embed` the rows of z (n, d) one after the other, beginning without landmarks; return their number."""
+    block = np.empty(64)
+    size = 0
+    for i in range(len(z)):
+        size = embed(landmarks, lower, size, metric, z[i], phi[i], block)
+    return size
+
+
+@lean_kernel
+def write_dual(lower: FloatArray, size: int, mean: FloatArray, dual: FloatArray) -> None:
+    """Write ``L'^-1 mean``: its product with k is the predicted mean, in O(landmarks)."""
+    for j in range(mean.size):
+        dual[j] = -mean[j]
+    solve_upper(lower, size, dual)
+
+
+@kernel
+def condition(
+    landmarks: FloatArray, lower: FloatArray, sizes: IntArray, covariance: FloatArray, mean: FloatArray,
+    dual: FloatArray, metric: FloatArray, z: FloatArray, m: int, target: float, noise: float,
+) -> float:  # fmt: skip  # arguments in rows that belong together
+    """Condition model m on the value ``target`` at z; return the mean that it predicted before."""
+    block = np.empty(64)
+    phi = np.empty(mean.shape[1])
+    gain = np.zeros(mean.shape[1])
+    sizes[m] = embed(landmarks[m], lower[m], sizes[m], metric, z, phi, block)
+    padded = (sizes[m] + 7) & ~7
+    product(covariance[m], padded, phi, gain, block)
+    predicted = 0.0
+    variance = noise
+    for j in range(sizes[m]):
+        predicted += mean[m, j] * phi[j]
+        variance += gain[j] * phi[j]
+    for j in range(sizes[m]):
+        mean[m, j] += (target - predicted) / variance * gain[j]
+    add_outer(covariance[m], padded, -1.0 / variance, gain)
+    write_dual(lower[m], sizes[m], mean[m], dual[m])
+    return predicted
+
+
+@kernel
+def write_means(
+    landmarks: FloatArray, sizes: IntArray, dual: FloatArray, metric: FloatArray, level: float, z: FloatArray,
+    k: FloatArray, out: FloatArray,
+) -> None:  # fmt: skip  # arguments in rows that belong together
+    """Write the similarities k (K, capacity) and the predicted mean (K,) of every arm."""
+    for a in range(out.size):
+        m = a % len(sizes)
+        write_similarities(landmarks[m], sizes[m], metric, z[a % len(z)], k[a])
+        total = 0.0
+        for j in range(sizes[m]):
+            total += dual[m, j] * k[a, j]
+        out[a] = level + total
+
+
+@kernel
+def add_deviations(
+    lower: FloatArray, sizes: IntArray, covariance: FloatArray, k: FloatArray, factor: float, scores: FloatArray
+) -> None:
+    """Add ``factor`` times the standard deviation, which is at most 1, to the scores (K,) of arms that could win.
+
+    Arms are visited from the largest score down, until the rest cannot catch up. Their k is used up.
+    """
+    block = np.empty(64)
+    sums = np.empty(k.shape[1])
+    waiting = scores.copy()
+    best = -HUGE
+    for visited in range(scores.size):
+        a = 0
+        for other in range(scores.size):
+            if waiting[other] > waiting[a]:
+                a = other
+        if waiting[a] + factor <= best:
+            return
+        waiting[a] = -HUGE
+        if visited == 0:
+            rivals = 0
+            for other in range(scores.size):
+                rivals += waiting[other] + factor >= scores[a]
+            if rivals == 0:  # the leader wins whatever the deviations are
+                return
+        m = a % len(sizes)
+        outside = whiten(lower[m], sizes[m], k[a], block)
+        inside = square(covariance[m], sizes[m], k[a], sums, block)
+        scores[a] += factor * np.sqrt(outside + max(inside, 0.0))
+        best = max(best, scores[a])
+
+
+@kernel
+def evidence(gram: FloatArray, size: int, moments: FloatArray, noise: float, lower: FloatArray) -> FloatArray:
+    """Factorise ``A = gram + noise I`` into lower, and return the terms of the marginal likelihood that need A.
+
+    For the rows u and v of ``moments`` (2, capacity), these are ``u' A^-1 u``, ``u' A^-1 v``, ``v' A^-1 v`` and
+    ``log det(A / noise)``.
+    """
+    block = np.empty(64)
+    matrix = gram.copy()
+    for j in range(size):
+        matrix[start(j) + j] += noise
+    cholesky(matrix, size, noise, lower)
+    solved = moments.copy()
+    solve_lower(lower, size, solved[0], block)
+    solve_lower(lower, size, solved[1], block)
+    terms = np.zeros(4)
+    for j in range(size):
+        pivot = lower[start(j) + j]
+        terms[0] += solved[0, j] * solved[0, j]
+        terms[1] += solved[0, j] * solved[1, j]
+        terms[2] += solved[1, j] * solved[1, j]
+        terms[3] += log(pivot * pivot / noise)
+    return terms
+
+
+class SparseProcess:
+    """The Gaussian processes of one lane.
+
+    Attributes:
+        metric: Factor of each feature, (d,).
+        landmarks, sizes: Each model's landmarks times the metric, (M, d, capacity), and their number, (M,).
+        lower, covariance: L, and the posterior covariance of ``w / signal``, packed, one row for each model.
+        mean, dual: The posterior mean of w, and ``L'^-1`` times it, (M, capacity).
+        level, signal, noise: The prior's mean and standard deviation, and the noise variance over ``signal^2``.
+    """
+
+    def __init__(self, n_arms: int, n_models: int, n_features: int) -> None:
+        self.metric = np.ones(n_features)
+        self.level = 0.0
+        self.signal = 0.0
+        self.noise = _USUAL_NOISE
+        self._k = np.zeros((n_arms, LANDMARKS))
+        self._forget(n_models, 0)
+
+    def _forget(self, n_models: int, capacity: int) -> None:
+        """Return to the prior, with room for so many landmarks."""
+        diagonal = np.cumsum(np.arange(1, capacity + 1)) - 1
+        self.landmarks = np.zeros((n_models, len(self.metric), capacity))
+        self.sizes = np.zeros(n_models, np.int64)
+        self.lower = np.zeros((n_models, capacity * (capacity + 1) // 2))
+        self.covariance = np.zeros(self.lower.shape)
+        self.covariance[:, diagonal] = 1.0
+        self.mean = np.zeros((n_models, capacity))
+        self.dual = np.zeros((n_models, capacity))
+
+    def fit(self, z: FloatArray, model: IntArray, reward: FloatArray, metric: FloatArray, low: float) -> None:
+        """Learn n rows afresh. Each model's first rows become its landmarks.
+
+        The level is halfway between its estimate and ``low``: arms are mostly seen where they pay, so far from its
+        rows an arm earns less than they suggest.
+        """
+        self.metric = metric
+        self._forget(len(self.sizes), LANDMARKS)
+        grams = np.zeros(self.lower.shape)
+        moments = np.zeros((len(self.sizes), 2, LANDMARKS))  # phi' reward and phi' 1
+        seen = np.unique(model)
+        for m in seen:
+            rows = np.flatnonzero(model == m)
+            phi = np.empty((len(rows), LANDMARKS))
+            size = self.sizes[m] = embed_all(self.landmarks[m], self.lower[m], metric, z[rows], phi)
+            add_rows(grams[m], moments[m, 0, :size], phi, reward[rows], np.arange(len(rows)))
+            moments[m, 1] = phi.sum(axis=0)
+
+        at = _NOISES.index(self.noise)  # a fit moves it by one step at most
+        fits = [self._likelihood(grams, moments, reward, noise) for noise in _NOISES[max(at - 1, 0) : at + 2]]
+        _, self.noise, signal, level, factors = min(fits, key=lambda fit: fit[0])
+        # No variable deviates by more than half its range. The likelihood explains a jump in the mean by a far larger
+        # signal, and the share of it that lies outside the span would be explored for ever.
+        self.signal = min(signal, 0.5 * float(np.ptp(reward)))
+        self.level = 0.5 * (level + low)
+
+        block = np.empty(64)
+        for m in seen:
+            size = self.sizes[m]
+            inverse = self.covariance[m, : size * (size + 1) // 2]
+            invert_factor(factors[m], size, inverse)
+            product(inverse, size, moments[m, 0] - self.level * moments[m, 1], self.mean[m], block)
+            self.mean[m, size:] = 0.0
+            inverse *= self.noise
+            write_dual(self.lower[m], size, self.mean[m], self.dual[m])
+
+    def _likelihood(
+        self, grams: FloatArray, moments: FloatArray, reward: FloatArray, noise: float
+    ) -> tuple[float, float, float, float, FloatArray]:
+        """Return -2 log posterior of a noise, this noise, the best signal and level for it, and the factors of A."""
+        n = len(reward)
+        factors = np.empty(grams.shape)
+        terms = np.zeros(4)
+        for m in np.flatnonzero(self.sizes):
+            terms += evidence(grams[m], self.sizes[m], moments[m], noise, factors[m])
+        # By Woodbury's identity: r' C^-1 r, r' C^-1 1 and 1' C^-1 1, for C = phi phi' + noise I.
+        squares, cross, ones = (np.array([(reward * reward).sum(), reward.sum(), n]) - terms[:3]) / noise
+        level = cross / ones
+        variance = max(squares - level * cross, 0.0) / n
+        surprise = log(noise / _USUAL_NOISE)
+        loss = n * log(max(variance * noise, 1e-300)) + terms[3] + 0.5 * surprise * surprise
+        return loss, noise, float(np.sqrt(variance)), float(level), factors
+
+    def predict(self, z: FloatArray, out: FloatArray) -> None:
+        """Write the mean reward of every arm, (K,): z is (1, d) for K models, or (K, d) for one."""
+        write_means(self.landmarks, self.sizes, self.dual, self.metric, self.level, z, self._k, out)
+
+    def add_deviations(self, factor: float, scores: FloatArray) -> None:
+        """Add so many standard deviations at the z of `predict` to the scores (K,), except where no arm gains by it."""
+        add_deviations(self.lower, self.sizes, self.covariance, self._k, factor * self.signal, scores)
+
+    def learn(self, z: FloatArray, model: int, reward: float) -> float:
+        """Learn one reward at z (d,); return the prediction for it from before."""
+        posterior = self.landmarks, self.lower, self.sizes, self.covariance, self.mean, self.dual
+        return self.level + condition(*posterior, self.metric, z, model, reward - self.level, self.noise)

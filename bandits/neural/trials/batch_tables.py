@@ -1,0 +1,92 @@
+"""The metrics, tensors and files of finished batches, as the tables of a run folder."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from socket import gethostname
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+import pyarrow as pa
+
+from ...errors import PlayError
+from ...io.store.run_folder import SCHEMA
+
+if TYPE_CHECKING:
+    from ..batch import Batch
+
+MOST_BYTES = 2 * 10**9  # of the files of a task: a page of Parquet holds less than 2 GiB
+
+
+def rows_of(batches: list[Batch]) -> pa.Table:
+    """Long table, one row per (replication, step, metric)."""
+    tables = []
+    for batch in batches:
+        if not batch.rows:
+            raise PlayError("the trial logged nothing: call batch.log(step, metric, values)")
+        size = batch.size
+        n = len(batch.rows)
+        columns = {
+            "replication": np.tile(np.asarray(batch.replications, dtype=np.int32), n),
+            "step": np.repeat(np.array([step for step, _, _ in batch.rows], dtype=np.int64), size),
+            "metric": [metric for _, metric, _ in batch.rows for _ in range(size)],
+            "value": np.concatenate([values for _, _, values in batch.rows]),
+        }
+        tables.append(pa.table(columns, schema=SCHEMA))
+    return pa.concat_tables(tables).sort_by([(name, "ascending") for name in ("replication", "step", "metric")])
+
+
+_TENSORS = pa.schema(
+    [
+        ("replication", pa.int32()),
+        ("name", pa.string()),
+        ("shape", pa.list_(pa.int64())),
+        ("values", pa.list_(pa.float64())),
+        ("words", pa.list_(pa.string())),
+    ]
+)
+
+
+def tensors_of(batches: list[Batch], keep: int) -> pa.Table | None:
+    """One row per (replication, tensor) of the replications below ``keep``, and per file of any replication."""
+    rows: list[dict[str, Any]] = []
+    for batch in batches:
+        for i, replication in enumerate(batch.replications):
+            if replication >= keep:
+                continue
+            for name, tensor in batch.tensors.items():
+                values = tensor[i].astype(np.float64)
+                words = batch.words[name][i] if name in batch.words else None
+                row = {"replication": replication, "name": name, "shape": values.shape, "values": values.ravel()}
+                rows.append(row | {"words": words})
+    files = [
+        {"replication": batch.replications[0], "name": name, "file": path.read_bytes()}
+        for batch in batches
+        for name, path in _files(batch).items()
+    ]
+    schema = _TENSORS.append(pa.field("file", pa.large_binary())) if files else _TENSORS
+    return pa.Table.from_pylist(rows + files, schema=schema) if rows or files else None
+
+
+def set_large_folders_aside(batches: list[Batch]) -> list[str]:
+    """Rename the folders whose files the table of these batches cannot hold, so that they stay. Return warnings."""
+    room = MOST_BYTES
+    warnings = []
+    for batch in batches:
+        size = sum(path.stat().st_size for path in _files(batch).values())
+        if batch.scratch is not None and size > room:
+            aside = batch.scratch.rename(f"{batch.scratch}-kept")
+            warnings.append(
+                f"warning: the run cannot hold more than {MOST_BYTES / 1e9:g} GB of files for a task, and replication "
+                f"{batch.replications[0]} wrote {size / 1e9:.2g} GB. Fetch them from {aside} on {gethostname()}"
+            )
+        else:
+            room -= size
+    return warnings
+
+
+def _files(batch: Batch) -> dict[str, Path]:
+    """The files that a batch of one replication wrote into its folder, by relative path; none if it was stopped."""
+    if (root := batch.scratch) is None or batch.stopped:
+        return {}
+    return {path.relative_to(root).as_posix(): path for path in sorted(root.rglob("*")) if path.is_file()}

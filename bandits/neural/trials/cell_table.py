@@ -1,0 +1,47 @@
+"""The rows of cells.parquet for trials and trainings."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from typing import Any
+
+import pyarrow as pa
+
+from ...analysis.results.trials.variants import LISTS
+from .cells import TrainingCell, TrialCell, properties_of
+
+_CELLS = pa.schema(
+    [
+        ("cell", pa.string()),
+        ("kind", pa.string()),
+        ("trial", pa.string()),
+        ("trial_name", pa.string()),
+        ("parameters", pa.string()),
+        ("replications", pa.int64()),
+        ("seed", pa.string()),
+        *((name, pa.list_(pa.string())) for name in LISTS),
+        ("items", pa.int64()),
+        ("networks", pa.int64()),
+        ("control", pa.bool_()),
+        ("reference", pa.bool_()),
+        ("claimed", pa.bool_()),
+    ]
+)
+
+
+def describe(cells: Sequence[TrialCell | TrainingCell]) -> tuple[list[dict[str, Any]], pa.Schema]:
+    """Rows of cells.parquet and its schema."""
+    return [_row(cell) for cell in cells], _CELLS
+
+
+def _row(cell: TrialCell | TrainingCell) -> dict[str, Any]:
+    common = {"cell": cell.key, "trial": cell.label, "replications": cell.replications, "seed": str(cell.seed)}
+    if isinstance(cell, TrialCell):
+        properties = properties_of(cell.trial) | {"reference": cell.reference, "claimed": cell.claimed}
+        parameters = json.dumps(cell.trial.declared)
+        return common | {"kind": "trial", "trial_name": cell.trial.name, "parameters": parameters} | properties
+    training = cell.training
+    parameters = json.dumps(training.parameters)
+    own = {"kind": "training", "trial_name": training.recipe, "parameters": parameters}
+    return common | own | {name: [] for name in LISTS} | dict.fromkeys(("control", "reference", "claimed"), False)

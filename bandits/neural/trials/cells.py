@@ -1,0 +1,209 @@
+"""Cells of a neural experiment: trials, and the trainings that they need. Nothing here needs torch."""
+
+from __future__ import annotations
+
+from abc import abstractmethod
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
+from typing import Any, ClassVar, Protocol
+
+from ... import checks
+from ...analysis.results.trials.variants import LISTS
+from ...errors import BadParameter, BanditsError, did_you_mean, in_one_line
+from ...interfaces import supports
+from ...registry import lookup
+from ...simulation.specs import Spec, key_of, written
+from .. import NOISE_VERSION
+from ..training.declared import changed
+
+
+@dataclass(frozen=True)
+class Training:
+    """A model to train: a registered recipe, a seed, and changes to the recipe's settings.
+
+    Attributes:
+        recipe: Name of the recipe.
+        seed: Seed of the data order, the initial weights and the noise.
+        settings: Settings that differ from the recipe's, such as ``{"steps": 200}``.
+    """
+
+    recipe: str
+    seed: int = 0
+    settings: Mapping[str, Any] = field(default_factory=dict)
+
+    @property
+    def label(self) -> str:
+        """Label for tables and figures."""
+        inside = "".join(f", {name}={value}" for name, value in self.settings.items())
+        return f"train {self.recipe}(seed={self.seed}{inside})"
+
+    @property
+    def parameters(self) -> dict[str, Any]:
+        """Seed and settings as plain data."""
+        return {"seed": self.seed, **written(self.settings)}
+
+
+class SupportsNeeds(Protocol):
+    """A trial that uses trained models."""
+
+    @abstractmethod
+    def needs(self) -> Sequence[Training]:
+        """Return the models that are trained before the trial."""
+
+
+@dataclass(frozen=True)
+class TrainingCell:
+    """The training of a model that trials need. It has one replication, and its log is the training curve.
+
+    Attributes:
+        training: The recipe, with its seed and settings.
+    """
+
+    training: Training
+    seed: int = 0
+    replications: ClassVar[int] = 1
+    replays: ClassVar[bool] = False
+
+    def checked(self) -> TrainingCell:
+        """Return the same training, after checking its recipe and settings.
+
+        Raises:
+            UsageError: There is no such recipe or setting, or the seed is invalid.
+        """
+        if not isinstance(self.training, Training):
+            raise BadParameter(f"needs() must return a list of Training(recipe, seed, settings), got {self.training!r}")
+        checks.seed("the seed of a training", self.training.seed)
+        changed(self.training.recipe, self.training.settings)
+        return self
+
+    @property
+    def label(self) -> str:
+        """Label for tables and figures."""
+        return self.training.label
+
+    @property
+    def requires(self) -> tuple[str, ...]:
+        """Keys of the trainings that its data come from."""
+        recipe, seed = self.training.recipe, self.training.seed
+        needed = lookup("recipe", recipe).target.needs(changed(recipe, self.training.settings))
+        return tuple(TrainingCell(Training(name, seed, settings)).key for name, settings in needed)
+
+    @property
+    def names(self) -> dict[str, str]:
+        """Label of the training."""
+        return {"training": self.training.label}
+
+    @cached_property
+    def key(self) -> str:
+        """Hash of what the cell is."""
+        return key_of({"training": self.training.recipe, "parameters": self.training.parameters})
+
+
+@dataclass(frozen=True)
+class TrialCell:
+    """One trial of an experiment: the unit of comparison.
+
+    Attributes:
+        trial: Trial with its parameters.
+        seed: Seed of all randomness.
+        replications: Number of replications R. Not part of the key: a longer run continues a shorter one.
+        keep: Number of replications whose tensors are saved.
+        reference: Whether the other trials of its task are compared with this one. Not part of the key.
+        claimed: Whether the claim of the experiment is about this trial. Not part of the key.
+    """
+
+    trial: Spec
+    seed: int
+    replications: int
+    keep: int = 0
+    reference: bool = False
+    claimed: bool = False
+    replays: ClassVar[bool] = True
+
+    @property
+    def label(self) -> str:
+        """Label for tables and figures."""
+        return self.trial.label
+
+    @cached_property
+    def key(self) -> str:
+        """Hash of what the cell is: a letter and 15 hexadecimal digits."""
+        name, parameters, *version = self.trial.identity
+        for location, content in self.attribute("where", {}).items():
+            if parameters.get(content):
+                parameters.pop(location, None)
+        return key_of({"trial": [name, parameters, *version], "seed": self.seed, "noise": NOISE_VERSION})
+
+    @property
+    def names(self) -> dict[str, str]:
+        """Label of the trial."""
+        return {"trial": self.trial.label}
+
+    @cached_property
+    def trainings(self) -> list[TrainingCell]:
+        """The models that the trial needs.
+
+        Raises:
+            UsageError: Its ``needs`` fails, or returns no trainings, or an unknown recipe or setting.
+        """
+        built = self.trial.build()
+        if not supports(built, SupportsNeeds):
+            return []
+        try:
+            return [TrainingCell(training).checked() for training in built.needs()]
+        except BanditsError as error:
+            raise type(error)(f"trial {self.label} needs a model, but {error}") from error
+        except (Exception, SystemExit) as error:
+            raise BadParameter(f"trial {self.label}: needs() raised an error: {in_one_line(error)}") from error
+
+    @property
+    def gpus(self) -> float:
+        """GPUs that the trial needs."""
+        return float(self.attribute("gpus", 0.0))
+
+    @property
+    def libraries(self) -> tuple[str, ...]:
+        """Packages besides torch that affect the last digits."""
+        return tuple(self.attribute("libraries", ()))
+
+    def attribute(self, name: str, default: Any) -> Any:
+        """Return a class attribute of the trial; `bandits.neural.batch.Trial` lists them."""
+        return getattr(lookup("trial", self.trial.name).target, name, default)
+
+
+_OWN = ("items", "networks", "control")
+
+
+def properties_of(trial: Spec) -> dict[str, Any]:
+    """Everything that the class of a trial declares, with "control"; "items" and "networks" where it says so.
+
+    Raises:
+        BadParameter: An attribute has the wrong type, or names an unknown parameter.
+    """
+    target = lookup("trial", trial.name).target
+    where = f"the class of trial '{trial.name}':"
+    built = trial.build()
+    try:
+        own = {name: getattr(built, name) for name in (*LISTS, *_OWN) if hasattr(target, name)}
+    except Exception as error:
+        raise BadParameter(f"{where} reading one of its attributes raised an error: {in_one_line(error)}") from error
+    lists: dict[str, Any] = {name: _names(where, name, own.pop(name, ())) for name in LISTS}
+    for name in ("pooled", "task"):
+        if unknown := [parameter for parameter in lists[name] if parameter not in trial.parameters]:
+            hint = did_you_mean(unknown[0], trial.parameters)
+            raise BadParameter(f"{where} {name} names '{unknown[0]}', which is not one of its parameters.{hint}")
+    for first, second in (("pooled", "task"), ("larger_is_better", "smaller_is_better"), ("counts", "headline")):
+        if both := set(lists[first]) & set(lists[second]):
+            raise BadParameter(f"{where} '{min(both)}' is in both {first} and {second}: remove it from one of them")
+    for name in ("items", "networks"):
+        if own.get(name) is not None:
+            checks.count(f"{where} {name}", own[name], 1)
+    checks.yes_or_no(f"{where} control", own.setdefault("control", False))
+    return lists | own
+
+
+def _names(where: str, field: str, names: Any) -> list[str]:
+    if not isinstance(names, list | tuple) or not all(isinstance(name, str) for name in names):
+        raise BadParameter(f"{where} {field} must be a tuple of names, such as ('seed',), got {names!r:.60}")
+    return list(names)

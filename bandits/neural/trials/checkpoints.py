@@ -1,0 +1,174 @@
+"""Checkpoints inside a trial: if its process is killed, a batch resumes from the last one.
+
+They lie in the folder of caches, `bandits.io.store.cache.cache_folder`, until their batch is finished. A batch
+finds only what the same trial, with the same code, left on the same kind of device with the same torch.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import inspect
+import io
+import shutil
+import time
+import warnings
+from collections.abc import Collection
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+import torch
+
+from ...errors import BadParameter, in_one_line
+from ...io.plugins.files import plugins
+from ...io.plugins.user_code import user_code
+from ...io.store.cache import cache_folder, write_whole
+from ...registry import lookup
+from ...scheduler.gpus import DEFAULT_KERNELS, Kernels
+from ..devices import describe
+from ..placement import tensors_in
+from ..randomness import put_back, states
+from .cells import TrialCell
+from .early_stopping import Until
+
+EVERY_S = 10.0  # no checkpoint is written sooner after another
+_SHARE = 0.05  # of the time that checkpoints may take
+_STALE_S = 30 * 86_400.0  # one that nobody came back for is removed
+
+
+class Checkpoint:
+    """The checkpoint of one batch.
+
+    Args:
+        cell: The trial's cell.
+        first: First replication of the batch.
+        size: Number of its replications.
+        device: The torch device.
+        until: When the batch is stopped; a checkpoint from beyond that, which another search has left, is ignored.
+        kernels: The choice of kernels on a GPU.
+
+    Attributes:
+        folder: A folder for the checkpoints that a library writes itself. It is removed with this one.
+    """
+
+    def __init__(
+        self,
+        cell: TrialCell,
+        first: int,
+        size: int,
+        device: torch.device,
+        until: Until | None = None,
+        kernels: Kernels = DEFAULT_KERNELS,
+    ) -> None:
+        identity: list[Any] = [cell.key, first, size, describe(device), torch.__version__, _code(cell)]
+        identity += kernels.as_facts().values()
+        name = hashlib.sha256(repr(identity).encode()).hexdigest()[:16]
+        self._path = cache_folder() / "trials" / f"{cell.key}-{name}.checkpoint"
+        self.folder = self._path.with_suffix(".files")
+        self._device = device
+        self._next = 0.0
+        self._tried = False
+        self._until = until
+
+    @property
+    def due(self) -> bool:
+        """Whether it is time for another one."""
+        return time.monotonic() >= self._next
+
+    def save(self, state: dict[str, Any], files: str = "") -> None:
+        """Write plain data and tensors, with the state of the global generators; warn if writing fails.
+
+        Args:
+            state: The data.
+            files: The name of something in `folder` without which the checkpoint is void.
+
+        Raises:
+            BadParameter: There is something else in it.
+        """
+        begun = time.monotonic()
+        generators, others = states(self._device)
+        devices = [tensor.get_device() for tensor in tensors_in(state)]
+        state = state | {"generators": generators, "other_generators": others, "devices": devices, "files": files}
+        written = io.BytesIO()
+        try:
+            torch.save(state, written)
+            if not self._tried:  # what cannot be read back should be known before it is needed
+                _read(io.BytesIO(written.getvalue()))
+        except Exception as error:
+            raise BadParameter(
+                "a checkpoint can hold only tensors, numbers, text, and lists and dicts of these, such as what "
+                f"state_dict() returns: {in_one_line(error, 120)}"
+            ) from error
+        self._tried = True
+        try:
+            self._path.parent.mkdir(parents=True, exist_ok=True)
+            write_whole(self._path, written.getvalue())
+        except OSError as error:
+            warnings.warn(f"no checkpoint was written to {self._path.parent}: {error.strerror}", stacklevel=3)
+        now = time.monotonic()
+        self._next = now + max(EVERY_S, (now - begun) / _SHARE)
+
+    def load(self) -> dict[str, Any] | None:
+        """Return the last checkpoint, and restore the global generators; None if there is none.
+
+        Each tensor is on the device that it was on, or on the batch's if this process has fewer GPUs.
+        """
+        if not self._path.is_file():
+            return None
+        state: dict[str, Any] = _read(self._path)
+        if self._until is not None and any(self._until.is_reached(*row) for row in state["rows"]):
+            return None
+        if (files := state.pop("files", "")) and not (self.folder / files).exists():
+            return None
+        put_back(state.pop("generators"), state.pop("other_generators", None))
+        for tensor, index in zip(tensors_in(state), state.pop("devices", ()), strict=False):
+            if index >= 0:  # by its data, so that a parameter stays a leaf
+                tensor.data = tensor.data.to(f"cuda:{index}" if index < torch.cuda.device_count() else self._device)
+        return state
+
+    def remove(self) -> None:
+        """Remove this checkpoint and abandoned ones."""
+        _remove(self._path)
+        _remove(self.folder)
+        for other in _all_files():
+            with suppress(OSError):  # another process may be as quick
+                if time.time() - other.stat().st_mtime > _STALE_S:
+                    _remove(other)
+
+
+def remove_checkpoints(keys: Collection[str]) -> None:
+    """Remove the checkpoints that these cells have on this machine."""
+    for path in _all_files():
+        if path.name.partition("-")[0] in keys:
+            _remove(path)
+
+
+def _all_files() -> list[Path]:
+    """The checkpoints on this machine, and their folders."""
+    try:
+        return [path for path in (cache_folder() / "trials").iterdir() if path.suffix in (".checkpoint", ".files")]
+    except OSError:
+        return []
+
+
+def _remove(path: Path) -> None:
+    with suppress(OSError):
+        if path.is_dir():
+            shutil.rmtree(path)
+        else:
+            path.unlink(missing_ok=True)
+
+
+def _read(file: Path | io.BytesIO) -> Any:
+    return torch.load(file, map_location="cpu", weights_only=True)
+
+
+def _code(cell: TrialCell) -> str:
+    """The file that defines the trial, and plug-ins with what they import; or all code that is not the package's."""
+    target = lookup("trial", cell.trial.name).target
+    try:
+        return Path(inspect.getfile(target)).read_text(encoding="utf-8") + "".join(
+            plugin.module for plugin in plugins()
+        )
+    except (OSError, TypeError):
+        return user_code().state

@@ -1,0 +1,378 @@
+"""A trial as a job for the scheduler: replications in, rows ``replication, step, metric, value`` out.
+
+Replications run in batches whose borders are the multiples of the batch size, however the work is cut into tasks: on
+one device the same batches give the same bits. A batch that does not fit into memory is halved, which changes results
+by rounding only (and by nothing where sums do not depend on the size of the batch).
+"""
+
+from __future__ import annotations
+
+import gc
+import time
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager, nullcontext, suppress
+from dataclasses import asdict, dataclass, replace
+from functools import cached_property
+from importlib import metadata
+from typing import TYPE_CHECKING, Any, ClassVar
+
+import numpy as np
+import pyarrow as pa
+import pyarrow.compute as pc
+
+from ...errors import BanditsError, PlayError, in_one_line
+from ...io.store.parts import encode, facts_of
+from ...scheduler.calls import collected_warnings
+from ...scheduler.gpu_state import garbage_freed, memory_remedy
+from ...scheduler.gpus import DEFAULT_KERNELS, Kernels
+from ...scheduler.jobs import Estimate, Job, Output, Replayed
+from ...scheduler.replay import compare_rows
+from ..devices import computing, describe, deterministic, torch_device
+from .batch_tables import rows_of, set_large_folders_aside, tensors_of
+from .cells import TrialCell
+from .early_stopping import Stopped, Until
+from .listeners import Listeners
+
+if TYPE_CHECKING:
+    from ...numerics.arrays import FloatArray
+    from ..batch import Batch
+
+
+AT_ONCE = 64  # replications per batch of a trial that declares none
+TOLERANCE = 1e-5  # of a metric, relative, between devices and versions of torch
+_GUESS_S = 1.0  # per replication, where a trial has no pilot
+_QUICK_S = 1.0  # a batch that takes less is run twice, once for each trial that is not the package's
+
+_fits: dict[str, int] = {}  # by job: the size of batch that was left after halving, in this process
+_repeated: set[str] = set()  # names of the trials that this process has run twice
+
+
+@dataclass(frozen=True)
+class TrialJob(Job):
+    """Runs one trial.
+
+    Attributes:
+        cell: The trial, with its seed and replications.
+        device: "cuda" or "cpu".
+        gpus: Share of a GPU that a task takes.
+        batch: Replications per batch; None leaves it to the trial.
+        requires: Keys of the trainings of its models.
+        until: When a search stops the trial; None lets it run to its end.
+        kernels: The choice of kernels on a GPU.
+    """
+
+    cell: TrialCell
+    device: str = "cpu"
+    gpus: float = 0.0
+    batch: int | None = None
+    requires: tuple[str, ...] = ()
+    until: Until | None = None
+    kernels: Kernels = DEFAULT_KERNELS
+    preparing: ClassVar[str] = "loading"
+    imports: ClassVar[str] = "bandits.neural.trials.warm"
+
+    @property
+    def built_in(self) -> bool:
+        """Whether the trial comes with the package."""
+        return self.cell.trial.built_in
+
+    @cached_property
+    def at_once(self) -> int:
+        """Replications per batch."""
+        if self.batch is not None:
+            return max(1, self.batch)
+        return max(1, int(self.cell.attribute("at_once", AT_ONCE)))
+
+    @property
+    def one_batch(self) -> bool:
+        """Whether one batch holds all replications."""
+        return self.replications <= self.at_once
+
+    @property
+    def family(self) -> str:
+        """Trials of one name often start from the same trained network."""
+        return self.cell.trial.name
+
+    def prepare(self) -> None:
+        """Import what the trial needs: torch, and a device that works."""
+        with computing(torch_device(self.device), self.gpus):
+            pass
+
+    def estimate(self) -> Estimate:
+        """Time one batch of the trial's pilot, and scale it up."""
+        seconds = None
+        with suppress(Exception, SystemExit):  # the GPUs are in the cluster, or the trial breaks: the run says how
+            seconds = self._seconds()
+        if self.device == "cuda":  # this process may be the driver, and the memory that of its workers
+            _free_memory()
+        known = seconds is not None
+        return Estimate(seconds or _GUESS_S, rows=256, chunk=self.at_once, grain=self.at_once, measured=known)
+
+    def _seconds(self) -> float | None:
+        """Seconds per replication; None for a trial without a pilot."""
+        pilot = self.cell.attribute("pilot", None)
+        if not pilot:
+            return None
+        full = self.cell.trial.parameters
+        less = {name: min(value, full[name]) for name, value in pilot.items()}
+        ratio = float(np.prod([full[name] / value for name, value in less.items()]))
+        small = replace(self, cell=replace(self.cell, trial=self.cell.trial.with_parameters(**less), keep=0))
+        size = min(self.at_once, self.replications)
+        small._run([(0, 1)])  # loads models and compiles
+        start = time.perf_counter()
+        small._run([(0, size)])
+        return max(time.perf_counter() - start, 1e-6) * ratio / size
+
+    def rehearse(self, cold: bool) -> Estimate:
+        """Time a real batch, and weigh its log.
+
+        Args:
+            cold: This process has not run such a trial yet. If there is a second batch, that is timed, and what the
+                first one took more is for loading.
+
+        Raises:
+            PlayError: With the replications.
+        """
+        start = time.perf_counter()
+        self.prepare()
+        size = min(self.at_once, self.replications)
+        times = [time.perf_counter()]
+        outputs = []
+        firsts = [0]
+        if cold and not self.one_batch:
+            firsts.append(size)
+        for first in firsts:
+            outputs.append(self._run([(first, size)]))
+            times.append(time.perf_counter())
+        seconds = times[-1] - times[-2]
+        kept = outputs[0].tensors
+        batches = -(-self.replications // size)
+        written = len(encode(outputs[0].rows)) - len(encode(outputs[0].rows.slice(0, 1)))
+        files = 0  # bytes of every batch
+        once = 0  # bytes of the tensors, which only the first replications keep
+        if kept is not None:
+            if "file" in kept.column_names and (files := kept["file"].nbytes):
+                kept = kept.drop_columns(["file"])
+            once = len(encode(kept))
+        return Estimate(
+            seconds=seconds / size,
+            rows=256,
+            chunk=self.at_once,
+            grain=self.at_once,
+            measured=bool(self.cell.attribute("pilot", None)),  # in the run
+            warm_up=max(0.0, times[1] - start - seconds),
+            size=((written + files) * batches + once) / self.replications,
+        )
+
+    def run(self, first: int, count: int) -> Output:
+        """Run replications ``first .. first + count - 1``, batch by batch.
+
+        Returns:
+            Rows sorted by (replication, step, metric), tensors kept, and as facts: device, torch, batches and notes.
+
+        Raises:
+            PlayError: With the replications.
+        """
+        return self._run(_grid(first, first + count, self.at_once), live=True)
+
+    def _run(self, ranges: Iterable[tuple[int, int]], *, live: bool = False) -> Output:
+        """Run batches, given as (first, size); live ones write checkpoints and call listeners."""
+        import torch
+
+        device = torch_device(self.device)
+        batches: list[Batch] = []
+        notes: list[str] = []
+        listeners = Listeners(notes) if live else None
+        with computing(device, self.gpus, self.kernels):
+            with collected_warnings() as warned:
+                for start, size in ranges:
+                    begun = time.perf_counter()
+                    batches += self._halving(start, size, notes, listeners)
+                    if live and time.perf_counter() - begun < _QUICK_S:
+                        notes += self._twice(batches[-1])
+            left_out = set_large_folders_aside(batches) if live else []
+            notes += [f"{self.label}: {line}" for line in (*warned, *left_out)]
+            facts: dict[str, Any] = {
+                "device": describe(device),
+                "torch": str(torch.__version__),
+                "batches": [[batch.replications[0], batch.size] for batch in batches],
+                "weights": sorted({weights for batch in batches for weights in batch.weights}),
+                "notes": notes,
+                **self.kernels.as_facts(),
+            }
+        if self.cell.libraries:
+            facts["libraries"] = {name: metadata.version(name) for name in self.cell.libraries}
+        if resumed := min((batch.resumed_step for batch in batches), default=0):
+            facts["resumed"] = resumed
+        if self.until is not None and any(batch.stopped for batch in batches):
+            facts["stopped"] = asdict(self.until)
+        return Output(rows_of(batches), tensors_of(batches, self.cell.keep), facts)
+
+    def replay(self, logged: pa.Table, replication: int, beside: int = 0) -> Replayed:
+        """Run the batch that holds a replication again, and compare its rows.
+
+        To the bit on the same device with the same torch and libraries of the trial; within `TOLERANCE` elsewhere, and
+        if determinism was off. It takes the kernels that the run took.
+        """
+        then = facts_of(logged)
+        until = Until(**then["stopped"]) if "stopped" in then else None
+        kernels = Kernels.from_facts(then)
+        job = replace(self, until=until, kernels=kernels)
+        now = job._run([(first, size) for first, size in then["batches"] if first <= replication < first + size])
+        used = _by_digest(then["weights"])
+        here = _by_digest(now.facts["weights"])
+        if not here.keys() <= used.keys():  # other batches may have used more
+            lacking = ", ".join(sorted(used[digest] for digest in used.keys() - here.keys()))
+            return Replayed(False, why=f"the weights here differ from those of the run ({lacking})")
+        same_setup = all(now.facts.get(name) == then.get(name) for name in ("device", "torch", "libraries"))
+        mine = pc.equal(now.rows["replication"], replication)
+        rows = logged.filter(pc.equal(logged["replication"], replication)).replace_schema_metadata(None)
+        tolerance = 0.0 if same_setup and kernels.determinism != "off" else TOLERANCE
+        replayed = compare_rows(rows, now.rows.filter(mine), tolerance)
+        if not replayed.same and kernels.determinism == "off":
+            return replace(replayed, why="the run had --determinism off")
+        if not replayed.same and kernels.tf32 and not same_setup:
+            return replace(replayed, why="the run had --tf32, whose rounding depends on the device")
+        return replayed
+
+    def _twice(self, done: Batch) -> list[str]:
+        """Run a quick batch of a user's trial again, and say what `replay` would find to differ."""
+        name = self.cell.trial.name
+        if self.built_in or name in _repeated or self.kernels.determinism == "off":
+            return []
+        _repeated.add(name)
+        try:
+            again = self._batch(done.replications[0], done.size, None)
+        except (PlayError, RuntimeError, MemoryError) as error:
+            return [f"{name} cannot be run twice, as 'bandits verify' does: {in_one_line(error, 200)}"]
+        logged, repeated = ({(step, metric): v.tobytes() for step, metric, v in run.rows} for run in (done, again))
+        differing = sorted({metric for step, metric in logged if logged[step, metric] != repeated.get((step, metric))})
+        if not differing:
+            return []
+        return [
+            f"{name}, run twice, logs another {' and '.join(differing)}, and 'bandits verify' will say so. Draw random "
+            "numbers from batch.noise, or seed your generators with batch.torch_seeds"
+        ]
+
+    def _halving(self, first: int, size: int, notes: list[str], listeners: Listeners | None) -> Iterator[Batch]:
+        """Run a batch; if it does not fit into memory, first without the models of others, and then in halves."""
+        from .model_cache import holds_models
+
+        job = f"{self.key} {self.device}"
+        stop = first + size
+        emptied = False
+        while first < stop:
+            size = min(_fits.get(job, size), stop - first)
+            crowded = not emptied and holds_models()
+            try:
+                batch = self._batch(first, size, listeners)
+            except (RuntimeError, MemoryError) as error:
+                if not _out_of_memory(error):
+                    raise
+                if size == 1 and not crowded:
+                    why = in_one_line(error, 120) + memory_remedy(self.gpus)
+                    raise PlayError(f"replication {first}: out of memory even with a batch of one: {why}") from error
+            else:
+                yield batch
+                first += size
+                emptied = False
+                continue
+            if not crowded:
+                _fits[job] = size // 2
+                notes.append(
+                    f"{self.label}: out of memory with {size} replications at once, continuing with {size // 2}"
+                )
+            _free_memory()  # only now is the error gone, and with it the tensors that it held
+            emptied = True
+
+    def _batch(self, first: int, size: int, listeners: Listeners | None) -> Batch:
+        """Run one batch, with deterministic kernels where there are any. Pilots and replays have no listeners."""
+        from ..batch import Batch
+        from ..randomness import randomness_kept
+        from .checkpoints import Checkpoint
+        from .model_cache import models_on
+
+        device = torch_device(self.device)
+        replications = range(first, first + size)
+
+        def tell(batch: Batch, step: int, metric: str, values: FloatArray) -> None:
+            batch.stopped |= self.until is not None and self.until.is_reached(step, metric, values)
+            if listeners is not None:
+                listeners(batch, step, metric, values)
+            if batch.stopped:
+                raise Stopped
+
+        def attempt() -> Batch:
+            checkpoint = None
+            if listeners is not None:
+                checkpoint = Checkpoint(self.cell, first, size, device, self.until, self.kernels)
+            models = models_on(device, self.gpus)
+            batch = Batch(
+                self.cell.seed,
+                replications,
+                device,
+                models,
+                label=self.label,
+                kept=checkpoint,
+                tell=tell,
+                parameters=self.cell.trial.declared,
+            )
+            followed = nullcontext() if listeners is None else listeners.following(batch)
+            # built-in trials only read their models
+            restored = nullcontext() if self.built_in else models.restoring(size, outside=(Batch,))
+            try:
+                with followed, randomness_kept(device, batch.torch_seeds[0]), restored, _stoppable(batch):
+                    self.cell.trial.build().run(batch)
+            except (Exception, SystemExit) as error:
+                if _out_of_memory(error):
+                    raise
+                why = error if isinstance(error, BanditsError) else in_one_line(error)
+                raise PlayError(f"replications {first}-{replications[-1]}: {why}") from error
+            if checkpoint is not None and not batch.stopped:  # else a search may let it go on from there
+                checkpoint.remove()
+            return batch
+
+        with garbage_freed() if device.type == "cuda" else nullcontext():
+            return deterministic(device, attempt, self.cell.trial.name, self.kernels)
+
+
+@contextmanager
+def _stoppable(batch: Batch) -> Iterator[None]:
+    """Catch `Stopped`, or the error that a trial's ``except`` or ``finally`` makes of it."""
+    try:
+        yield
+    except (Stopped, Exception, SystemExit):
+        if not batch.stopped:
+            raise
+
+
+def _by_digest(weights: Sequence[str]) -> dict[str, str]:
+    """Models used, such as ``ae16-a3c2: 8ea1``, by their digests: a recipe that moves has another key."""
+    return {model.rpartition(": ")[2]: model for model in weights}
+
+
+def _out_of_memory(error: BaseException) -> bool:
+    """Whether memory ran out: torch has an error for it on GPUs, libraries below it and the CPU only words."""
+    import torch
+
+    words = ("out of memory", "CUBLAS_STATUS_ALLOC_FAILED", "can't allocate memory")
+    known = isinstance(error, torch.cuda.OutOfMemoryError | MemoryError)
+    return known or (isinstance(error, RuntimeError) and any(word in str(error) for word in words))
+
+
+def _free_memory() -> None:
+    import torch
+
+    from .model_cache import forget_models
+
+    forget_models()
+    gc.collect()
+    torch.cuda.empty_cache()  # does nothing where no GPU was used
+
+
+def _grid(first: int, stop: int, size: int) -> Iterator[tuple[int, int]]:
+    """Cut a range at the multiples of a size."""
+    while first < stop:
+        following = min(stop, (first // size + 1) * size)
+        yield first, following - first
+        first = following

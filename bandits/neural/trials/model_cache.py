@@ -1,0 +1,200 @@
+"""Least-recently-used (LRU) cache of models, so that each is loaded once per process."""
+
+from __future__ import annotations
+
+import warnings
+from collections import OrderedDict
+from collections.abc import Callable, Hashable, Iterable, Iterator
+from contextlib import contextmanager
+from typing import Any, TypeVar
+
+import torch
+from torch import Tensor, nn
+
+from ...errors import PlayError
+from ..placement import on_device
+from ..randomness import randomness_kept
+from .snapshot import Snapshot
+
+T = TypeVar("T")
+
+_caches: dict[str, ModelCache] = {}  # by type of device
+_APART = "set at_once = 1 in the trial's class, or change a copy.deepcopy of the model"
+
+
+class ModelCache:
+    """Models of this process, by key.
+
+    Args:
+        limit: Bytes that models may hold together, where tensors that they share count once; a model that is larger on
+            its own is kept until the next is loaded. Inside `restoring`, the models of the batch are all kept.
+    """
+
+    def __init__(self, limit: int) -> None:
+        self.limit = limit
+        self._models: OrderedDict[Hashable, Any] = OrderedDict()
+        self._snapshots: dict[Hashable, Snapshot] = {}
+        self._lost: dict[Hashable, dict[int, Tensor]] = {}  # checksums of tensors that could not be restored
+        self._lent: dict[Hashable, Snapshot] | None = None  # inside `restoring`: the models that were handed out
+        self._shared = False  # whether several replications use them
+        self._outside: tuple[type, ...] = ()
+
+    def get(self, key: Hashable, load: Callable[[], T], device: torch.device) -> T:
+        """Return the model of that key on the device, loaded if need be.
+
+        Initial weights that ``load`` draws without a generator of its own are the same in every process. Whatever has
+        ``to``, ``eval`` and ``requires_grad_``, as a `torch.nn.Module` has, is moved, set to evaluation and frozen.
+        The members of a tuple, list or dict are only moved. See `on_device` for what stays where it is.
+
+        Raises:
+            PlayError: Inside `restoring`, the model was changed and cannot be had as it was loaded.
+        """
+        full_key = (key, str(device))
+        if full_key not in self._models:
+            with randomness_kept(device, seed=0):
+                self._models[full_key] = _ready(load(), device)
+            unused = [other for other in self._models if other != full_key and other not in (self._lent or ())]
+            while unused and self.held > self.limit:
+                self._forget(unused.pop(0))
+        self._models.move_to_end(full_key)
+        model: T = self._models[full_key]
+        if self._lent is None:
+            return model
+        if full_key not in self._lent:
+            self._lent[full_key] = self._snapshots.get(full_key) or self._snapshot(full_key)
+            self._lent[full_key].watch()
+        elif self._shared and self._lent[full_key].trained():
+            raise PlayError(
+                f"batch.model({key!r}) is asked for again after it was changed, and the replications of a batch share "
+                f"it: {_APART}"
+            )
+        return model
+
+    @contextmanager
+    def restoring(self, replications: int, outside: tuple[type, ...] = ()) -> Iterator[None]:
+        """Run a batch, then undo its changes to the models that it got, even if it fails.
+
+        Args:
+            replications: Size of the batch.
+            outside: Classes whose instances are not restored, even if a model refers to them.
+        """
+        self._outside = (ModelCache, *outside)
+        lent: dict[Hashable, Snapshot] = {}
+        self._lent = lent
+        self._shared = replications > 1
+        known = set(self._snapshots)
+        try:
+            yield
+        finally:
+            self._lent = None
+            try:
+                self._restore(lent, known)
+            except BaseException:
+                self.clear()
+                raise
+
+    def _snapshot(self, full_key: tuple[Hashable, str]) -> Snapshot:
+        lost = self._lost.get(full_key, {})
+        snapshot = Snapshot(self._models[full_key], self._outside, copied=lost)
+        now = {position: state.checksum for position, state in enumerate(snapshot.tensors)}
+        if not all(position in now and torch.equal(now[position], checksum) for position, checksum in lost.items()):
+            raise PlayError(
+                f"batch.model({full_key[0]!r}) was changed in place, and its function does not return the first "
+                "weights again: let it build a new model in each call, or change a copy.deepcopy of the model"
+            )
+        self._snapshots[full_key] = snapshot
+        return snapshot
+
+    def _restore(self, lent: dict[Any, Snapshot], known: set[Hashable]) -> None:
+        """Restore models, those with older snapshots last: models may share parts, which a newer one saw changed."""
+        new = [full_key for full_key in lent if full_key not in known]
+        notes = []
+        if self._shared:
+            notes = [
+                f"batch.model({key!r}) was changed, and the replications of a batch share it: {_APART}"
+                for (key, _), snapshot in lent.items()
+                if snapshot.trained()
+            ]
+        for full_key in [*reversed(new), *(full_key for full_key in lent if full_key in known)]:
+            if (lost := lent[full_key].restore()) is not None:
+                self._lost[full_key] = self._lost.get(full_key, {}) | lost
+                self.clear()  # others may share the tensors
+                cause = "was changed in place without gradients" if lost else "has lazy modules"
+                notes.append(f"batch.model({full_key[0]!r}) {cause}, and is loaded again: change a copy.deepcopy of it")
+        for full_key in new:
+            # It was made by changing another model, and will be made so again.
+            if len(lent) > 1 and lent[full_key].differs():
+                self._forget(full_key)
+        for note in notes:
+            warnings.warn(note, stacklevel=1)
+
+    def _forget(self, full_key: Hashable) -> None:
+        self._models.pop(full_key, None)
+        self._snapshots.pop(full_key, None)
+
+    def __len__(self) -> int:
+        """Number of models."""
+        return len(self._models)
+
+    @property
+    def held(self) -> int:
+        """Bytes held, with the copies that restore models."""
+        return size_of(list(self._models.values())) + sum(snapshot.size for snapshot in self._snapshots.values())
+
+    def clear(self) -> None:
+        """Forget all models."""
+        self._models.clear()
+        self._snapshots.clear()
+
+
+def models_on(device: torch.device, share: float) -> ModelCache:
+    """The cache of this process for a device: half of its share of the GPU's memory, or 2 GiB on the CPU."""
+    limit = 2 * 2**30
+    if device.type == "cuda":
+        limit = int(torch.cuda.get_device_properties(device).total_memory * min(share or 1.0, 1.0) / 2)
+    models = _caches.setdefault(device.type, ModelCache(limit))
+    if device.type == "cuda":  # the last job may have had another share
+        models.limit = limit
+    return models
+
+
+def holds_models() -> bool:
+    """Whether `forget_models` would free any memory."""
+    return any(map(len, _caches.values()))
+
+
+def forget_models() -> None:
+    """Drop all models of this process."""
+    while _caches:
+        _caches.popitem()[1].clear()  # batches that are done still hold the cache
+
+
+def size_of(model: Any, _seen: set[int] | None = None) -> int:
+    """Bytes of the tensors of a module, or of those that an object holds in its attributes; each counts once."""
+    seen = set[int]() if _seen is None else _seen
+    if id(model) in seen:
+        return 0
+    seen.add(id(model))
+    if isinstance(model, Tensor):
+        if nn.parameter.is_lazy(model) or model.is_meta:
+            return 0
+        return model.numel() * model.element_size()
+    parts: Iterable[Any] = ()
+    if isinstance(model, nn.Module):
+        parts = (*model.parameters(), *model.buffers())
+    elif isinstance(model, list | tuple):
+        parts = model
+    elif isinstance(model, dict):
+        parts = model.values()
+    elif hasattr(model, "__dict__") and not isinstance(model, type):
+        parts = vars(model).values()
+    return sum(size_of(part, seen) for part in parts)
+
+
+def _ready(model: Any, device: torch.device) -> Any:
+    model = on_device(model, device)
+    if callable(getattr(model, "eval", None)):
+        model.eval()
+    if callable(getattr(model, "requires_grad_", None)) and not isinstance(model, Tensor):
+        model.requires_grad_(False)
+    return model

@@ -1,0 +1,1 @@
+"""Combinatorial bandits: slates and ranking."""

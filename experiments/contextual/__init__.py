@@ -1,0 +1,1 @@
+"""Contextual bandits: linear models, labelled tables and model routing."""

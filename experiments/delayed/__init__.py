@@ -1,0 +1,1 @@
+"""Delayed feedback: constant and random delays, batches and censoring."""

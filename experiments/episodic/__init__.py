@@ -1,0 +1,1 @@
+"""Episodic reinforcement learning: exploration in small Markov decision processes."""

@@ -1,0 +1,1 @@
+"""Bandits with knapsacks: every pull consumes limited resources."""

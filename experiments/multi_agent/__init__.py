@@ -1,0 +1,1 @@
+"""Multi-agent bandits: decentralised learners that gossip or reach consensus."""

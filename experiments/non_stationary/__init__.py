@@ -1,0 +1,1 @@
+"""Non-stationary bandits: change points and drifting means."""

@@ -1,0 +1,1 @@
+"""Best-arm identification: sample complexity at a fixed confidence."""

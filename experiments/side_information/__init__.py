@@ -1,0 +1,1 @@
+"""Side information: feedback graphs, and regret against the LP lower bound."""

@@ -1,0 +1,1 @@
+"""Stochastic and adversarial bandits: reproductions of textbook and paper figures."""

@@ -1,0 +1,1 @@
+"""Tuning: parameters of linear solvers, and black-box optimisation."""
