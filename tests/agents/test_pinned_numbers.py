@@ -1,0 +1,123 @@
+"""Every version of every built-in agent gives the rewards and regrets that are stored in pinned/, bit for bit.
+
+An entry changes only with the agent's ``version``. Run this file as a script to add the entries of a new agent or
+version: it never rewrites one that is there.
+"""
+
+from __future__ import annotations
+
+import json
+import warnings
+from dataclasses import replace
+from functools import cache
+from pathlib import Path
+
+import pytest
+
+from bandits import agent, environment, simulate
+from bandits.errors import UsageError
+from bandits.neural.agents import TorchAgent
+from bandits.registry import Entry, entries
+from bandits.simulation.classes import former_versions
+from bandits.simulation.specs import Spec
+from bandits.simulation.wrappers.external_optimiser import OptimiserAgent
+
+TABLES = Path(__file__).with_name("pinned")
+HORIZON = 300  # past the opening rounds, the first phases and the first refits
+SHORTER_HORIZONS = {"bayes_optimal": 20}  # its dynamic programme grows with a power of the horizon
+PROBLEMS_PER_AGENT = 3
+NEEDS_DATA = ("click_model", "logged", "logged_pages", "failures", "gymnasium")
+# Large or non-linear enough for code that no example reaches: lazy indices on a graph, and the experts of a stack
+FURTHER_PROBLEMS = {
+    "side_observations": [
+        environment("gaussian_side_observations", graph="barabasi_albert", n_arms=150, sigma=0.5),
+    ],
+    "contextual": [environment("wheel")],
+}
+
+
+def setting_of(entry: Entry) -> str:
+    return entry.origin.split(".")[2]
+
+
+@cache
+def problems_by_setting() -> dict[str, list[Spec]]:
+    """The first example of each environment comes before the second of any."""
+    problems = {setting: list(specs) for setting, specs in FURTHER_PROBLEMS.items()}
+    examples = [
+        (position, entry, parameters)
+        for entry in entries("environment")
+        if entry.built_in and entry.name not in NEEDS_DATA
+        for position, parameters in enumerate(entry.target.examples)
+    ]
+    for _, entry, parameters in sorted(examples, key=lambda example: example[0]):
+        problems.setdefault(setting_of(entry), []).append(environment(entry.name, **parameters))
+    return problems
+
+
+def candidate_problems(entry: Entry) -> dict[str, Spec]:
+    """All problems by label: those of the agent's own setting first, then the stochastic ones."""
+    by_setting = problems_by_setting()
+    settings = [setting_of(entry), "stochastic", *by_setting]
+    return {problem.label: problem for setting in settings for problem in by_setting.get(setting, [])}
+
+
+def play(entry: Entry, version: int, problem: Spec) -> dict[str, list[float]]:
+    """The total reward and regret of two replications, as far as they are known."""
+    spec = agent(entry.name, **getattr(entry.target, "examples", [{}])[0])
+    if version != entry.version:
+        spec = replace(spec, version=version)
+    horizon = SHORTER_HORIZONS.get(entry.name, HORIZON)
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore")  # advice on scales and defaults
+        rows = simulate(problem, spec, horizon=horizon, replications=2, checkpoints=1).to_pandas()
+    return rows.filter(["reward", "regret"]).dropna(axis="columns").to_dict("list")
+
+
+def read_table(setting: str) -> dict[tuple[str, int, str], dict]:
+    path = TABLES / f"{setting}.jsonl"
+    rows = map(json.loads, path.read_text().splitlines() if path.exists() else [])
+    return {(row.pop("agent"), row.pop("version"), row.pop("problem")): row for row in rows}
+
+
+def pinned_numbers(entry: Entry, version: int) -> dict[str, dict]:
+    table = read_table(setting_of(entry))
+    return {label: numbers for (*key, label), numbers in table.items() if key == [entry.name, version]}
+
+
+VERSIONS = [
+    (entry, version)
+    for entry in entries("agent")
+    if entry.built_in and not issubclass(entry.target, TorchAgent | OptimiserAgent)
+    for version in (*sorted(former_versions(entry.target)), entry.version)
+]
+
+
+@pytest.mark.parametrize(("entry", "version"), VERSIONS, ids=[f"{entry.name}-{version}" for entry, version in VERSIONS])
+def test_an_agent_keeps_its_numbers_until_its_version_changes(entry, version):
+    pinned = pinned_numbers(entry, version)
+    assert pinned, "no numbers are stored yet: run python tests/agents/test_pinned_numbers.py"
+    problems = candidate_problems(entry)
+    assert {label: play(entry, version, problems[label]) for label in pinned} == pinned
+
+
+def add_entries(entry: Entry, version: int) -> None:
+    """Append the agent's numbers on the first problems that it accepts."""
+    rows = []
+    for label, problem in candidate_problems(entry).items():
+        try:
+            numbers = play(entry, version, problem)
+        except UsageError:
+            continue
+        rows.append({"agent": entry.name, "version": version, "problem": label} | numbers)
+        if len(rows) == PROBLEMS_PER_AGENT:
+            break
+    with (TABLES / f"{setting_of(entry)}.jsonl").open("a") as table:
+        table.writelines(json.dumps(row) + "\n" for row in rows)
+    print(f"{entry.name}, version {version}: {len(rows)} problems")
+
+
+if __name__ == "__main__":
+    for entry, version in VERSIONS:
+        if not pinned_numbers(entry, version):
+            add_entries(entry, version)
