@@ -57,8 +57,8 @@ class BanditsError(Exception):
     """Base class of all errors that the engine raises on purpose."""
 
     def __str__(self) -> str:
-        """The message, with only the start of each long list or array in it."""
-        return _abridged(super().__str__())
+        """The message, with only the start of each long list or array in it, and no overlong word or line."""
+        return _cut_long_parts(_abridged(super().__str__()))
 
 
 class UsageError(BanditsError):
@@ -70,7 +70,17 @@ class UnknownName(UsageError):
 
 
 class BadParameter(UsageError, ValueError):
-    """A parameter of an agent, environment or experiment has a wrong name, type or value."""
+    """A parameter of an agent, environment or experiment has a wrong name, type or value.
+
+    Attributes:
+        parameter: Its name, where the check knows it.
+        missing: Whether it is required and was not given.
+    """
+
+    def __init__(self, *args: object, parameter: str | None = None, missing: bool = False) -> None:
+        super().__init__(*args)
+        self.parameter = parameter
+        self.missing = missing
 
 
 class UnsupportedProblem(UsageError):
@@ -207,6 +217,21 @@ def is_library(file: str) -> bool:
 _NUMBER = re.compile(r"(np\.\w+\()?([-+]?(\.?\d[\d.e+-]*|inf|nan)|True|False|None|\.\.\.)\)?")
 _OPENING = {")": "(", "]": "[", "}": "{"}
 _MOST_OF_NUMBERS, _MOST_OF_NAMES, _KEPT = 80, 600, 30  # characters between two brackets
+
+
+_LONGEST_WORD = 240  # characters: longer than ordinary paths, so only a damaged file supplies such a word
+_LONGEST_LINE = 1000  # above our longest messages, which list all parameters of an environment
+
+
+def _cut_long_parts(message: str) -> str:
+    """Drop the middle of overlong words and lines. A line keeps its subject at the start and its remedy at the end."""
+    message = re.sub(rf"\S{{{_LONGEST_WORD + 1},}}", lambda word: _without_middle(word[0], 80), message)
+    lines = message.split("\n")
+    return "\n".join(_without_middle(line, 500) if len(line) > _LONGEST_LINE else line for line in lines)
+
+
+def _without_middle(text: str, kept: int) -> str:
+    return f"{text[: kept // 2]}...{text[-kept // 2 :]}"
 
 
 def _abridged(message: str) -> str:
