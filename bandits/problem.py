@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from decimal import Decimal
 from functools import cached_property
@@ -15,6 +15,7 @@ from .errors import UnsupportedProblem
 from .feedback_graph import FeedbackGraph, Revealed
 from .numerics.arrays import BoolArray, FloatArray, IntArray
 from .numerics.kernels import best_arms, best_of
+from .problem_features import BASIC, Feature
 
 if TYPE_CHECKING:
     from .network import Design, Network
@@ -402,6 +403,39 @@ class Problem(Truth, Population, Rewards, Arms):
 
     if TYPE_CHECKING:  # in a frozen subclass, mypy would read the field with the type that it is set with
         observation_sd: _NoiseMatrix = field(default=_NoiseMatrix())
+
+    @property
+    def features(self) -> frozenset[Feature]:
+        """The features that it has, such as slates or sleeping arms: see `bandits.problem_features`."""
+        found = {feature for feature in Feature if any(map(self._is_set, feature.fields))}
+        if self.noise_sd is not None and len(np.unique(self.noise_sd)) > 1:
+            found.add(Feature.UNEQUAL_NOISE)
+        if self.context is not None:
+            if self.context.per_arm:
+                found.add(Feature.ARM_CONTEXTS)
+            if self.context.features is not None:
+                found.add(Feature.FIXED_CONTEXTS)
+            if self.context.sparse:
+                found.add(Feature.SPARSE_CONTEXTS)
+        return frozenset(found)
+
+    def _is_set(self, name: str) -> bool:
+        value = vars(self)[name]  # as it was given: a sparse graph stays one
+        default = self.__dataclass_fields__[name].default
+        return value is not None if default is None else bool(value != default)
+
+    def why_unsupported(self, handled: Collection[Feature], reasons: Mapping[Feature, str] | None = None) -> str | None:
+        """Return the reason why code that handles only some features cannot work on this problem; None if it can.
+
+        Args:
+            handled: The features that it handles, beside the basic ones.
+            reasons: Messages for some of the others. The default is like "does not support slates".
+        """
+        unhandled = self.features.difference(BASIC, handled)
+        for feature in Feature:  # in the order of their definition, so that the message is always the same
+            if feature in unhandled:
+                return (reasons or {}).get(feature, f"does not support {feature.noun}")
+        return None
 
     def raw_column(self, name: str, context: FloatArray) -> NDArray[Any]:
         """Return a column of the table as it was before standardisation, for contexts (d, B).

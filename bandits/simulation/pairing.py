@@ -23,6 +23,7 @@ from ..interfaces import (
     SupportsWatch,
     supports,
 )
+from ..problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
 from ..protocol import Abilities, Problem, Traits
 from ..registry import entries, lookup
 from .delays.agent import DelayedAgent
@@ -32,6 +33,34 @@ from .unbatched import build_batched_agent
 from .wrappers.copies import Copies
 from .wrappers.shuffled_arms import Shuffled, why_not_shuffled
 from .wrappers.slate import SlateAgent
+
+# Features that any agent can play, if only by ignoring them. Feedback and graphs have further checks of their own.
+_FOR_ALL_AGENTS = (
+    ONE_ARM_ONE_REWARD
+    | DENSE_CONTEXTS
+    | {Feature.MULTI_AGENT, Feature.EPISODES, Feature.BUDGETS, Feature.SIDE_OBSERVATIONS, Feature.UNCERTAIN_GRAPH}
+)
+_WHY_NOT_PLAYED = {
+    Feature.SLEEPING_ARMS: "does not support sleeping (absent) arms: use ucb1 or linucb",
+    Feature.SLATES: "chooses a single arm and cannot fill a slate: use cucb or ucb1",
+    Feature.FEASIBLE_SLATES: "chooses a single arm, but only certain slates are allowed: use cucb",
+    Feature.POINTS: "needs discrete arms, but the environment has a continuous search space: use cma",
+    Feature.SPARSE_CONTEXTS: (
+        "needs dense contexts, but these are sparse: use hashed_ucb, or a table of a few thousand features at most"
+    ),
+}
+
+_DELAYABLE = (
+    ONE_ARM_ONE_REWARD
+    | DENSE_CONTEXTS
+    | {Feature.SPARSE_CONTEXTS, Feature.SLEEPING_ARMS, Feature.POINTS, Feature.SLATES, Feature.FEASIBLE_SLATES}
+    | {Feature.SIDE_OBSERVATIONS, Feature.UNCERTAIN_GRAPH}
+)
+_WHY_NOT_DELAYED = {
+    Feature.MULTI_AGENT: "multi-agent environments do not support it",
+    Feature.EPISODES: "in episodic RL, agents see the next state at once",
+    Feature.BUDGETS: "with knapsacks, agents see their costs at once",
+}
 
 
 def build_player(agent: Spec, spec: Spec, environment: Any, streams: Any, *, horizon: int, shuffle_arms: bool) -> Any:
@@ -168,7 +197,7 @@ def problem_for(agent: Spec, problem: Problem, horizon: int | None) -> Problem:
     """
     can = lookup("agent", agent.name).abilities
     reason = _why_feedback_is_misread(problem, can.learns_from) or _why_graph_is_misread(problem, can)
-    if reason := reason or _why_actions_differ(problem, can) or _why_context_is_misread(problem, can):
+    if reason := reason or _why_not_played(problem, can):
         raise UnsupportedProblem(f"agent {agent.label}: {reason}")
     return problem.replace(horizon=horizon if can.uses_horizon else None)
 
@@ -225,31 +254,30 @@ def _why_graph_is_misread(problem: Problem, can: Abilities) -> str | None:
     )
 
 
-def _why_context_is_misread(problem: Problem, can: Abilities) -> str | None:
-    """Return the reason why an agent cannot read the contexts; None if it can, or does not look at them."""
-    context = problem.context
-    if context is None or not context.sparse or can.context_form == "sparse" or not _reads_context(can):
-        return None
-    return "needs dense contexts, but these are sparse: use hashed_ucb, or a table of a few thousand features at most"
-
-
 def _plays_uncertain_graph(problem: Problem, can: Abilities) -> bool:
     return can.reads_revealed and (problem.graph_at is None or can.follows_graph)
 
 
-def _why_actions_differ(problem: Problem, can: Abilities) -> str | None:
-    """Return the reason why an agent's actions are not those of the problem; None if they are."""
-    fills_list = problem.n_places is not None and not can.plays_lists
-    if problem.absent is not None and not can.leaves_out_arms:
-        return "does not support sleeping (absent) arms: use ucb1 or linucb"
-    if fills_list and not can.leaves_out_arms:
-        return "chooses a single arm and cannot fill a slate: use cucb or ucb1"
-    if fills_list and problem.lists is not None:
-        return "chooses a single arm, but only certain slates are allowed: use cucb"
+def _features_played(can: Abilities) -> set[Feature]:
+    """Return the features of problems that an agent with these abilities can play."""
+    played = set(_FOR_ALL_AGENTS)
+    if can.leaves_out_arms:  # it fills a slate by being asked once for each position
+        played |= {Feature.SLEEPING_ARMS, Feature.SLATES}
+    if can.plays_lists:
+        played |= {Feature.SLATES, Feature.FEASIBLE_SLATES}
+    if can.chooses_points:
+        played.add(Feature.POINTS)
+    if can.context_form == "sparse" or not _reads_context(can):
+        played.add(Feature.SPARSE_CONTEXTS)
+    return played
+
+
+def _why_not_played(problem: Problem, can: Abilities) -> str | None:
+    """Return the reason why the problem has a feature too many or too few for an agent; None if they fit."""
+    if reason := problem.why_unsupported(_features_played(can), _WHY_NOT_PLAYED):
+        return reason
     if problem.box is None and can.chooses_points:
         return "needs a continuous search space, but the environment has discrete arms: use ucb1"
-    if problem.box is not None and not can.chooses_points:
-        return "needs discrete arms, but the environment has a continuous search space: use cma"
     if problem.n_learners is None and can.plays_population:
         return "needs a multi-agent environment, but this one has a single learner: run it on collaborative"
     return None
@@ -267,14 +295,11 @@ def _check_late(agent: Spec, spec: Spec, player: Any, problem: Problem, horizon:
     """
     if problem.n_learners is not None and not spec.arrivals and supports(player, SupportsPendingPlays):
         raise BadParameter(f"agent {agent.label} has a method played, which is for single-agent problems: use update")
-    if problem.n_learners is not None:
-        raise BadParameter(f"rewards of {spec.label} cannot be delayed: multi-agent environments do not support it")
-    if problem.episode is not None and spec.arrivals:
-        raise BadParameter(
-            f"rewards of {spec.label} cannot be delayed: in episodic RL, agents see the next state at once"
-        )
-    if problem.budgets is not None and spec.arrivals:
-        raise BadParameter(f"rewards of {spec.label} cannot be delayed: with knapsacks, agents see their costs at once")
+    handled = _DELAYABLE
+    if not spec.arrivals:  # the wrapper only calls played() and resets arms: feedback comes at once
+        handled |= {Feature.EPISODES, Feature.BUDGETS}
+    if reason := problem.why_unsupported(handled, _WHY_NOT_DELAYED):
+        raise BadParameter(f"rewards of {spec.label} cannot be delayed: {reason}")
     if Abilities.of(player).needs_each_value:
         raise UnsupportedProblem(
             f"agent {agent.label}: needs the value of each point before it chooses the next one, but feedback is "

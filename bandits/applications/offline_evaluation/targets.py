@@ -13,6 +13,7 @@ from ...io.tables.alignment import aligned, index_of, is_default, is_reordering
 from ...io.tables.frames import is_frame, pandas_frame
 from ...numerics.arrays import BoolArray, FloatArray, IntArray
 from ...numerics.sparse_rows import SparseRows, is_scipy
+from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
 from ...simulation.specs import Spec
 from ...text.wording import count, one_line, shortened, some
 from ..serving.arms import absent_masks
@@ -23,6 +24,8 @@ ALL_DRAWS = 300_000  # simulated choices for all rows together, by default
 DRAWS = 3, 100  # the least and the most for a row
 MOST_OTHERS = 100  # arms that a rule may choose and the log lacks
 TOLERANCE = 1e-3  # of a row's sum, as for rounded probabilities
+# Features with which a policy chooses one arm for a row, whatever it has chosen for the others.
+_EVALUATED = ONE_ARM_ONE_REWARD | DENSE_CONTEXTS | {Feature.SPARSE_CONTEXTS, Feature.SIDE_OBSERVATIONS}
 
 
 @dataclass
@@ -164,8 +167,8 @@ def _target_of_policy(
     """Compute or simulate the probabilities of a `Policy` in each row of the log."""
     problem = policy.problem
     n = len(log.rows)
-    if problem.n_places is not None or problem.budgets is not None:
-        raise BadParameter("a Policy with slates or budgets cannot be evaluated: use one that chooses single arms")
+    if reason := problem.why_unsupported(_EVALUATED):
+        raise BadParameter(f"off-policy evaluation {reason}: use a Policy that chooses single arms, without budgets")
     names = _arm_names(problem.n_arms, log, arms, problem.arm_names)
     contexts, remarks = _in_log_order(contexts, log, "contexts")
     if contexts is None:

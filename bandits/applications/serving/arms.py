@@ -10,10 +10,17 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ...errors import BadParameter, UnsupportedProblem
+from ...problem_features import Feature
 from ...protocol import BoolArray, Problem
 from ...simulation.loop import MIN_LANES
 from .batches import each
 from .knowledge import is_array, is_plain, put, take
+
+# Features that need no entry for a new arm.
+_EXTENSIBLE = frozenset(
+    {Feature.CONTEXTS, Feature.ARM_CONTEXTS, Feature.SPARSE_CONTEXTS}
+    | {Feature.SLATES, Feature.OTHER_FEEDBACK, Feature.ITEMS}
+)
 
 
 class Absence:
@@ -128,21 +135,9 @@ def with_more_arms(problem: Problem, n_arms: int) -> Problem:
     """
     if not isinstance(n_arms, int | np.integer) or n_arms <= problem.n_arms:
         raise BadParameter(f"n_arms must be an integer above the current {problem.n_arms} arms, got {n_arms!r}")
-    context = problem.context
-    for name in ("observation_sd", "arm_values", "arm_groups", "n_options", "lists", "prices", "budgets"):
-        if getattr(problem, "feedback_graph" if name == "observation_sd" else name) is not None:
-            raise BadParameter(
-                f"cannot add arms to a problem that has {name}: declare a new problem, with {name} for all arms"
-            )
-    if context is not None and context.features is not None:
-        raise BadParameter(
-            "cannot add arms to a problem with fixed arm features: declare a new problem, with features for all arms"
-        )
+    if reason := problem.why_unsupported(_EXTENSIBLE):
+        raise BadParameter(f"cannot add arms: with_arms {reason}. Declare a new problem that describes all arms")
     noise = problem.noise_sd
-    if noise is not None and (noise != noise[0]).any():
-        raise BadParameter(
-            "cannot add arms when noise_sd differs between arms: declare a new problem, with noise_sd for all arms"
-        )
     if noise is not None:
         noise = np.full(n_arms, noise[0])
     names = problem.arm_names

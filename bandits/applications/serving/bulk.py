@@ -12,6 +12,7 @@ from ...interfaces import SupportsBulkRequests, supports
 from ...numerics.arrays import BoolArray, FloatArray, IntArray
 from ...numerics.consecutive_rounds import consecutive_rounds
 from ...numerics.streams import Streams
+from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD
 from ...protocol import Abilities, Problem
 from ...simulation.loop import MIN_LANES
 from ...simulation.specs import Spec
@@ -32,7 +33,7 @@ class Bulk:
     @classmethod
     def of(cls, agent: Any, spec: Spec, problem: Problem, seed: int) -> Bulk | None:
         """Return the fast path of an agent; None for users' classes, and if feedback is more than a reward."""
-        plain = problem.n_places is None and problem.budgets is None and not problem.has_side_observations
+        plain = problem.why_unsupported(ONE_ARM_ONE_REWARD | DENSE_CONTEXTS) is None
         if plain and spec.built_in and supports(agent, SupportsBulkRequests):
             return cls(agent, seed)
         return None

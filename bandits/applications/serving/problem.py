@@ -13,13 +13,29 @@ from ...feedback_graph import FeedbackGraph
 from ...interfaces import SupportsMortalArms, SupportsRejection, supports
 from ...numerics.sparse_rows import MOST_FEATURES
 from ...problem import Preparation, Source, lists_of
+from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
 from ...protocol import Context, Problem
 from ...registry import lookup
 from ...simulation.specs import Spec, plain
 
-# the fields of a problem that a policy keeps, beside the context
-_ARRAYS = ("noise_sd", "observation_sd", "arm_values", "looks", "prices", "budgets")
-_FIELDS = ("n_arms", "reward_range", "feedback", "n_options", "n_places", "lists", "arm_groups", *_ARRAYS)
+_SERVED = (
+    ONE_ARM_ONE_REWARD
+    | DENSE_CONTEXTS
+    | {Feature.SPARSE_CONTEXTS, Feature.SLATES, Feature.FEASIBLE_SLATES, Feature.BUDGETS, Feature.SIDE_OBSERVATIONS}
+)
+_WHY_NOT_SERVED = {
+    Feature.EPISODES: "serves single requests, and does not support episodes",
+    Feature.MULTI_AGENT: "has one learner, and does not support multi-agent bandits",
+    Feature.POINTS: "chooses arms, and does not support continuous optimisation. Use bandits.search",
+    Feature.SLEEPING_ARMS: (
+        "takes sleeping arms with each request. Leave absent out of the problem, and use act(absent=...)"
+    ),
+    Feature.UNCERTAIN_GRAPH: "needs a fixed feedback graph, whose edges always fire",
+}
+# The fields that a policy keeps as they are. Those of contexts have a form of their own.
+_KEPT = (_SERVED | {Feature.ARMS, Feature.REWARD_LAW}) - {Feature.CONTEXTS}
+_FIELDS = tuple(name for feature in Feature if feature in _KEPT for name in feature.fields)
+_DTYPES = {"FloatArray": np.float64, "IntArray": np.int64}  # by the annotation of a field
 _FIGURES = ("mean", "sd", "low", "high")  # of a preparation
 _MOST_ARMS_AS_MATRIX = 256  # the feedback graph of more is kept as a list of edges
 
@@ -30,12 +46,7 @@ def described(problem: Problem) -> dict[str, Any]:
     if problem.n_arms > _MOST_ARMS_AS_MATRIX and (graph := problem.feedback_graph) is not None:
         facts["edges"] = plain({"played": graph.played, "seen": graph.seen, "sd": graph.sd})
         problem = problem.replace(observation_sd=None)
-    if problem.noise_is_nominal:
-        facts["noise_is_nominal"] = True
     facts |= {name: plain(getattr(problem, name)) for name in _FIELDS}
-    if problem.family is not None:
-        facts |= {"family": problem.family, "family_parameter": plain(problem.family_parameter)}
-    facts |= {name: plain(value) for name in ("n_items", "arm_names") if (value := getattr(problem, name)) is not None}
     if problem.context is None:
         return facts
     context = {field.name: getattr(problem.context, field.name) for field in dataclasses.fields(Context)}
@@ -95,11 +106,9 @@ def _from_json(name: str, value: Any) -> Any:
     """A field of a problem or a context: a list becomes an array, or else a tuple."""
     if not isinstance(value, list) or name == "lists":
         return value
-    if name == "arm_groups":
-        return np.array(value, dtype=np.int64)
-    if name in (*_ARRAYS, "features"):
-        return np.array(value, dtype=np.float64)
-    return tuple(value)
+    declared = (Problem.__dataclass_fields__ | Context.__dataclass_fields__).get(name)
+    dtype = None if declared is None else _DTYPES.get(str(declared.type).split()[0])
+    return tuple(value) if dtype is None else np.array(value, dtype=dtype)
 
 
 def check(agent: Spec, problem: Problem) -> None:
@@ -107,17 +116,15 @@ def check(agent: Spec, problem: Problem) -> None:
     if not isinstance(problem, Problem):
         raise BadParameter(f"the problem must be a Problem or declared with environment(...), got {problem!r}")
     can = lookup("agent", agent.name).abilities
-    if problem.episode is not None:
-        raise UnsupportedProblem(f"agent {agent.label}: a policy serves single requests, and does not support episodes")
-    if problem.n_learners is not None or can.plays_population:
-        raise UnsupportedProblem(
-            f"agent {agent.label}: a policy has one learner, and does not support multi-agent bandits"
-        )
-    if problem.box is not None or can.chooses_points:
-        raise UnsupportedProblem(
-            f"agent {agent.label}: a policy chooses arms, and does not support continuous optimisation. Use "
-            "bandits.search"
-        )
+    context = problem.context
+    has_pools = context is not None and context.sparse and context.per_arm  # each request says which arms it has
+    reason = problem.why_unsupported(_SERVED | {Feature.SLEEPING_ARMS} if has_pools else _SERVED, _WHY_NOT_SERVED)
+    if can.plays_population:
+        reason = _WHY_NOT_SERVED[Feature.MULTI_AGENT]
+    if can.chooses_points:
+        reason = _WHY_NOT_SERVED[Feature.POINTS]
+    if reason:
+        raise UnsupportedProblem(f"agent {agent.label}: a policy {reason}")
     if can.is_oracle:
         raise UnsupportedProblem(
             f"agent {agent.label}: an oracle needs the true best arm, which a policy does not know"
@@ -127,19 +134,10 @@ def check(agent: Spec, problem: Problem) -> None:
             f"agent {agent.label}: learns only from arms that it chose, but a policy overrides its choice when a "
             "budget is spent. Use thompson_lp"
         )
-    context = problem.context
     if context is not None and context.sparse and not 1 <= context.n_features <= MOST_FEATURES:
         raise BadParameter(f"sparse contexts have from 1 to 2**32 features, got n_features={context.n_features}")
-    has_pools = context is not None and context.sparse and context.per_arm  # each request says which arms it has
     if has_pools and can.context_form != "sparse":
         raise UnsupportedProblem(f"agent {agent.label}: cannot read the pool of a sparse context. Use hashed_ucb")
-    if problem.absent is not None and not has_pools:
-        raise UnsupportedProblem(
-            f"agent {agent.label}: a policy takes sleeping arms with each request. Leave absent out of the problem, "
-            "and use act(absent=...)"
-        )
-    if reason := problem.why_graph_is_uncertain:
-        raise UnsupportedProblem(f"agent {agent.label}: a policy needs a fixed feedback graph, but {reason}")
     if problem.n_arms < 1:
         raise BadParameter(f"a problem needs at least 1 arm, got n_arms={problem.n_arms}")
     if problem.n_items is not None and problem.n_items < 1:

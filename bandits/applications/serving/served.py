@@ -12,7 +12,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from ...errors import BadParameter, PolicyFileError, UnsupportedProblem
+from ...errors import BadParameter, PolicyFileError, UnsupportedProblem, UsageError
 from ...interfaces import SupportsPendingPlays, supports
 from ...numerics.arrays import BoolArray, FloatArray, IntArray
 from ...numerics.sparse_rows import ENTRY
@@ -35,6 +35,7 @@ from .rows import Rows
 from .sparse_requests import check_pools, of_arm
 
 Waiting = tuple[Any, Sequence[NDArray[Any]]]  # a round without a reward: its arm, and notes to remind the agent
+_TRIAL_ROUNDS_PER_ARM = 100  # a horizon that any agent accepts, to find out whether it lacks only that
 
 
 class ServedAgent:
@@ -240,13 +241,20 @@ class ServedAgent:
         """
         problem = problem or self.problem
         streams = streams or Streams(self.seed, MIN_LANES)
+
+        def build(horizon: int | None) -> Any:
+            return build_for(self.spec, problem_for(self.spec, problem, horizon), streams)
+
         if not self.spec.built_in:
-            return build_for(self.spec, problem_for(self.spec, problem, self.horizon), streams)
+            return build(self.horizon)
         try:
-            return build_for(self.spec, problem_for(self.spec, problem, None), streams)
+            return build(None)
         except UnsupportedProblem as error:
-            if self.horizon is not None:
-                return build_for(self.spec, problem_for(self.spec, problem, self.horizon), streams)
-            if "horizon" in str(error):
-                raise UnsupportedProblem(f"{error}, or pass the expected number of rounds as horizon=") from None
-            raise
+            refusal = error
+        if self.horizon is not None:
+            return build(self.horizon)
+        try:
+            build(_TRIAL_ROUNDS_PER_ARM * problem.n_arms)
+        except UsageError:
+            raise refusal from None
+        raise UnsupportedProblem(f"{refusal}, or pass the expected number of rounds as horizon=")

@@ -12,6 +12,7 @@ from ...errors import BadParameter, UsageError
 from ...interfaces import SupportsBegin, SupportsMortalArms, SupportsRejection, SupportsWatch, supports
 from ...numerics.streams import Streams
 from ...problem import SparseFeedback
+from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
 from ...protocol import Feedback, Problem, Traits
 from ...text.wording import shortened
 from ..loop import MIN_LANES
@@ -20,6 +21,13 @@ from ..unbatched import build_batched
 from ..validation import RoundValidator
 
 _LARGE = float(np.finfo(np.float32).max)  # bounds features of unknown range: Gymnasium warns of infinity
+_STEPPED = (
+    ONE_ARM_ONE_REWARD
+    | DENSE_CONTEXTS
+    | {Feature.MULTI_AGENT, Feature.EPISODES, Feature.POINTS, Feature.SLEEPING_ARMS, Feature.BUDGETS}
+    | {Feature.SLATES, Feature.FEASIBLE_SLATES, Feature.SIDE_OBSERVATIONS, Feature.UNCERTAIN_GRAPH}
+)
+_WHY_NOT_STEPPED = {Feature.SPARSE_CONTEXTS: "sparse contexts fit none of its spaces. Use a dense table"}
 
 
 class Replications:
@@ -51,8 +59,8 @@ class Replications:
             raise BadParameter(f"{spec.label} delays or loses rewards, but a step returns its own: leave that out")
         if supports(self._environment, SupportsRejection) and self.problem.context is not None:
             raise BadParameter(f"{spec.label} rejects actions, which a step cannot do: for a log, use click_model")
-        if self.problem.context is not None and self.problem.context.sparse:
-            raise BadParameter(f"{spec.label} has sparse contexts, which fit no space of Gymnasium: use a dense table")
+        if reason := self.problem.why_unsupported(_STEPPED, _WHY_NOT_STEPPED):
+            raise BadParameter(f"{spec.label} cannot be an environment of Gymnasium: {reason}")
         self._horizon = int(horizon)
         self._knows_regret = not traits.regret_unknown
         self._t = self._horizon + 1  # the round to play next

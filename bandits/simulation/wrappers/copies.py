@@ -19,11 +19,16 @@ from ...numerics.arrays import BoolArray, IntArray, empty
 from ...numerics.kernels import kernel, unsigned
 from ...numerics.streams import Streams
 from ...problem import GrowingArms, Population
+from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
 from ...protocol import Agent, Feedback, Problem
 from ..validation import RoundValidator
 
 _SEED_STEP = 0x9E3779B97F4A7C15  # 2^64 / golden ratio, as in Philox's key schedule: far from any seed that users choose
-_NOT_PER_LEARNER = {"n_places": "slates", "box": "points", "budgets": "budgets", "feedback_graph": "side observations"}
+_PER_LEARNER = (
+    ONE_ARM_ONE_REWARD
+    | DENSE_CONTEXTS
+    | {Feature.MULTI_AGENT, Feature.SLEEPING_ARMS, Feature.SPARSE_CONTEXTS, Feature.EPISODES}
+)
 
 
 @kernel
@@ -63,9 +68,8 @@ class Copies:
         active: BoolArray | None = None,
         family: int = 0,
     ) -> None:
-        for field, what in _NOT_PER_LEARNER.items():
-            if getattr(problem, field) is not None:
-                raise UnsupportedProblem(f"copies of an agent cannot play a multi-agent environment with {what}")
+        if reason := problem.why_unsupported(_PER_LEARNER):
+            raise UnsupportedProblem(f"playing as independent copies {reason}: use a multi-agent algorithm")
         if active is not None and problem.absent is not None:
             raise UnsupportedProblem("active sets cannot be combined with sleeping arms: a set may have no arm awake")
         if (end := streams.first + streams.size) * n > 2**32:

@@ -14,8 +14,15 @@ import numpy as np
 from ...interfaces import SupportsRecommendation, supports
 from ...numerics.arrays import IntArray
 from ...numerics.streams import Streams
+from ...problem_features import Feature
 from ...protocol import Agent, Feedback, Problem
 from ..validation import RoundValidator
+
+# Features that say the same of every arm, so that the agent's problem is right in any order.
+_SYMMETRIC = frozenset(
+    {Feature.CONTEXTS, Feature.FIXED_CONTEXTS, Feature.SPARSE_CONTEXTS, Feature.EPISODES, Feature.POINTS}
+    | {Feature.DUELS, Feature.SLATES, Feature.OTHER_FEEDBACK, Feature.ITEMS}
+)
 
 
 class Shuffled:
@@ -63,16 +70,5 @@ class Shuffled:
 
 def why_not_shuffled(problem: Problem) -> str | None:
     """Return the reason why the arms cannot be shuffled: what tells them apart beforehand. None if nothing does."""
-    sd, context = problem.noise_sd, problem.context
-    reasons = {
-        "the environment is multi-agent": problem.n_learners is not None,
-        "some are sleeping arms": problem.absent is not None,
-        "they are linked by side observations": problem.has_side_observations,
-        "only certain slates are allowed": problem.lists is not None,
-        "the last one skips the round": problem.budgets is not None,
-        "each has a numeric value": problem.arm_values is not None,
-        "each has a price": problem.prices is not None,
-        "their known noise differs": sd is not None and len(np.unique(sd)) > 1,
-        "each has features of its own": context is not None and context.per_arm,
-    }
-    return next((reason for reason, holds in reasons.items() if holds), None)
+    reason = problem.why_unsupported(_SYMMETRIC)
+    return reason and f"shuffling {reason}. Leave out shuffle_arms"

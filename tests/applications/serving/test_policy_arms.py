@@ -87,11 +87,11 @@ def test_a_reward_that_was_late_is_learnt_after_an_arm_has_come(knowledge_of):
     ("problem", "n_arms", "message"),
     [
         (SHOP, 3, "above the current 3 arms, got 3"),
-        (Problem(n_arms=2, noise_sd=np.array([1.0, 2.0])), 3, "noise_sd differs between arms"),
+        (Problem(n_arms=2, noise_sd=np.array([1.0, 2.0])), 3, "noise that differs between arms"),
         (
             Problem(n_arms=2, reward_range=(0.0, 1.0), arm_values=np.array([1.0, 2.0])),
             3,
-            "a problem that has arm_values",
+            "arms with numeric values",
         ),
     ],
 )

@@ -71,7 +71,7 @@ def test_who_skips_needs_no_costs():
         ),
         (lambda p: p.with_budget([5, 5], 100), r"the problem's 1 budgets, got \[5, 5\]"),
         (lambda p: p.with_budget([5], 0), "horizon .* 1, got 0"),
-        (lambda p: p.with_arms(4), "cannot add arms to a problem that has budgets"),
+        (lambda p: p.with_arms(4), "cannot add arms.*budgets"),
     ],
 )
 def test_what_costs_and_budgets_cannot_be_is_said(call, message):

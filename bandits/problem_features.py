@@ -1,0 +1,65 @@
+"""Features of bandit problems, such as slates, budgets or sleeping arms, and the fields of `Problem` that state them.
+
+Code that can work on some problems only names the features that it handles, and `Problem.why_unsupported` refuses all
+others. So a new feature is refused everywhere until it is named. Every field of `Problem` belongs to one feature.
+"""
+
+from __future__ import annotations
+
+from enum import Enum
+
+
+class Feature(Enum):
+    """A feature of a problem, which has it if one of the feature's fields differs from its default.
+
+    A feature without fields is a special case of another one: `Problem.features` tests for it.
+
+    Attributes:
+        noun: Its name in messages.
+        fields: Names of the fields of `Problem` that state it.
+    """
+
+    ARMS = "arms", ("n_arms", "arm_names")
+    REWARD_LAW = (
+        "a known law of rewards",
+        ("noise_sd", "noise_is_nominal", "reward_range", "family", "family_parameter"),
+    )
+    HORIZON = "a known horizon", ("horizon",)
+    TRUTH = "oracle information", ("best_action", "informed_action", "best_single_arm")
+
+    MULTI_AGENT = "multi-agent bandits", ("n_learners", "network", "design", "bandit", "play_in_turn")
+    EPISODES = "episodes", ("episode",)
+    POINTS = "continuous optimisation", ("box",)
+    SLEEPING_ARMS = "sleeping arms", ("absent",)
+    DUELS = "duels", ("n_options",)
+    SLATES = "slates", ("n_places", "looks")
+    FEASIBLE_SLATES = "a list of feasible slates", ("lists",)
+
+    OTHER_FEEDBACK = "feedback other than rewards", ("feedback",)
+    SIDE_OBSERVATIONS = "side observations", ("observation_sd",)
+    UNCERTAIN_GRAPH = "a random or time-varying feedback graph", ("edge_probability", "graph_at")
+    BUDGETS = "budgets", ("budgets",)
+    ITEMS = "scores on shared items", ("n_items",)
+
+    ARM_VALUES = "arms with numeric values", ("arm_values",)
+    ARM_GROUPS = "arms in groups", ("arm_groups",)
+    PRICES = "arms with prices", ("prices",)
+    UNEQUAL_NOISE = "known noise that differs between arms", ()
+
+    CONTEXTS = "contexts", ("context", "preparation")
+    ARM_CONTEXTS = "contexts for each arm", ()
+    FIXED_CONTEXTS = "fixed features of arms", ()
+    SPARSE_CONTEXTS = "sparse contexts", ()
+
+    def __init__(self, noun: str, fields: tuple[str, ...]) -> None:
+        self.noun = noun
+        self.fields = fields
+
+
+# What the textbook bandit has. Everything handles it, and need not say so.
+BASIC = frozenset({Feature.ARMS, Feature.REWARD_LAW, Feature.HORIZON, Feature.TRUTH})
+# Prior knowledge that tells arms apart, and changes nothing in a round.
+ARM_DESCRIPTIONS = frozenset({Feature.ARM_VALUES, Feature.ARM_GROUPS, Feature.PRICES, Feature.UNEQUAL_NOISE})
+DENSE_CONTEXTS = frozenset({Feature.CONTEXTS, Feature.ARM_CONTEXTS, Feature.FIXED_CONTEXTS})
+# All with which a round is still one of K arms and one number as its feedback.
+ONE_ARM_ONE_REWARD = ARM_DESCRIPTIONS | {Feature.DUELS, Feature.OTHER_FEEDBACK, Feature.ITEMS}
