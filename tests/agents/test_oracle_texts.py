@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import inspect
+import re
 import sys
 
 import numpy as np
@@ -17,7 +19,7 @@ from sklearn.utils._param_validation import StrOptions
 
 from bandits import Context, Policy, Problem, agent
 from bandits.agents.contextual._oracles import allowed as _allowed
-from bandits.agents.contextual._oracles.estimators import text_of
+from bandits.agents.contextual._oracles.estimators import estimator_of, text_of
 from bandits.agents.contextual._oracles.oracle import Model
 from bandits.applications.serving import file
 from bandits.errors import BadParameter, PolicyFileError
@@ -61,6 +63,10 @@ class OwnPipeline(Pipeline):
         "GridSearchCV(Ridge(), {'output_file': ['out']})",
         "Ridge(solver='auto output=/a/file')",
         "GridSearchCV(Ridge(), {'output=file tol': [1]})",
+        "GridSearchCV(Ridge(), {'forcedsplits_filename': [7]})",
+        f"GridSearchCV({PIPE}, {{'ridge__fs': [True]}})",
+        """GridSearchCV(Ridge(), {'tol "forced_splits"': [7]})""",
+        "GridSearchCV(Ridge(), {'metric': ['l1 fs=7']})",
     ],
 )
 def test_a_text_sets_no_path_at_any_depth(text):
@@ -107,6 +113,10 @@ def test_an_object_has_the_limits_of_its_text():
         "Pipeline(steps=[('by column', ColumnTransformer(transformers=[('a/b', 'drop', [0])])), ('m', Ridge())])",
         "GaussianProcessRegressor(kernel=RBF(length_scale_bounds='fixed'))",
         "Remembering(flavour='of my own', memory='long')",
+        "make_pipeline(ColumnTransformer(transformers=[('first', 'drop', slice(0, 2, None))]), Ridge())",
+        "make_pipeline(OneHotEncoder(dtype=np.float32), Ridge())",
+        "make_pipeline(FeatureUnion(transformer_list=[('data', PCA())], transformer_weights={'data': 2}), Ridge())",
+        "GridSearchCV(estimator=Ridge(), param_grid={'interaction_constraints': ['[[0, 1], [2]]']})",
         "GridSearchCV(estimator=Remembering(), param_grid={'flavour': ['sweet', 'sour']})",
     ],
 )
@@ -119,6 +129,30 @@ def test_every_option_of_scikit_learn_is_allowed():
         for parameter, constraints in getattr(cls, "_parameter_constraints", {}).items():
             if any(isinstance(c, StrOptions) for c in constraints) and not name.endswith(("Vectorizer", "Hasher")):
                 assert parameter in {*_allowed.OPTIONS, "random_state"}, name
+
+
+def test_every_option_of_lightgbm_is_allowed_under_every_alias_and_no_location_is():
+    lightgbm = pytest.importorskip("lightgbm")
+    aliases = lightgbm.basic._ConfigAliases._get_all_param_aliases()
+    locations = {name for name in aliases if name.endswith(("_filename", "_file", "_model"))}
+    locations |= {"config", "data", "valid", "output_result", "machines"}
+    model = lightgbm.LGBMRegressor(n_estimators=1, n_jobs=1, verbose=-1).fit(np.eye(3), np.arange(3))
+    texts = set(re.findall(r"^\[(\w+): [a-z]\w*\]$", model.booster_.model_to_string(), re.MULTILINE))
+    assert {"metric", "tree_learner"} <= texts
+    for name, spellings in aliases.items():
+        for spelling in spellings:
+            assert _allowed._is_location(spelling, ()) == (name in locations) or name == "save_binary", spelling
+            assert name not in texts or spelling in _allowed.OPTIONS, spelling
+
+
+def test_every_option_of_xgboost_is_allowed():
+    xgboost = pytest.importorskip("xgboost")
+    for name, parameter in inspect.signature(xgboost.XGBModel).parameters.items():
+        assert not _allowed._is_location(name, ())
+        assert "str" not in str(parameter.annotation) or name in _allowed.OPTIONS, name
+    options = {"eval_metric": "error@0.7", "monotone_constraints": "(1, -1)", "interaction_constraints": "[[0], [1]]"}
+    built = estimator_of(text_of(xgboost.XGBRegressor(n_estimators=1, n_jobs=1, **options)))
+    assert options.items() <= built.fit(np.eye(2), np.arange(2)).get_params().items()
 
 
 def test_no_name_is_free_beside_a_library_class_that_takes_every_name(monkeypatch):

@@ -6,7 +6,8 @@ A text comes from the command line, a study file, a run folder or a saved policy
   depends on scikit-learn, by their path; subclasses of ``BaseEstimator`` that the program or a plug-in has defined;
 - functions: ``make_pipeline``, feature scores, ufuncs such as ``np.log1p``, grids such as ``np.logspace(-3, 3, 7)``,
   and the `DISTRIBUTIONS` of a random search;
-- numbers, booleans and None, for any parameter;
+- numbers, booleans, None, slices and NumPy's number types, for any parameter but the `LOCATIONS`: LightGBM takes a
+  number there for the name of a file;
 - strings, only for parameters that choose among options or label steps. A path, an address or a command is a string,
   so no parameter that takes one can be set, whatever its name.
 
@@ -38,6 +39,10 @@ MAX_PARTS = 200  # estimators, kernels, splitters and distributions in one text
 DISTRIBUTIONS = ("beta", "expon", "gamma", "geom", "lognorm", "loguniform", "norm", "poisson", "randint", "uniform")
 _GRIDS = ("np.geomspace", "np.linspace", "np.logspace")
 _MAX_POINTS = 1000  # of one of these
+NUMBER_TYPES = {
+    f"np.{name}": np.dtype(name).type
+    for name in ("bool", "int8", "int16", "int32", "int64", "uint8", "float16", "float32", "float64")
+}
 
 _OPTIONS_OF_SCIKIT_LEARN = """
     activation affinity algorithm alpha_H assign_labels bandwidth batch_size beta_loss bisecting_strategy
@@ -58,14 +63,38 @@ _OPTIONS_OF_KERNELS = """
     alpha_bounds constant_value_bounds gamma_bounds length_scale_bounds noise_level_bounds periodicity_bounds
     sigma_0_bounds
 """
-_OPTIONS_OF_OTHER_PACKAGES = """
-    booster boosting boosting_type data_sample_strategy device device_type eval_metric feature_selector grow_policy
-    importance_type k_features kind kind_sel monotone_constraints multi_strategy normalize_type objective sample_type
-    sampling_method sampling_strategy tree_method updater
-"""  # LightGBM, XGBoost, imbalanced-learn, mlxtend
-OPTIONS = frozenset((_OPTIONS_OF_SCIKIT_LEARN + _OPTIONS_OF_KERNELS + _OPTIONS_OF_OTHER_PACKAGES).split())
+_OPTIONS_OF_LIGHTGBM = """
+    app application auc_mu_weights boost boosting boosting_type cat_column cat_feature categorical_column
+    categorical_feature cegb_penalty_feature_coupled cegb_penalty_feature_lazy data_sample_strategy device device_type
+    eval_at fc feature_contrib feature_contri feature_penalty fp gpu_device_id_list importance_type
+    interaction_constraints label_gain map_at map_eval_at max_bin_by_feature mc mc_method metric_types metrics
+    monotone_constraining_method monotone_constraint monotone_constraints monotone_constraints_method monotonic_cst
+    ndcg_at ndcg_eval_at objective objective_type tree tree_learner tree_learner_type tree_type
+"""  # with their aliases, from the table of version 4.7
+_OPTIONS_OF_XGBOOST = """
+    booster default_direction eval_metric feature_selector feature_types grow_policy lambdarank_pair_method
+    multi_strategy normalize_type process_type sample_type sampling_method tree_method updater
+    aft_loss_distribution
+"""  # beside those above, from the configuration of version 3.2
+_OPTIONS_OF_OTHER_PACKAGES = "k_features kind kind_sel sampling_strategy"  # imbalanced-learn, mlxtend
+OPTIONS = frozenset(
+    _OPTIONS_OF_SCIKIT_LEARN.split()
+    + _OPTIONS_OF_KERNELS.split()
+    + _OPTIONS_OF_LIGHTGBM.split()
+    + _OPTIONS_OF_XGBOOST.split()
+    + _OPTIONS_OF_OTHER_PACKAGES.split()
+)
+_OPTION = re.compile(r"[\w.,:@*+-]*|[\d\s.,()[\]+-]*")  # words such as "l1,l2", or numbers such as "[[0, 1], [2]]"
 _STEP_LISTS = frozenset({"estimators", "steps", "transformer_list", "transformers"})  # their strings are labels
-_OPTION = re.compile(r"[\w.:*+-]*")
+_BY_LABEL = frozenset({"class_weight", "scoring", "transformer_weights"})  # the keys of their dicts are labels
+
+_LOCATIONS_OF_LIGHTGBM = """
+    config convert_model data forced_splits fs input_model machine_list machines mlist model_in model_input model_out
+    model_output name_pred nodes output_model output_result pred_name predict_name predict_result prediction_name
+    prediction_result test test_data train train_data valid valid_data workers
+"""  # beside those whose names say so
+# Parameters that name a file, a folder or a host.
+LOCATIONS = re.compile("|".join([r"\w*_(file|filenames?|dir|directory|folder)", *_LOCATIONS_OF_LIGHTGBM.split()]))
 
 
 # --- names
@@ -103,6 +132,7 @@ def known_names() -> dict[str, Any]:
 
     known: dict[str, Any] = {f"np.{name}": value for name, value in vars(np).items() if isinstance(value, np.ufunc)}
     known |= {name: getattr(np, name.removeprefix("np.")) for name in _GRIDS}
+    known |= NUMBER_TYPES | {"slice": slice}
     known |= {f"scipy.stats.{name}": getattr(stats, name) for name in DISTRIBUTIONS}
     known |= {name: getattr(feature_selection, name) for name in feature_selection.__all__}
     known |= {name: value for name, value in vars(model_selection).items() if hasattr(value, "get_n_splits")}
@@ -169,6 +199,10 @@ def check_call(name: str, target: Any, arguments: list[Any], keywords: Mapping[s
         ValueError: The target is a function that may only be passed on, or an argument is not allowed.
         TypeError: The arguments do not fit the signature.
     """
+    if target is slice:
+        if keywords or not all(isinstance(bound, int | None) for bound in arguments):
+            raise ValueError("oracle may slice columns only by their numbers, as in slice(0, 2)")
+        return
     if name.startswith(("np.", "scipy.stats.")):
         if not all(isinstance(value, int | float | np.number) for value in (*arguments, *keywords.values())):
             raise ValueError(f"oracle may call {name} only with numbers: write out the value that you mean")
@@ -185,19 +219,29 @@ def check_call(name: str, target: Any, arguments: list[Any], keywords: Mapping[s
 
 
 def _check_value(parameter: str, value: Any, free: Collection[str]) -> None:
-    """Refuse the strings, at any depth of a value, that its parameter may not take."""
-    if "=" in parameter or (isinstance(value, str) and not _takes(parameter, value, free)):
+    """Refuse what a parameter may not take, at any depth of its value."""
+    is_refused = "=" in parameter or (isinstance(value, str) and not _takes(parameter, value, free))
+    if is_refused or (value is not None and _is_location(parameter, free)):
         raise ValueError(
             f"oracle may not set {parameter:.40}={value!r:.60}: a stored text sets only numbers and known options, "
             "never a path. Leave it out, or set it inside an estimator class of your own"
         )
     if isinstance(value, dict):
         for key, item in value.items():
-            is_label = not isinstance(key, str) or parameter == "scoring"  # of a class, or of a score
+            is_label = not isinstance(key, str) or parameter.rpartition("__")[2] in _BY_LABEL
             _check_value(parameter if is_label else key, item, free)
     elif isinstance(value, list | tuple):
         for item in value:
             _check_value(parameter, item, free)
+
+
+def _is_location(parameter: str, free: Collection[str]) -> bool:
+    """Whether a parameter, or a key such as ``step__parameter``, names a file, a folder or a host.
+
+    Every word of it counts, because LightGBM splits keys at spaces and strips their quotes.
+    """
+    name = parameter.rpartition("__")[2]
+    return name not in free and any(map(LOCATIONS.fullmatch, re.findall(r"\w+", name.lower())))
 
 
 def _takes(parameter: str, string: str, free: Collection[str]) -> bool:

@@ -96,6 +96,10 @@ def _written(value: Any, depth: int = 0) -> str:
             return f"[{_joined(value, depth)}]"
         case range() if len(value) <= _allowed.MAX_CHARACTERS:
             return f"[{_joined(value, depth)}]"
+        case slice():
+            return f"slice({_joined([value.start, value.stop, value.step], depth)})"
+        case np.dtype() | type() if name := _number_type_name(value):
+            return name
         case tuple([item]):
             return f"({_written(item, depth)},)"
         case tuple():
@@ -110,6 +114,13 @@ def _written(value: Any, depth: int = 0) -> str:
     inside = [_written(argument, depth + 1) for argument in arguments]
     inside += [f"{key}={_written(keywords[key], depth + 1)}" for key in sorted(keywords)]
     return f"{name}({', '.join(inside)})"
+
+
+def _number_type_name(dtype: Any) -> str | None:
+    """Return the name of a dtype such as ``np.float32`` or ``float``; None for any other class."""
+    if isinstance(dtype, np.dtype) or dtype in (bool, int, float):
+        dtype = np.dtype(dtype).type
+    return next((name for name, known in _allowed.NUMBER_TYPES.items() if known is dtype), None)
 
 
 def _joined(items: Any, depth: int) -> str:
@@ -181,7 +192,9 @@ def _read(node: ast.expr) -> Any:
             return word  # as in the parameters of an agent, it needs no quotes
         case ast.Name() | ast.Attribute():
             target = _allowed.named(ast.unparse(node))
-            return _read(ast.Call(node, [], [])) if isinstance(target, type) else target
+            if isinstance(target, type) and target not in _allowed.NUMBER_TYPES.values():
+                return _read(ast.Call(node, [], []))
+            return target
         case ast.Call(ast.Name() | ast.Attribute() as callee, arguments, keywords) if all(k.arg for k in keywords):
             positional = [_read(argument) for argument in arguments]
             return _called(ast.unparse(callee), positional, {str(key.arg): _read(key.value) for key in keywords})
