@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 
 from ...errors import BadParameter
-from ...io.tables.alignment import aligned, index_of, is_default, is_reordering
+from ...io.tables.alignment import aligned, index_of
 from ...io.tables.frames import is_frame, pandas_frame
 from ...numerics.arrays import BoolArray, FloatArray, IntArray
 from ...numerics.sparse_rows import SparseRows, is_scipy
@@ -138,11 +138,6 @@ def _in_log_order(values: Any, log: FixedLog, name: str) -> tuple[Any, list[str]
     if own is None:
         return values, []
     index = log.rows.index if log.index is None else log.index
-    if is_default(index) and is_reordering(own, index):  # the log may have been shuffled likewise, and then reset
-        raise BadParameter(
-            f"{name} has the log's index in another order, and the log's only numbers its rows: match them by index "
-            "with .sort_index(), or by position with .reset_index(drop=True)"
-        )
     matched = aligned(values, index, name, "the log")
     if matched is values:
         return values, []

@@ -39,13 +39,19 @@ def aligned(values: Any, index: Any, name: str, table: str) -> Any:
         table: What messages call the table.
 
     Raises:
-        BadParameter: Both have labels, and a row of the table has no entry, or several.
+        BadParameter: Both have labels, and a row of the table has no entry, or several. Or one has the default index
+            and the other a reordering of it: the first may be the data before a shuffle, or a new frame made after it.
     """
     own = index_of(values)
     if own is None or own.equals(index) or not own.isin(index).any():
         return values
-    if (is_default(own) or is_default(index)) and not is_reordering(own, index):
-        return values
+    if is_default(own) or is_default(index):
+        if not is_reordering(own, index):
+            return values
+        raise BadParameter(
+            f"{name} and {table} have the index 0, 1, 2, ... in different orders, so their rows can be matched in two "
+            "ways: by position, with .reset_index(drop=True) on both, or by index, with .sort_index() on both"
+        )
     remedy = f"give it the index of {table}, or match rows by position with .to_numpy()"
     if not own.is_unique:
         raise BadParameter(f"the index of {name} has {own[own.duplicated()].tolist()[0]!r} several times: {remedy}")

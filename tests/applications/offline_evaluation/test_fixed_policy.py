@@ -210,7 +210,7 @@ def test_arms_names_the_numbers_of_every_form_of_policy():
     log, old = LOG.assign(action=1 * (LOG["action"] == "A")), 1 * (LOG["age"] > 50)
     for policy in (old, pd.get_dummies(old), lambda row: {int(row["age"] > 50): 1.0}):
         assert evaluate_policy(policy, log, arms=[1, 0]).values["ips"].value == ips_of(1 - old, log)
-    with pytest.raises(BadParameter, match="index in another order"):
+    with pytest.raises(BadParameter, match="can be matched in two ways"):
         evaluate_policy(old[::-1], log)
 
 
@@ -240,7 +240,9 @@ def test_a_series_is_matched_to_the_log_by_its_index():
     choices = LOG.apply(by_age, axis=1)
     shuffled = LOG.sample(frac=1, random_state=1)
     right = pytest.approx(ips_of(choices))
-    for policy in (choices, pd.get_dummies(choices), choices[::-1]):
+    with pytest.raises(BadParameter, match="can be matched in two ways"):
+        evaluate_policy(choices, shuffled)
+    for policy in (choices[::-1], pd.get_dummies(choices)[::-1]):
         result = evaluate_policy(policy, shuffled)
         assert result.values["ips"].value == right
         assert "matched to the log by index" in str(result)

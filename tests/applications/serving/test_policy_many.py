@@ -188,6 +188,18 @@ def test_scores_have_the_bits_of_single_requests(name, d):
         assert scores.tolist() == policy._agent._scores[:, 0].tolist()
 
 
+def test_a_default_index_is_not_matched_to_a_shuffled_one():
+    log = pd.DataFrame({"t": [1, 2, 3], "arm": [0, 1, 1], "reward": [0, 1, 1]}, index=[2, 0, 1])
+    new = pd.DataFrame({"age": [0.1, 0.2, 0.3]})
+    problem = Problem(n_arms=2, reward_range=(0, 1), context=Context(n_features=1, per_arm=False))
+    policy = Policy(agent("linucb_disjoint"), problem)
+    with pytest.raises(BadParameter, match=r"arms and contexts .* two ways"):
+        policy.learn(new, log["arm"], log["reward"])
+    policy.act_many(new)
+    with pytest.raises(BadParameter, match=r"rewards and t .* two ways"):
+        policy.update_many(log["t"], pd.Series([0, 1, 1]))
+
+
 def test_series_in_another_order_are_matched_by_their_index():
     log = pd.DataFrame({"t": [1, 2, 3, 4], "arm": [0, 0, 1, 1], "reward": [0, 0, 1, 1]}, index=[7, 5, 3, 1])
     warm, served = (Policy(agent("thompson_beta"), Problem(n_arms=2, reward_range=(0, 1))) for _ in range(2))
