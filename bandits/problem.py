@@ -96,6 +96,7 @@ class Preparation:
         fills: The value that is imputed for a missing number, by column: the mean of the table's numbers.
         hashed: For sparse contexts, the columns that are hashed, each as a "category" or a "text". ``sources`` then has
             only the numbers.
+        omits_zeros: Whether a column that the table lacks is 0 in every row, as in LIBSVM's files.
     """
 
     sources: tuple[Source, ...]
@@ -109,6 +110,7 @@ class Preparation:
     probe: Sequence[float] = ()
     fills: dict[str, float] = field(default_factory=dict)
     hashed: dict[str, str] = field(default_factory=dict)
+    omits_zeros: bool = False
 
     def __call__(self) -> Preparation:
         """Serve as `Problem.preparation`."""

@@ -103,7 +103,7 @@ class Policy(ServedAgent):
         if isinstance(problem, Spec):
             world = problem.build(Streams(seed, MIN_LANES))
             match_contexts(agent, world)
-            stated: Problem = world.problem
+            stated: Problem = world.problem.replace(absent=None)  # each request says which arms are absent
         else:
             stated = problem
         check(agent, stated)
@@ -292,7 +292,8 @@ class Policy(ServedAgent):
         rewards = np.empty(rounds)
         for i in range(rounds):
             context = world.observe(self.t + 1)
-            t, arm = self.act(None if context is None else rescaled(context[..., 0]))
+            absent = () if world.problem.absent is None else world.problem.absent(self.t + 1)[:, 0].tolist()
+            t, arm = self.act(None if context is None else rescaled(context[..., 0]), absent=absent)
             feedback = world.step(t, repeated(arm))
             rewards[i] = feedback.reward[0]
             more = (None if values is None else values[:, 0] for values in (feedback.observations, feedback.costs))
