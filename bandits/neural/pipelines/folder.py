@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from ...errors import in_one_line
+from ...io.model_loading import weights_only
 from ..errors import AdapterError, WeightsNotFound
 
 INDEX = "model_index.json"  # of a pipeline of diffusers; a model of transformers has config.json
@@ -151,7 +152,8 @@ def from_transformers(kind: str, folder: str | Path, **options: Any) -> Any:
 
     load = getattr(transformers, kind).from_pretrained
     try:
-        return load(str(folder), local_files_only=True, trust_remote_code=False, **options)
+        with weights_only():
+            return load(str(folder), local_files_only=True, trust_remote_code=False, **options)
     except ValueError as error:
         if "trust_remote_code" not in str(error):
             raise
@@ -166,13 +168,13 @@ def open_pipeline(kind: str, folder: Path, **options: Any) -> Any:
         import diffusers
 
         load = getattr(diffusers, kind).from_pretrained
-        return load(str(folder), local_files_only=True, variant=variant_in(folder), **options)
+        return load(str(folder), local_files_only=True, trust_remote_code=False, variant=variant_in(folder), **options)
 
 
 @contextmanager
 def loading(what: str) -> Iterator[None]:
-    """Load quietly, and turn whatever the libraries make of files that do not fit together into an `AdapterError`."""
-    with quiet():
+    """Load quietly and safely, and turn whatever the libraries raise into an `AdapterError`."""
+    with quiet(), weights_only():
         try:
             yield
         except Exception as error:

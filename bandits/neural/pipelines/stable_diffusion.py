@@ -120,9 +120,10 @@ def scheduler_in(folder: Path) -> Any:
     import diffusers
 
     kind = settings_of(folder / INDEX)["scheduler"][1]
-    if not hasattr(diffusers, kind):
+    cls = getattr(diffusers, str(kind), None)
+    if not isinstance(cls, type) or not issubclass(cls, diffusers.SchedulerMixin):  # a pipeline would load any part
         raise AdapterError(f"the pipeline at '{folder}' has a scheduler {kind} that diffusers does not know")
-    return getattr(diffusers, kind).from_pretrained(home_of(folder, "scheduler"))
+    return cls.from_pretrained(home_of(folder, "scheduler"))
 
 
 def read_scheduler(scheduler: Any) -> tuple[Schedule, int | None, str]:

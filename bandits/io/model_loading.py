@@ -1,0 +1,30 @@
+"""Safe loading of models: we decide how weights are read, never the folder that holds them.
+
+A saved policy or a run folder can name a model, and the settings in its folder become arguments of the libraries'
+loaders. One of them switches off torch's restricted unpickler, and a pickle of weights can then run any code.
+"""
+
+from __future__ import annotations
+
+import os
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+# torch reads these in every `torch.load`. The first overrules its arguments, and it refuses to have both.
+_FORCE = "TORCH_FORCE_WEIGHTS_ONLY_LOAD"
+_RELAX = "TORCH_FORCE_NO_WEIGHTS_ONLY_LOAD"
+_lock = threading.RLock()  # so that one thread does not restore the variables while another one loads
+
+
+@contextmanager
+def weights_only() -> Iterator[None]:
+    """Let ``torch.load`` read only tensors and plain data, whichever library calls it, and with whatever arguments."""
+    with _lock:
+        before = {name: os.environ.pop(name, None) for name in (_FORCE, _RELAX)}
+        os.environ[_FORCE] = "1"
+        try:
+            yield
+        finally:
+            del os.environ[_FORCE]
+            os.environ.update({name: value for name, value in before.items() if value is not None})
