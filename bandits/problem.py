@@ -39,6 +39,8 @@ class Context:
             round. With ``per_arm``, arms have entries too, and one without any is absent. d is at most 2**32, and that
             large if features have names, which are hashed.
         max_nonzeros: The length m of an environment's sparse contexts. The requests of a `Policy` have any length.
+        shape: The shape of the array whose entries are the d features, in C order and in the user's units, such as
+            (C, H, W) for images. Torch agents get contexts in this shape. None for a plain vector of features.
 
     Example:
         >>> from bandits import Context, Problem
@@ -55,6 +57,7 @@ class Context:
     parameter_norm: float | None = None
     sparse: bool = False
     max_nonzeros: int | None = None
+    shape: tuple[int, ...] | None = None
 
     def n_bytes(self, n_arms: int) -> int:
         """The size of one replication's context."""
@@ -386,8 +389,9 @@ class Problem(Truth, Population, Rewards, Arms):
         noise_sd: Standard deviation of each arm's Gaussian noise, shape (K,); None if it is unknown or not Gaussian.
         context: Shape and bounds of the contexts; None if there are none.
         episode: Episode length of a Markov decision process, in which an action changes the next state. The context is
-            then the state, one of d, as a one-hot vector. The state is reset in the first round of each episode. None
-            if a round does not depend on earlier actions.
+            then the state, one of d, as a one-hot vector. If it has a ``shape``, it is a vector of observations
+            instead, whose last entry is 1 once the episode has ended, and else 0. The state is reset in the first round
+            of each episode. None if a round does not depend on earlier actions.
         horizon: Number of rounds T. Only for agents with ``uses_horizon = True``, else None.
         preparation: Returns how the contexts were made from the columns of a table; None if they are from none.
 

@@ -79,6 +79,8 @@ def contexts_of(rows: Rows, problem: Problem, given: Contexts, expected: int | N
         instead = "the number of requests" if expected is None else "None"
         raise BadParameter(f"the problem has no context: pass {instead} as contexts, got a {type(given).__name__}")
     is_dense = isinstance(given, np.ndarray) and given.dtype != object and not problem.context.sparse
+    if is_dense and not problem.context.per_arm and given.shape[1:] == problem.context.shape:  # such as images
+        given = given.reshape(len(given), problem.context.n_features)
     if is_dense and given.ndim != 2 + problem.context.per_arm:
         axes = str(problem.context.n_features)
         if problem.context.per_arm:

@@ -56,8 +56,12 @@ def context_of(problem: Problem, context: ArrayLike | None) -> FloatArray | None
     if context is None:
         raise BadParameter(f"context must have the shape {shape}, got none")
     features = _floats(context, "context must be an array of numbers")
+    if facts.shape is not None and not facts.per_arm and features.shape != shape:
+        shape = facts.shape  # such as an image
     if features.shape != shape:
         raise BadParameter(f"context must have the shape {shape}, got {features.shape}")
+    if not facts.per_arm:
+        features = features.ravel()
     if not (np.abs(features) <= LARGEST_FEATURE).all():
         raise BadParameter(
             f"context holds NaN or a number beyond {LARGEST_FEATURE:g}: remove that feature, or scale it"

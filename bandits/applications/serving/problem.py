@@ -54,6 +54,8 @@ def described(problem: Problem) -> dict[str, Any]:
         context["features"] = context["features"][..., :1]
     if not context["sparse"]:  # as files have it that know no sparse contexts
         del context["sparse"], context["max_nonzeros"]
+    if context["shape"] is None:
+        del context["shape"]
     table = None
     if problem.preparation is not None and not problem.context.per_arm:
         table = problem.preparation()

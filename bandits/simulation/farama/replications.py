@@ -68,7 +68,7 @@ class Replications:
     def observation_space(self) -> Space[Any]:
         """The state of an MDP, the context, or the constant 0."""
         context = self.problem.context
-        if context is None or self.problem.episode is not None:
+        if context is None or self._has_finite_states():
             return spaces.Discrete(1 if context is None else context.n_features)
         shape = (context.n_features, self.problem.n_arms) if context.per_arm else (context.n_features,)
         return spaces.Box(*(context.feature_range or (-_LARGE, _LARGE)), shape=shape, dtype=np.float64)
@@ -112,9 +112,14 @@ class Replications:
         """The observation of the next round; if there is none, that of the last one."""
         if self.problem.context is None:
             return 0
-        if self.problem.episode is not None:
+        if self._has_finite_states():
             return int(self._context[:, 0].argmax())
         return self._context[..., 0].copy()
+
+    def _has_finite_states(self) -> bool:
+        """Whether the context is the one-hot state of an MDP."""
+        context = self.problem.context
+        return self.problem.episode is not None and context is not None and context.shape is None
 
     def arms_info(self) -> dict[str, Any]:
         """The arms of the next round: ``action_mask`` where they sleep, and ``renewed``, the one that was replaced."""
