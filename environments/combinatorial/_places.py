@@ -10,7 +10,7 @@ from bandits.numerics.streams import Stream, Streams
 from bandits.protocol import Bound, Feedback, FloatArray, IntArray
 
 from .._base import BaseEnvironment
-from ..stochastic._arms import instance
+from ..stochastic._means import build_means
 from ..stochastic.bernoulli import PRIORS, bernoulli_lai_robbins, probabilities
 
 __all__ = [
@@ -44,7 +44,7 @@ def bernoulli_means(
     streams: Streams, means: Sequence[float] | None, n_arms: int | None, prior: str | None, called: str = "means"
 ) -> FloatArray:
     """Probabilities (K, B) from a list, which errors know as ``called``, or from a prior of `bernoulli`."""
-    values = probabilities(instance(streams, PRIORS, means=means, n_arms=n_arms, prior=prior, called=called))
+    values = probabilities(build_means(streams, PRIORS, means=means, n_arms=n_arms, prior=prior, list_name=called))
     return np.ascontiguousarray(np.broadcast_to(values, (len(values), streams.size)))
 
 

@@ -22,7 +22,7 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 from bandits.theory.assortment import best_assortment
 
-from ..stochastic._arms import instance
+from ..stochastic._means import build_means
 from ..stochastic.bernoulli import PRIORS
 from ._places import Lists, at_places, prices_of
 
@@ -54,7 +54,7 @@ class Assortment(Lists):
         n_arms: int | None = None,
         prior: str | None = None,
     ) -> None:
-        values = instance(streams, PRIORS, means=attraction, n_arms=n_arms, prior=prior, called="attraction")
+        values = build_means(streams, PRIORS, means=attraction, n_arms=n_arms, prior=prior, list_name="attraction")
         if not ((values >= 0) & (values <= 1)).all():
             raise ValueError(
                 f"attraction must be from 0 to 1 (the no-purchase option has 1), got {[*(attraction or [])]}"

@@ -4,31 +4,29 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Mapping, Sequence
-from functools import lru_cache
-from typing import Any, Literal
+from typing import Any
 
 import numpy as np
 
-from bandits import checks
-from bandits.errors import BadParameter, did_you_mean
+from bandits.errors import BadParameter
 from bandits.io.tables.files import with_digest
 from bandits.numerics.streams import Streams
 from bandits.protocol import Bound, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 from bandits.simulation.specs import Spec, environment
-from bandits.simulation.values import plain, read_call
 
 from .._base import BaseEnvironment
-from .._reward_tables import checked_interval, reward_columns, reward_range
+from .._reward_tables import reward_columns, reward_range
 from ._arms import lai_robbins_bound
 from ._bounded_gaussians import Clipped, Truncated
-from ._distributions import Distributions, Gamma, Pareto, Poisson, Quantiles, Samples
+from ._distributions import Distributions, Quantiles, Samples
+from ._named_families import Family, build_family
+from ._scipy_texts import format_distribution, parse_distribution
 
 __all__ = ["AnyArms", "register_arms"]
 
-Family = Literal["exponential", "gamma", "poisson", "pareto", "truncated_gaussian", "clipped_gaussian"]
-
-_PARAMETERS = {  # of each way to give the arms
+# The ways to give the arms, each with the optional parameters that go with it
+_PARAMETERS = {
     "exponential": ("means",),
     "gamma": ("means", "shape"),
     "poisson": ("means",),
@@ -41,7 +39,13 @@ _PARAMETERS = {  # of each way to give the arms
 
 
 class _Stationary(BaseEnvironment):
-    """K independent arms with these distributions."""
+    """K independent arms with fixed reward distributions.
+
+    Args:
+        streams: Streams of the batch; rewards come from ``streams.reward``.
+        arms: The distribution of each arm.
+        interval: The range of rewards that agents are told; by default it follows from the distributions.
+    """
 
     def __init__(self, streams: Streams, arms: Distributions, interval: Sequence[float] | None = None) -> None:
         self._arms = arms
@@ -69,9 +73,11 @@ class _Stationary(BaseEnvironment):
 
     def bound(self) -> Bound | None:
         """Lai-Robbins, for agents that know the family: ``sum of gap / KL(arm, best arm)``, times log T."""
-        if (kl := self._arms.divergences(int(self._best[0]))) is None:
+        divergences = self._arms.divergences(int(self._best[0]))
+        if divergences is None:
             return None
-        terms = np.divide(self._gaps, kl, out=np.zeros_like(kl), where=(self._gaps > 0) & (kl > 0))
+        suboptimal = (self._gaps > 0) & (divergences > 0)
+        terms = np.divide(self._gaps, divergences, out=np.zeros_like(divergences), where=suboptimal)
         return lai_robbins_bound(terms[:, None], self.means)
 
 
@@ -115,108 +121,46 @@ class AnyArms(_Stationary):
         digest: str | None = None,
         decimal: str | None = None,
     ) -> None:
-        ways = [str(way) for way in (family, distributions and "distributions", data and "data") if way]
-        if len(ways) != 1 or (family and means is None):
-            raise ValueError("give the arms in one way: family= and means=, or distributions=[...], or data=")
+        way = _choose_way(family, means, distributions, data)
         given = {"means": means, "shape": shape, "minimum": minimum, "sd": sd, "columns": columns, "interval": interval}
-        if unused := [name for name, value in given.items() if value is not None and name not in _PARAMETERS[ways[0]]]:
-            raise ValueError(f"{unused[0]} does not go with {ways[0]}: leave it out")
+        for name, value in given.items():
+            if value is not None and name not in _PARAMETERS[way]:
+                raise ValueError(f"{name} does not go with {way}: leave it out")
+        arms: Distributions
         if family is not None:
-            arms = _named(family, tuple(means or ()), shape, minimum, sd, None if interval is None else tuple(interval))
+            ends = None if interval is None else tuple(interval)
+            arms = build_family(family, tuple(means or ()), shape=shape, minimum=minimum, sd=sd, interval=ends)
             interval = arms.support if isinstance(arms, Truncated | Clipped) else None
         elif data:
-            table, self.note = reward_columns(data, tuple(columns or ()), digest, decimal, np.nan)
-            arms = Samples(table)
+            samples, self.note = reward_columns(data, tuple(columns or ()), digest, decimal, np.nan)
+            arms = Samples(samples)
         else:
-            arms = Quantiles([_from_text(text) for text in distributions or ()])
+            arms = Quantiles([parse_distribution(text) for text in distributions or ()])
         super().__init__(streams, arms, interval)
 
     @staticmethod
     def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
         """Write frozen distributions as text, and fill in the digest of ``data``."""
-        if isinstance(given := parameters.get("distributions"), list | tuple):
-            texts = [one if isinstance(one, str) else _text(one) for one in given]
-            parameters = {**parameters, "distributions": texts}
+        distributions = parameters.get("distributions")
+        if isinstance(distributions, list | tuple):
+            parameters = {**parameters, "distributions": [format_distribution(arm) for arm in distributions]}
         return with_digest(parameters)
 
 
-@lru_cache(maxsize=4)
-def _named(
-    family: Family,
-    listed: tuple[float, ...],
-    shape: float | None,
-    minimum: float | None,
-    sd: float | None,
-    interval: tuple[float, ...] | None,
-) -> Distributions:
-    """The arms of a family, from checked parameters."""
-    means = checks.vector("means", listed)
-    if family.endswith("gaussian"):
-        low, high = checked_interval((0.0, 1.0) if interval is None else interval)
-        sd = _between("sd", 1.0 if sd is None else sd, 1e-6 * (high - low), 1e6 * (high - low))
-        _between("means", means, low - 100.0 * sd, high + 100.0 * sd, ", within 100 sd of the interval")
-        return (Truncated if family == "truncated_gaussian" else Clipped)(means, sd, (low, high))
-    if family == "poisson":
-        return Poisson(_between("means", means, 0.0, 1e9))
-    _between("means", means, 1e-100, 1e100)
-    if family == "exponential":
-        return Gamma(means, 1.0)
-    if family == "gamma":
-        if shape is None:
-            raise ValueError("the family gamma needs its shape, such as shape=2")
-        return Gamma(means, _between("shape", shape, 0.01, 1e12))
-    if shape is None:
-        minimum = _between("minimum", 1.0 if minimum is None else minimum, 0.0, 1e100)
-        return Pareto(_between("means", means, minimum, 1e100, ", above minimum"), minimum, None)
-    if minimum is not None:
-        raise ValueError("Pareto arms with given means share their minimum or their shape: leave one of them out")
-    return Pareto(means, 0.0, _between("shape", shape, 1.0, 1e12, ", or the mean is infinite"))
-
-
-def _between(name: str, values: Any, low: float, high: float, why: str = "") -> Any:
-    """A number or an array, if it lies in (low, high]."""
-    for value in np.atleast_1d(values):
-        if not low < value <= high:
-            raise ValueError(f"{name} must lie in ({low:g}, {high:g}]{why}, got {value:g}")
-    return values
-
-
-def _text(frozen: Any) -> str:
-    """A frozen distribution of `scipy.stats` as text that `_from_text` reads."""
-    kind: Any = getattr(frozen, "dist", None)
-    name = getattr(kind, "name", "")
-    if kind is None or type(getattr(sys.modules.get("scipy.stats"), name, None)) is not type(kind):
-        raise ValueError(
-            f"distributions must be named ones of scipy.stats with their parameters, such as stats.gamma(a=2), got a "
-            f"{type(frozen).__name__}. For other objects, use register_arms(name, distributions)"
-        )
-    names = [*(frozen.dist.shapes or "").replace(",", " ").split(), "loc", "scale"]
-    given = dict(zip(names, frozen.args, strict=False)) | frozen.kwds
-    values = (
-        f"{key}={plain(value)!r}".replace("=inf", "=1e999").replace("=-inf", "=-1e999") for key, value in given.items()
-    )
-    return f"{name}({', '.join(values)})"
-
-
-def _from_text(text: str) -> Any:
-    """The frozen distribution that a text such as "gamma(a=2)" names."""
-    from scipy import stats
-
-    known = {
-        name: kind for name, kind in vars(stats).items() if isinstance(kind, stats.rv_continuous | stats.rv_discrete)
-    }
-    try:
-        name, parameters = read_call(text)
-    except ValueError:
-        raise ValueError(f"a distribution is a name with keywords, such as gamma(a=2), got '{text:.60}'") from None
-    if name not in known:
-        raise ValueError(f"scipy.stats has no distribution '{name}'.{did_you_mean(name, known)}")
-    try:
-        return known[name](**{key: np.asarray(value, dtype=np.float64)[()] for key, value in parameters.items()})
-    except (TypeError, ValueError):
-        others = ["loc", "scale"] if isinstance(known[name], stats.rv_continuous) else ["loc"]
-        takes = ", ".join(filter(None, [known[name].shapes, *others]))
-        raise ValueError(f"{name} takes the numbers {takes}, got '{text:.60}'") from None
+def _choose_way(
+    family: Family | None, means: Sequence[float] | None, distributions: Sequence[str] | None, data: str | None
+) -> str:
+    """Return the one way in which the user gave the arms, as a key of `_PARAMETERS`."""
+    ways: list[str] = []
+    if family:
+        ways.append(family)
+    if distributions:
+        ways.append("distributions")
+    if data:
+        ways.append("data")
+    if len(ways) != 1 or (family and means is None):
+        raise ValueError("give the arms in one way: family= and means=, or distributions=[...], or data=")
+    return ways[0]
 
 
 def register_arms(name: str, distributions: Sequence[Any]) -> Spec:
@@ -243,10 +187,12 @@ def register_arms(name: str, distributions: Sequence[Any]) -> Spec:
     except (TypeError, ValueError) as error:
         raise BadParameter(f"environment '{name}': {error}") from error
 
-    def construct(self: _Stationary, streams: Streams, *, interval: Sequence[float] | None = None) -> None:
-        _Stationary.__init__(self, streams, arms, interval)
+    class RegisteredArms(_Stationary):
+        def __init__(self, streams: Streams, *, interval: Sequence[float] | None = None) -> None:
+            super().__init__(streams, arms, interval)
 
-    caller = sys._getframe(1).f_globals["__name__"]  # workers load that module
-    attributes = {"__init__": construct, "__doc__": f"{name}, a stochastic bandit.", "__module__": caller}
-    register_environment(name)(type(name, (_Stationary,), attributes))
+    RegisteredArms.__name__ = RegisteredArms.__qualname__ = name
+    RegisteredArms.__doc__ = f"{name}, a stochastic bandit."
+    RegisteredArms.__module__ = sys._getframe(1).f_globals["__name__"]  # the caller's module, which workers load
+    register_environment(name)(RegisteredArms)
     return environment(name)

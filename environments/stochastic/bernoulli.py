@@ -11,7 +11,8 @@ from bandits.numerics.streams import Stream, Streams
 from bandits.protocol import Bound, FloatArray, Problem
 from bandits.registry import register_environment
 
-from ._arms import Prior, SteadyArms, instance, is_smooth, lai_robbins_bound, smooth_means, uniform_means
+from ._arms import SteadyArms, lai_robbins_bound
+from ._means import Prior, build_means, draw_smooth_means, draw_uniform_means, is_smooth
 
 __all__ = ["Bernoulli", "bernoulli_lai_robbins"]
 
@@ -27,7 +28,7 @@ def smooth_rates(stream: Stream, n_arms: int, low: float, high: float, length: f
     """Means (K, B) between two numbers, about uniform, that change smoothly from arm to arm."""
     if low > high:
         raise ValueError(f"prior smooth takes the lower rate first, got smooth:{low:g},{high:g},{length:g}")
-    shares = smooth_means(stream, n_arms, length)
+    shares = draw_smooth_means(stream, n_arms, length)
     to_shares(shares)
     return low + (high - low) * shares
 
@@ -40,11 +41,11 @@ def to_shares(normals: FloatArray) -> None:
             normals[k, b] = 1.0 / (1.0 + exp(-1.702 * normals[k, b]))
 
 
-PRIORS: dict[str, Prior] = {
-    "uniform": (uniform_means, (0.0, 1.0)),
-    "beta": (beta_means, (1.0, 1.0)),
-    "smooth": (smooth_rates, (0.0, 1.0, 0.2)),
-    "jeffreys": (lambda stream, n_arms: beta_means(stream, n_arms, 0.5, 0.5), ()),
+PRIORS = {
+    "uniform": Prior(draw_uniform_means, (0.0, 1.0)),
+    "beta": Prior(beta_means, (1.0, 1.0)),
+    "smooth": Prior(smooth_rates, (0.0, 1.0, 0.2)),
+    "jeffreys": Prior(lambda stream, n_arms: beta_means(stream, n_arms, 0.5, 0.5), ()),
 }
 
 
@@ -75,7 +76,7 @@ class Bernoulli(SteadyArms):
         prior: str | None = None,
     ) -> None:
         values = probabilities(
-            instance(streams, PRIORS, means=means, n_arms=n_arms, best=best, gap=gap, prior=prior, gaps=True)
+            build_means(streams, PRIORS, means=means, n_arms=n_arms, best=best, gap=gap, prior=prior, takes_gap=True)
         )
         super().__init__(streams, values, None)
         self._smooth = is_smooth(prior)

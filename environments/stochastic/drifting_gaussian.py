@@ -17,7 +17,8 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
 from bandits.registry import register_environment
 
-from ._arms import Arms, instance
+from ._arms import Arms
+from ._means import build_means
 from .gaussian import PRIORS, noise_levels
 
 __all__ = ["DriftingGaussian"]
@@ -52,7 +53,7 @@ class DriftingGaussian(Arms):
         if means is None:
             n_arms = 10 if n_arms is None else n_arms
             prior = prior or "normal:0,0"
-        start = instance(streams, PRIORS, means=means, n_arms=n_arms, prior=prior)
+        start = build_means(streams, PRIORS, means=means, n_arms=n_arms, prior=prior)
         levels = noise_levels(sd, len(start))
         self._stream = streams.instance
         self._volatility = volatility

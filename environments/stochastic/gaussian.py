@@ -10,15 +10,16 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Bound, FloatArray, Problem
 from bandits.registry import register_environment
 
-from ._arms import Prior, SteadyArms, instance, is_smooth, lai_robbins_bound, smooth_means, uniform_means
+from ._arms import SteadyArms, lai_robbins_bound
+from ._means import Prior, build_means, draw_smooth_means, draw_uniform_means, is_smooth
 
 __all__ = ["Gaussian", "gaussian_lai_robbins"]
 
 
-PRIORS: dict[str, Prior] = {
-    "normal": (lambda stream, n_arms, mean, sd: mean + sd * stream.normals(0, n_arms), (0.0, 1.0)),
-    "uniform": (uniform_means, (0.0, 1.0)),
-    "smooth": (smooth_means, (0.2,)),
+PRIORS = {
+    "normal": Prior(lambda stream, n_arms, mean, sd: mean + sd * stream.normals(0, n_arms), (0.0, 1.0)),
+    "uniform": Prior(draw_uniform_means, (0.0, 1.0)),
+    "smooth": Prior(draw_smooth_means, (0.2,)),
 }
 
 
@@ -49,7 +50,9 @@ class Gaussian(SteadyArms):
         gap: float | None = None,
         prior: str | None = None,
     ) -> None:
-        values = instance(streams, PRIORS, means=means, n_arms=n_arms, best=best, gap=gap, prior=prior, gaps=True)
+        values = build_means(
+            streams, PRIORS, means=means, n_arms=n_arms, best=best, gap=gap, prior=prior, takes_gap=True
+        )
         self._levels = noise_levels(sd, values.shape[0])
         super().__init__(streams, values, self._levels)
         self._smooth = is_smooth(prior)

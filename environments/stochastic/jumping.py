@@ -13,7 +13,8 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
 from bandits.registry import register_environment
 
-from ._arms import Arms, uniform_means
+from ._arms import Arms
+from ._means import draw_uniform_means
 
 __all__ = ["Jumping"]
 
@@ -44,7 +45,7 @@ class Jumping(Arms):
         self._drawn = streams.instance
         self._range = (low, high)
         self._chance = 1.0 / every
-        super().__init__(streams, uniform_means(streams.instance, n_arms, low, high), None)
+        super().__init__(streams, draw_uniform_means(streams.instance, n_arms, low, high), None)
         self.problem = Problem(n_arms=n_arms, reward_range=(0.0, 1.0))
 
     def observe(self, t: int) -> None:

@@ -6,7 +6,7 @@ import pytest
 
 from bandits import Streams
 from bandits.environments.stochastic import bernoulli, gaussian
-from bandits.environments.stochastic._arms import instance
+from bandits.environments.stochastic._means import build_means
 
 
 @pytest.mark.parametrize(
@@ -19,7 +19,7 @@ from bandits.environments.stochastic._arms import instance
     ],
 )
 def test_means_have_the_prior_s_mean_and_deviation(priors, prior, mean, sd):
-    means = instance(Streams(3, 4000), priors, means=None, n_arms=5, best=None, gap=None, prior=prior)
+    means = build_means(Streams(3, 4000), priors, means=None, n_arms=5, best=None, gap=None, prior=prior)
     assert means.shape == (5, 4000)
     assert means.mean() == pytest.approx(mean, abs=4 * sd / 20_000**0.5)
     assert means.std() == pytest.approx(sd, rel=0.03)
