@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import os
+import warnings
 from collections.abc import Collection, Mapping, Sequence, Sized
 from dataclasses import replace
 from itertools import chain
@@ -53,9 +54,9 @@ def resolve(parameters: Mapping[str, Any], meanings: Collection[str] = tuple(_ME
         plain["means"] = read_values(plain["means"], "means")
     means = plain.get("means")
     n_arms = len(means) if isinstance(means, Sized) else plain.get("n_arms")
-    if isinstance(means, str) or not isinstance(n_arms, Real | None):
+    if isinstance(means, str) or not (n_arms is None or _is_whole(n_arms)):
         return plain  # the check of types refuses it
-    arms = Nodes("graph", "arm", MAX_ARMS, None if n_arms is None else int(float(n_arms)))
+    arms = Nodes("graph", "arm", MAX_ARMS, None if n_arms is None else int(n_arms))
     arms.check_size(arms.n or 0)
     names = given_names(plain.get("arm_names"), arms)
     if names is not None:
@@ -190,6 +191,12 @@ def _with_graph(parameters: dict[str, Any], graph: Graph, meanings: Collection[s
         raise ValueError(
             f"only {len(looped)} of the {graph.n} arms have a self-loop in the adjacency matrix. Pass self_loops=True "
             "if every arm observes itself, or self_loops=False if only these do."
+        )
+    if self_loops is None and graph.form == "matrix" and graph.directed and not looped:
+        warnings.warn(
+            "the directed adjacency matrix has no self-loops, and one was added at every arm. Pass self_loops=True to "
+            "confirm that, or self_loops=False if no arm observes itself.",
+            stacklevel=2,
         )
     weights = parameters.pop("weights", None)
     _check_meaning(graph, weights, meanings)

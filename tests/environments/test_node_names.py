@@ -62,6 +62,7 @@ def test_means_by_name_from_a_file_or_an_override_and_an_arm_without_edges(tmp_p
     assert arcs(spec) == arcs(declared(graph=EDGES).with_parameters(means=MEANS)) == both_ways(SEEN)
 
 
+@pytest.mark.filterwarnings("ignore:.*has no self-loops")
 @pytest.mark.parametrize("how", [{}, {"margins": True}])
 def test_a_crosstab_is_read_by_its_labels(how):
     edges = pd.DataFrame(EDGES, columns=["source", "target"])

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import warnings
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -74,7 +74,8 @@ def of_konect(table: Cells, nodes: Nodes, *, weighted: bool) -> Graph:
     kind = table.comments[0].lstrip("% \t").split()[0]
     lines = table.lines
     if kind == "bip":  # each side numbers its own nodes
-        lines = [(r, [f"left {row[0]}", f"right {row[1]}", *row[2:]]) for r, row in lines]
+        sides = zip(lines, _labels(table.name, lines, 0), _labels(table.name, lines, 1), strict=True)
+        lines = [(r, [f"left {left}", f"right {right}", *row[2:]]) for (r, row), left, right in sides]
     graph = of_edge_table(table._replace(lines=lines, comments=()), nodes, weighted=weighted)
     graph = replace(graph, directed=kind == "asym")
     if kind == "bip":
@@ -103,7 +104,7 @@ def _labels(name: str, lines: Sequence[Line], column: int) -> list[str]:
                 f"{name}: row {lines[cells.index(cell)][0]}, column {column + 1} is empty, expected a node"
             )
         if cell.isdecimal():
-            plain[cell] = str(int(cell))
+            plain[cell] = cell.lstrip("0") or "0"
         elif "." in cell and weight_of(cell).is_integer():
             plain[cell] = label_of(float(cell))
         else:
@@ -179,14 +180,14 @@ def counted_nodes(table: Cells, nodes: Nodes) -> tuple[str, ...] | None:
     if not table.in_file or table.header is not None or len(table.lines) < 2:
         return None
     counts = [label_of(cell) for cell in table.lines[0][1]]
-    if len(counts) > 3 or not all(map(str.isdecimal, counts)):
+    if len(counts) > 3 or not _are_counts(counts):
         return None
     n = int(counts[0])
     n_edges = len(table.lines) - 1
     if counts[1:] not in ([], [str(n_edges)], [str(n), str(n_edges)]) or nodes.n not in (None, n):
         return None
     ends = {label_of(cell) for _, row in table.lines[1:] for cell in row[:2]}
-    if not all(map(str.isdecimal, ends)) or any(len(row) not in (2, 3) for _, row in table.lines[1:]):
+    if not _are_counts(ends) or any(len(row) not in (2, 3) for _, row in table.lines[1:]):
         return None
     last = max(map(int, ends))
     first = int(last == n)
@@ -194,6 +195,10 @@ def counted_nodes(table: Cells, nodes: Nodes) -> tuple[str, ...] | None:
         return None
     nodes.check_size(n)
     return numbered(n, first)
+
+
+def _are_counts(labels: Collection[str]) -> bool:
+    return are_whole(labels) and all(map(str.isdecimal, labels))
 
 
 def _without_counts(table: Cells, nodes: Nodes) -> tuple[list[Line], tuple[str, ...] | None]:

@@ -1,4 +1,4 @@
-"""Graph formats, detected by content and parsed by networkx or SciPy: GML, GraphML, GEXF, Pajek and Matrix Market."""
+"""Graph formats, detected by content: Matrix Market, and through networkx GML, GraphML, GEXF and Pajek."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ import numpy as np
 
 from ..tables.text_encodings import in_utf8
 from .archives import check_edges
-from .graph import Graph, Nodes, label_of, numbered, of_labelled_edges, of_matrix, weight_of
+from .graph import Graph, Nodes, label_of, numbered, of_labelled_edges, weight_of
+from .matrix_market import BANNER, parse_matrix_market
 
 _START = 1 << 14  # bytes that show the format
-_MATRIX_MARKET = re.compile(rb"\s*%+ ?MatrixMarket", re.IGNORECASE)
 _GML = re.compile(r"^\s*graph\s*\[", re.MULTILINE)
 _PAJEK = re.compile(r"^\*vertices\s+(\d+)", re.IGNORECASE | re.MULTILINE)
 _OTHERS = {  # formats that are recognised only to say how they are converted
@@ -45,8 +45,8 @@ def of_networkx(graph: Any, nodes: Nodes) -> Graph:
 def parse_graph(content: bytes, nodes: Nodes) -> Graph | None:
     """Parse a file in one of the graph formats; None if it is in none of them, and so may be a table."""
     start = content[:_START].decode(errors="replace").removeprefix("\ufeff")
-    if _MATRIX_MARKET.match(content):
-        return _matrix_market(content, nodes)
+    if BANNER.match(content):
+        return parse_matrix_market(content, nodes)
     if re.search(r"<(graphml|gexf)\b", start):
         return _xml(content, nodes, is_gexf="<gexf" in start)
     if _GML.search(start):
@@ -57,16 +57,6 @@ def parse_graph(content: bytes, nodes: Nodes) -> Graph | None:
         if re.match(mark, start):
             raise ValueError(f"it is {advice}")
     return None
-
-
-def _matrix_market(content: bytes, nodes: Nodes) -> Graph:
-    from scipy.io import mminfo, mmread
-
-    content = _MATRIX_MARKET.sub(b"%%MatrixMarket", content, count=1)  # some collections write a single %
-    n_rows, _, n_entries, *_ = mminfo(io.BytesIO(content))
-    nodes.check_size(n_rows)
-    check_edges(n_entries)
-    return of_matrix(mmread(io.BytesIO(content)), nodes, numbered(n_rows, first=1))
 
 
 def _xml(content: bytes, nodes: Nodes, *, is_gexf: bool) -> Graph:

@@ -15,7 +15,7 @@ import numpy as np
 
 from ...errors import in_one_line
 from ..tables.files import is_file
-from ..tables.matrices import Cells, cells_of, is_text, square_matrix
+from ..tables.matrices import Cells, cells_of, is_text, is_word, square_matrix
 from .archives import check_edges, graph_content
 from .edge_lists import counted_nodes, end_columns, is_konect, of_edge_table, of_konect
 from .formats import is_graph_object, of_networkx, parse_graph
@@ -118,7 +118,7 @@ def _of_table(table: Cells, nodes: Nodes, *, weighted: bool) -> Graph:
     """Read a table as an adjacency matrix, in which 0 or an empty cell is no edge, or as an edge list."""
     if is_konect(table.comments):
         return of_konect(table, nodes, weighted=weighted)
-    if is_edge_list(table, nodes):
+    if is_edge_list(table, nodes) or (not weighted and _has_further_columns(table)):
         return of_edge_table(table, nodes, weighted=weighted)
     matrix = square_matrix(table)
     rows = matrix.rows
@@ -140,6 +140,19 @@ def _lists_pairs(table: Cells) -> bool:
     if any(len(row) not in widths for _, row in table.lines):
         return False
     return all(label_of(cell).isdecimal() for _, row in table.lines for cell in row[:2])
+
+
+def _has_further_columns(table: Cells) -> bool:
+    """Whether two columns of numbered nodes are followed by others, such as dates, and it is no damaged matrix."""
+    rows = [[label_of(cell) for cell in row] for _, row in table.lines]
+    if table.labels_nodes:
+        return False
+    if not rows or not all(len(row) > 2 and row[0].isdecimal() and row[1].isdecimal() for row in rows):
+        return False
+    if any(is_word(cell) for cell in rows[0][2:]):
+        return True
+    is_long = len(rows) > max(map(len, rows)) + 1  # a matrix that was cut off has fewer rows than columns
+    return is_long and bool({cell for row in rows for cell in row[:2]} - {"0", "1"})
 
 
 def _is_matrix(rows: Rows, nodes: Nodes) -> bool:

@@ -31,6 +31,9 @@ def table_in(content: bytes, path: str) -> Cells:
     content = comment.sub(b"", content)  # empty lines stay, so that messages have the right row numbers
     if _NETWORKX_EDGE.match(content):
         return of_networkx_lines(content.decode().splitlines(), comments, path)
+    if is_konect(comments):  # its format fixes the separator, so a damaged line cannot mislead the search for one
+        lines = [(r, line.split()) for r, line in enumerate(content.decode().splitlines(), start=1) if line.strip()]
+        return Cells(path, lines, in_file=True, comments=comments)
     if _NUMBERS_AND_BLANKS.fullmatch(content) and re.search(rb"\d +\d|\d \r?\n", content):  # spaces, and maybe tabs
         content = content.replace(b"\t", b" ")
     return file_cells(content, path, skip_comments=False)._replace(comments=comments)
