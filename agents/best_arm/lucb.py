@@ -23,7 +23,7 @@ References:
 from __future__ import annotations
 
 import math
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -37,6 +37,14 @@ from ..stochastic.kl_ucb import kl_ucb_index
 from ._identify import FixedConfidence, Threshold, leader_of, practical_evidence, samples_so_far
 
 __all__ = ["KLLUCB", "LUCB"]
+
+
+class Rule(NamedTuple):
+    """The stopping rule: the error probability, the PAC tolerance, and whether the threshold is the practical one."""
+
+    delta: float
+    epsilon: float
+    practical: bool
 
 
 @kernel
@@ -66,18 +74,24 @@ def complete(pulls: FloatArray, b: int, played: int, pair: IntArray) -> bool:
 
 @kernel
 def choose_pair(
-    mean: FloatArray, pulls: FloatArray, steps: FloatArray, delta: float, practical: bool, scale: float, epsilon: float,
-    action: IntArray, pair: IntArray, answer: IntArray,
-) -> None:  # fmt: skip  # arguments in rows that belong together
+    mean: FloatArray,
+    pulls: FloatArray,
+    steps: FloatArray,
+    rule: Rule,
+    scale: float,
+    action: IntArray,
+    pair: IntArray,
+    answer: IntArray,
+) -> None:
     """Choose the next pair of LUCB, or answer, where the last one is complete."""
-    factor = 1.25 * mean.shape[0] / delta
+    factor = 1.25 * mean.shape[0] / rule.delta
     for b in range(answer.size):
         if answer[b] >= 0 or not complete(pulls, b, action[b], pair):
             continue
         steps[b] += 1.0
         t = steps[b]
         proved = log(factor * t * t * t * t)
-        evidence = practical_evidence(samples_so_far(pulls, b), delta) if practical else proved
+        evidence = practical_evidence(samples_so_far(pulls, b), rule.delta) if rule.practical else proved
         spread = scale * np.sqrt(0.5 * evidence)
         best = leader_of(mean, b)
         rival = -1
@@ -88,7 +102,7 @@ def choose_pair(
                 rival, top = k, bound
         pair[0, b] = best
         pair[1, b] = rival
-        answer[b] = best if top - mean[best, b] + spread / np.sqrt(pulls[best, b]) < epsilon else -1
+        answer[b] = best if top - mean[best, b] + spread / np.sqrt(pulls[best, b]) < rule.epsilon else -1
 
 
 @inline
@@ -102,19 +116,26 @@ def bounds(mean: float, pulls: float, evidence: float, sd: float) -> tuple[float
 
 @kernel
 def choose_pair_by_bounds(
-    mean: FloatArray, pulls: FloatArray, delta: float, practical: bool, sd: float, lower: FloatArray, upper: FloatArray,
-    epsilon: float, action: IntArray, pair: IntArray, answer: IntArray,
-) -> None:  # fmt: skip  # arguments in rows that belong together
+    mean: FloatArray,
+    pulls: FloatArray,
+    rule: Rule,
+    sd: float,
+    lower: FloatArray,
+    upper: FloatArray,
+    action: IntArray,
+    pair: IntArray,
+    answer: IntArray,
+) -> None:
     """Choose the pair from each arm's bounds: proved ones change where it is played, the others with every sample."""
-    factor = math.pi**2 / 6.0 * mean.shape[0] / delta
+    factor = math.pi**2 / 6.0 * mean.shape[0] / rule.delta
     for b in range(answer.size):
-        if not practical:
+        if not rule.practical:
             a = unsigned(action[b])
             lower[a, b], upper[a, b] = bounds(mean[a, b], pulls[a, b], log(factor * pulls[a, b] * pulls[a, b]), sd)
         if answer[b] >= 0 or not complete(pulls, b, action[b], pair):
             continue
-        if practical:
-            evidence = practical_evidence(samples_so_far(pulls, b), delta)
+        if rule.practical:
+            evidence = practical_evidence(samples_so_far(pulls, b), rule.delta)
             for k in range(mean.shape[0]):
                 lower[k, b], upper[k, b] = bounds(mean[k, b], pulls[k, b], evidence, sd)
         best = leader_of(mean, b)
@@ -123,7 +144,7 @@ def choose_pair_by_bounds(
             rival = k if k != best and (rival < 0 or upper[k, b] > upper[rival, b]) else rival
         pair[0, b] = best
         pair[1, b] = rival
-        answer[b] = best if upper[rival, b] - lower[best, b] < epsilon else -1
+        answer[b] = best if upper[rival, b] - lower[best, b] < rule.epsilon else -1
 
 
 @register_agent("lucb", source="Kalyanakrishnan et al. (2012), Sect. 3")
@@ -160,10 +181,12 @@ class LUCB(FixedConfidence):
 
     def step(self, action: IntArray) -> None:
         """Choose the next pairs, or answer."""
-        practical = self.threshold == "practical"
         scale = 2.0 * self._sd or 1.0
-        state = self.mean, self.pulls, self.steps, self.delta, practical, scale, self.epsilon
-        choose_pair(*state, action, self.pair, self.recommended)
+        choose_pair(self.mean, self.pulls, self.steps, self._rule, scale, action, self.pair, self.recommended)
+
+    @property
+    def _rule(self) -> Rule:
+        return Rule(delta=self.delta, epsilon=self.epsilon, practical=self.threshold == "practical")
 
 
 @register_agent("kl_lucb", source="Kaufmann and Kalyanakrishnan (2013), Sect. 3; threshold of this project")
@@ -176,6 +199,6 @@ class KLLUCB(LUCB):
         self.upper = np.ones_like(self.mean)
 
     def step(self, action: IntArray) -> None:
-        practical = self.threshold == "practical"
-        state = self.mean, self.pulls, self.delta, practical, self._sd, self.lower, self.upper, self.epsilon
-        choose_pair_by_bounds(*state, action, self.pair, self.recommended)
+        choose_pair_by_bounds(
+            self.mean, self.pulls, self._rule, self._sd, self.lower, self.upper, action, self.pair, self.recommended
+        )

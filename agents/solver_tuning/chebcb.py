@@ -41,7 +41,7 @@ References:
 
 from __future__ import annotations
 
-from typing import Any, Literal
+from typing import Any, Literal, NamedTuple
 
 import numpy as np
 
@@ -58,6 +58,31 @@ from ..contextual.squarecb import inverse_gap_weights
 from ._least_squares import in_box, least_norm, residual_sum
 
 __all__ = ["ChebCB"]
+
+
+class Settings(NamedTuple):
+    """The constants of `learn`.
+
+    Attributes:
+        width: Length of the interval of contexts.
+        logs: ``1 + log m`` and ``pi + 2 / pi log(2 m + 1)``.
+        from_zero, as_code: Whether the least cost is 0, and whether the residual is that of the authors' code.
+    """
+
+    width: float
+    logs: FloatArray
+    from_zero: bool
+    as_code: bool
+
+
+class Fits(NamedTuple):
+    """The regression of each arm: its normal equations (see `absorb`), theta (K, m, B) and residual (K, B)."""
+
+    gram: FloatArray
+    moment: FloatArray
+    sums: FloatArray
+    theta: FloatArray
+    residual: FloatArray
 
 
 @kernel
@@ -111,54 +136,49 @@ def refit(
 def learn(
     action: IntArray,
     cost: FloatArray,
-    width: float,
-    logs: FloatArray,
-    from_zero: bool,
-    as_code: bool,
+    settings: Settings,
     prediction: FloatArray,
-    gram: FloatArray,
-    moment: FloatArray,
-    sums: FloatArray,
-    theta: FloatArray,
-    residual: FloatArray,
+    fits: Fits,
     state: FloatArray,
     eta: FloatArray,
     t: int,
 ) -> None:
-    """Update scale, theta and eta after round t; ``logs`` is (1 + log m, pi + 2 / pi log(2 m + 1)).
+    """Update scale, theta and eta after round t.
 
     ``state`` (7, B): largest and least cost, scale, residual of the last fit, and the sums of prediction^2, prediction
-    cost and cost^2 over the rounds. ``residual`` (K, B) has every arm's.
+    cost and cost^2 over the rounds.
     """
-    n_arms, m = theta.shape[0], theta.shape[1]
+    n_arms, m = fits.theta.shape[0], fits.theta.shape[1]
     bound = np.empty(m)
     for b in range(action.size):
         largest = max(state[0, b], cost[b])
         least = min(state[1, b], cost[b])
         state[0, b] = largest
         state[1, b] = least
-        slope = (largest - (0.0 if from_zero else least)) / width
-        ratio = 2.0 + 4.0 * width * (slope / largest) * logs[0]
+        slope = (largest - (0.0 if settings.from_zero else least)) / settings.width
+        ratio = 2.0 + 4.0 * settings.width * (slope / largest) * settings.logs[0]
         scale = largest * ratio
         for j in range(m):
-            bound[j] = 1.0 / ratio if j == 0 else 2.0 * width * slope / scale / j
+            bound[j] = 1.0 / ratio if j == 0 else 2.0 * settings.width * slope / scale / j
         for k in range(n_arms):
-            if (k == action[b] or scale != state[2, b]) and sums[k, 0, b] > 0.0:
-                left, outside = refit(gram[k, :, :, b], moment[k, :, b], sums[k, 1, b], scale, bound, theta[k, :, b])
-                residual[k, b] = left
+            if (k == action[b] or scale != state[2, b]) and fits.sums[k, 0, b] > 0.0:
+                left, outside = refit(
+                    fits.gram[k, :, :, b], fits.moment[k, :, b], fits.sums[k, 1, b], scale, bound, fits.theta[k, :, b]
+                )
+                fits.residual[k, b] = left
                 state[3, b] = left if outside else 0.0
         state[2, b] = scale
         y = prediction[action[b], b]
-        target = cost[b] if as_code else cost[b] - 1.0
+        target = cost[b] if settings.as_code else cost[b] - 1.0
         state[4, b] += y * y
         state[5, b] += y * target
         state[6, b] += target * target
         fitted = state[3, b]
-        if not as_code:
+        if not settings.as_code:
             fitted = 0.0
             for k in range(n_arms):
-                fitted += residual[k, b]
-        alpha = logs[1] / (2.0 * scale * (m + 1)) * width * slope
+                fitted += fits.residual[k, b]
+        alpha = settings.logs[1] / (2.0 * scale * (m + 1)) * settings.width * slope
         rest = state[4, b] - 2.0 * state[5, b] / scale + state[6, b] / (scale * scale) - fitted
         rest += 2.0 * alpha * alpha * t
         eta[b] = 2.0 * t * np.sqrt(n_arms * t / (rest if rest > 1e-12 else 1e-12))
@@ -226,6 +246,8 @@ class ChebCB(ScorePolicy):
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         cost = 1.0 + self._top - feedback.reward
         absorb(action, cost, self._features, self.gram, self.moment, self.sums)
-        settings = self._high - self._low, self._logs, self._from_zero, self._as_code
-        fits = self.gram, self.moment, self.sums, self.theta, self.residual
-        learn(action, cost, *settings, self._prediction, *fits, self.state, self.eta, t)
+        settings = Settings(
+            width=self._high - self._low, logs=self._logs, from_zero=self._from_zero, as_code=self._as_code
+        )
+        fits = Fits(gram=self.gram, moment=self.moment, sums=self.sums, theta=self.theta, residual=self.residual)
+        learn(action, cost, settings, self._prediction, fits, self.state, self.eta, t)

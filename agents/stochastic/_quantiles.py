@@ -193,15 +193,46 @@ def beta_upper_quantile(a: float, b: float, level: float, normal: float) -> tupl
     return x, anchor, slope
 
 
+# The rational approximations of [3], for the centre, the tail and the far tail: numerator and denominator, each from
+# the coefficient of x^7 down
+_CENTRE = (
+    (
+        2.5090809287301226727e3, 3.3430575583588128105e4, 6.7265770927008700853e4, 4.5921953931549871457e4,
+        1.3731693765509461125e4, 1.9715909503065514427e3, 1.3314166789178437745e2, 3.3871328727963666080e0,
+    ),
+    (
+        5.2264952788528545610e3, 2.8729085735721942674e4, 3.9307895800092710610e4, 2.1213794301586595867e4,
+        5.3941960214247511077e3, 6.8718700749205790830e2, 4.2313330701600911252e1, 1.0,
+    ),
+)  # fmt: skip  # four coefficients in a row
+_TAIL = (
+    (
+        7.74545014278341407640e-4, 2.27238449892691845833e-2, 2.41780725177450611770e-1, 1.27045825245236838258e0,
+        3.64784832476320460504e0, 5.76949722146069140550e0, 4.63033784615654529590e0, 1.42343711074968357734e0,
+    ),
+    (
+        1.05075007164441684324e-9, 5.47593808499534494600e-4, 1.51986665636164571966e-2, 1.48103976427480074590e-1,
+        6.89767334985100004550e-1, 1.67638483018380384940e0, 2.05319162663775882187e0, 1.0,
+    ),
+)  # fmt: skip  # four coefficients in a row
+_FAR_TAIL = (
+    (
+        2.01033439929228813265e-7, 2.71155556874348757815e-5, 1.24266094738807843860e-3, 2.65321895265761230930e-2,
+        2.96560571828504891230e-1, 1.78482653991729133580e0, 5.46378491116411436990e0, 6.65790464350110377720e0,
+    ),
+    (
+        2.04426310338993978564e-15, 1.42151175831644588870e-7, 1.84631831751005468180e-5, 7.86869131145613259100e-4,
+        1.48753612908506148525e-2, 1.36929880922735805310e-1, 5.99832206555887937690e-1, 1.0,
+    ),
+)  # fmt: skip  # four coefficients in a row
+
+
 @inline
-def _ratio(
-    x: float,
-    a7: float, a6: float, a5: float, a4: float, a3: float, a2: float, a1: float, a0: float,
-    b7: float, b6: float, b5: float, b4: float, b3: float, b2: float, b1: float,
-) -> float:  # fmt: skip  # coefficients and arguments in rows that can be compared
-    """Ratio of two polynomials of degree 7; the second one ends in 1."""
-    above = ((((((a7 * x + a6) * x + a5) * x + a4) * x + a3) * x + a2) * x + a1) * x + a0
-    below = ((((((b7 * x + b6) * x + b5) * x + b4) * x + b3) * x + b2) * x + b1) * x + 1.0
+def _ratio(x: float, polynomials: tuple[tuple[float, ...], tuple[float, ...]]) -> float:
+    """Evaluate a ratio of two polynomials of degree 7 by Horner's rule."""
+    a, b = polynomials
+    above = ((((((a[0] * x + a[1]) * x + a[2]) * x + a[3]) * x + a[4]) * x + a[5]) * x + a[6]) * x + a[7]
+    below = ((((((b[0] * x + b[1]) * x + b[2]) * x + b[3]) * x + b[4]) * x + b[5]) * x + b[6]) * x + b[7]
     return above / below
 
 
@@ -210,29 +241,7 @@ def normal_upper_quantile(level: float) -> float:
     """The z with P(Z > z) = exp(-level) for standard normal Z and a level above 0, by [3]; relative error 1e-15."""
     q = 0.5 - exp(-level)
     if -0.425 <= q <= 0.425:
-        return q * _ratio(
-            0.180625 - q * q,
-            2.5090809287301226727e3, 3.3430575583588128105e4, 6.7265770927008700853e4, 4.5921953931549871457e4,
-            1.3731693765509461125e4, 1.9715909503065514427e3, 1.3314166789178437745e2, 3.3871328727963666080e0,
-            5.2264952788528545610e3, 2.8729085735721942674e4, 3.9307895800092710610e4, 2.1213794301586595867e4,
-            5.3941960214247511077e3, 6.8718700749205790830e2, 4.2313330701600911252e1,
-        )  # fmt: skip  # coefficients and arguments in rows that can be compared
+        return q * _ratio(0.180625 - q * q, _CENTRE)
     r = np.sqrt(level if q > 0.0 else -log(1.0 - exp(-level)))
-    if r <= 5.0:
-        z = _ratio(
-            r - 1.6,
-            7.74545014278341407640e-4, 2.27238449892691845833e-2, 2.41780725177450611770e-1, 1.27045825245236838258e0,
-            3.64784832476320460504e0, 5.76949722146069140550e0, 4.63033784615654529590e0, 1.42343711074968357734e0,
-            1.05075007164441684324e-9, 5.47593808499534494600e-4, 1.51986665636164571966e-2,
-            1.48103976427480074590e-1, 6.89767334985100004550e-1, 1.67638483018380384940e0, 2.05319162663775882187e0,
-        )  # fmt: skip  # coefficients and arguments in rows that can be compared
-    else:
-        z = _ratio(
-            r - 5.0,
-            2.01033439929228813265e-7, 2.71155556874348757815e-5, 1.24266094738807843860e-3,
-            2.65321895265761230930e-2, 2.96560571828504891230e-1, 1.78482653991729133580e0, 5.46378491116411436990e0,
-            6.65790464350110377720e0, 2.04426310338993978564e-15, 1.42151175831644588870e-7,
-            1.84631831751005468180e-5, 7.86869131145613259100e-4, 1.48753612908506148525e-2,
-            1.36929880922735805310e-1, 5.99832206555887937690e-1,
-        )  # fmt: skip  # coefficients and arguments in rows that can be compared
+    z = _ratio(r - 1.6, _TAIL) if r <= 5.0 else _ratio(r - 5.0, _FAR_TAIL)
     return z if q > 0.0 else -z

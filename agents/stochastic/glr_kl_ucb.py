@@ -31,7 +31,7 @@ References:
 from __future__ import annotations
 
 import math
-from typing import Any, Literal
+from typing import Any, Literal, NamedTuple
 
 import numpy as np
 
@@ -55,6 +55,24 @@ _SPLITS = 128
 Budget = Literal["paper", "code", "thesis"]
 # The weights of log(n) and of log(log(n))
 _BUDGETS: dict[Budget, tuple[float, float]] = {"paper": (1.0, 3.0), "code": (1.0, 0.0), "thesis": (3.0, 0.0)}
+
+
+class Detector(NamedTuple):
+    """The state and the settings of the change point test, for kernels.
+
+    Attributes:
+        sums, step: ``sums[a, j, b]`` is the sum of arm a's first ``(j + 1) step[a, b]`` rewards since it was forgotten.
+        forgotten: Round in which each arm was forgotten, (K, B).
+        every, log_delta: Rewards of an arm per test, and the logarithm of the probability of a false alarm.
+        everywhere: Whether a change of one arm makes the agent forget all.
+    """
+
+    sums: FloatArray
+    step: IntArray
+    forgotten: IntArray
+    every: int
+    log_delta: float
+    everywhere: bool
 
 
 @inline
@@ -149,13 +167,19 @@ def has_changed(sums: FloatArray, step: int, a: int, b: int, total: float, n: fl
 
 @kernel
 def learn(
-    mean: FloatArray, pulls: FloatArray, reward_sum: FloatArray, forgotten: IntArray, sums: FloatArray, step: IntArray,
-    known: Unnamed, every: int, log_delta: float, everywhere: bool, t: int, action: IntArray, reward: FloatArray,
+    mean: FloatArray,
+    pulls: FloatArray,
+    reward_sum: FloatArray,
+    detector: Detector,
+    known: Unnamed,
+    t: int,
+    action: IntArray,
+    reward: FloatArray,
     lanes: IntArray | None,
-) -> int:  # fmt: skip  # arguments in rows that belong together
+) -> int:
     """Absorb rewards, and forget arms that have changed, or all arms ``everywhere``; return how often."""
     known = Known(*known)
-    n_splits = sums.shape[1]
+    n_splits = detector.sums.shape[1]
     restarts = 0
     for i in range(action.size):
         a = unsigned(action[i])
@@ -163,25 +187,25 @@ def learn(
         add_reward(mean, pulls, reward_sum, a, b, reward[i])
         forget(known, a, b)
         n = int(pulls[a, b])
-        if n % every:
+        if n % detector.every:
             continue
-        threshold = log(3.0 * n * np.sqrt(n)) - log_delta
-        if has_changed(sums, step[a, b], a, b, reward_sum[a, b], pulls[a, b], threshold):
+        threshold = log(3.0 * n * np.sqrt(n)) - detector.log_delta
+        if has_changed(detector.sums, detector.step[a, b], a, b, reward_sum[a, b], pulls[a, b], threshold):
             restarts += 1
             for k in range(mean.shape[0]):
-                if everywhere or unsigned(k) == a:
+                if detector.everywhere or unsigned(k) == a:
                     mean[k, b] = 0.0
                     pulls[k, b] = 0.0
                     reward_sum[k, b] = 0.0
-                    forgotten[k, b] = t
-                    step[k, b] = every
+                    detector.forgotten[k, b] = t
+                    detector.step[k, b] = detector.every
                     start_anew(known, k, b)
-        elif n % step[a, b] == 0:
-            sums[a, unsigned(n // step[a, b] - 1), b] = reward_sum[a, b]
-            if n == n_splits * step[a, b]:
+        elif n % detector.step[a, b] == 0:
+            detector.sums[a, unsigned(n // detector.step[a, b] - 1), b] = reward_sum[a, b]
+            if n == n_splits * detector.step[a, b]:
                 for j in range(n_splits // 2):
-                    sums[a, unsigned(j), b] = sums[a, unsigned(2 * j + 1), b]
-                step[a, b] *= 2
+                    detector.sums[a, unsigned(j), b] = detector.sums[a, unsigned(2 * j + 1), b]
+                detector.step[a, b] *= 2
     return restarts
 
 
@@ -267,10 +291,16 @@ class GLRKLUCB(IndexPolicy):
         return self._action
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
-        self._unplayed |= learn(
-            self.mean, self.pulls, self.reward_sum, self.forgotten, self.sums, self.step, self._by_lane,
-            self.every, self.log_delta, self.everywhere, t, action, reward, lanes,
-        )  # fmt: skip
+        detector = Detector(
+            sums=self.sums,
+            step=self.step,
+            forgotten=self.forgotten,
+            every=self.every,
+            log_delta=self.log_delta,
+            everywhere=self.everywhere,
+        )
+        restarts = learn(self.mean, self.pulls, self.reward_sum, detector, self._by_lane, t, action, reward, lanes)
+        self._unplayed |= restarts
 
 
 @former_version(1)

@@ -17,7 +17,7 @@ References:
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -29,6 +29,18 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 __all__ = ["RBSDA"]
+
+
+class State(NamedTuple):
+    """The arrays of `RBSDA`, for kernels; the class describes them."""
+
+    pulls: IntArray
+    total: FloatArray
+    sums: FloatArray
+    pages: IntArray
+    used: IntArray
+    waiting: FloatArray
+    phase: IntArray
 
 
 @inline
@@ -44,11 +56,11 @@ def _sum_of(n: int, sums: FloatArray, pages: IntArray, a: int, b: int) -> float:
 
 
 @inline
-def _duel(
-    pulls: IntArray, total: FloatArray, sums: FloatArray, pages: IntArray, waiting: FloatArray,
-    key: Key, phase: int, forced: bool, b: int,
-) -> None:  # fmt: skip  # arguments in rows that belong together
+def _duel(state: State, key: Key, forced: bool, b: int) -> None:
     """Mark the arms that lane b plays in this phase as waiting."""
+    pulls = state.pulls
+    total = state.total
+    phase = state.phase[b]
     leader = 0
     for k in range(1, len(pulls)):
         if pulls[k, b] > pulls[leader, b] or (pulls[k, b] == pulls[leader, b] and total[k, b] > total[leader, b]):
@@ -59,41 +71,39 @@ def _duel(
         n = pulls[k, b]
         if n < pulls[leader, b]:
             start = int(uniform_at(key, b, phase, k) * (pulls[leader, b] - n + 1))
-            before = _sum_of(start, sums, pages, leader, b)
-            after = _sum_of(start + n, sums, pages, leader, b)
+            before = _sum_of(start, state.sums, state.pages, leader, b)
+            after = _sum_of(start + n, state.sums, state.pages, leader, b)
             rounding = 1e-15 * n * (abs(before) + abs(after))  # so that equal rewards tie
             if n < least or total[k, b] >= after - before - rounding:
-                waiting[k, b] = 1.0
+                state.waiting[k, b] = 1.0
                 challenged = True
-    waiting[leader, b] = 0.0 if challenged else 1.0
+    state.waiting[leader, b] = 0.0 if challenged else 1.0
 
 
 @kernel
 def _learn(
-    pulls: IntArray, total: FloatArray, sums: FloatArray, pages: IntArray, used: IntArray,
-    waiting: FloatArray, phase: IntArray, key: Key, forced: bool,
-    action: IntArray, reward: FloatArray, lanes: IntArray, first: int,
-) -> int:  # fmt: skip  # arguments in rows that belong together
+    state: State, key: Key, forced: bool, action: IntArray, reward: FloatArray, lanes: IntArray, first: int
+) -> int:
     """Absorb the rewards from ``first`` on. Return the first for which ``sums`` has no room, or their number."""
     for i in range(first, action.size):
         a, b = action[i], lanes[i]
-        n = pulls[a, b] + 1
+        n = state.pulls[a, b] + 1
         page = _page(n)
         if n == 1 << page:
-            if used[b] + n > len(sums):
+            if state.used[b] + n > len(state.sums):
                 return i
-            pages[page, a, b] = used[b]
-            used[b] += n
-        pulls[a, b] = n
-        waiting[a, b] = 0.0
-        total[a, b] += reward[i]
-        sums[pages[page, a, b] + n - (1 << page), b] = total[a, b]
+            state.pages[page, a, b] = state.used[b]
+            state.used[b] += n
+        state.pulls[a, b] = n
+        state.waiting[a, b] = 0.0
+        state.total[a, b] += reward[i]
+        state.sums[state.pages[page, a, b] + n - (1 << page), b] = state.total[a, b]
         left = 0.0
-        for k in range(len(pulls)):
-            left += waiting[k, b]
+        for k in range(len(state.pulls)):
+            left += state.waiting[k, b]
         if left == 0.0:
-            phase[b] += 1
-            _duel(pulls, total, sums, pages, waiting, key, phase[b], forced, b)
+            state.phase[b] += 1
+            _duel(state, key, forced, b)
     return action.size
 
 
@@ -143,13 +153,23 @@ class RBSDA:
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         self.learn_each(t, action, feedback.reward)
 
+    @property
+    def _state(self) -> State:
+        return State(
+            pulls=self.pulls,
+            total=self.reward_sum,
+            sums=self.sums,
+            pages=self.pages,
+            used=self.used,
+            waiting=self.waiting,
+            phase=self.phase,
+        )
+
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
+        if lanes is None:
+            lanes = self._lanes
         done = 0
-        while (done := _learn(
-            self.pulls, self.reward_sum, self.sums, self.pages, self.used,
-            self.waiting, self.phase, self._stream.key, self._forced,
-            action, reward, self._lanes if lanes is None else lanes, done,
-        )) < action.size:  # fmt: skip  # arguments in rows that belong together
+        while (done := _learn(self._state, self._stream.key, self._forced, action, reward, lanes, done)) < action.size:
             grown = zeros((2 * len(self.sums), self._lanes.size))
             grown[: len(self.sums)] = self.sums
             self.sums = grown

@@ -28,7 +28,7 @@ References:
 from __future__ import annotations
 
 import math
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -47,34 +47,53 @@ from ._rewards import twice_sub_gaussian
 __all__ = ["SWUCB"]
 
 
+class Ring(NamedTuple):
+    """The plays in the window, as a ring buffer of n rows for each lane.
+
+    Attributes:
+        arms, rewards, rounds: The arm, its reward, and the round in which that arrived, (n, B).
+        oldest, held: The row of the oldest play, and the number of plays, (B,).
+    """
+
+    arms: NDArray[Any]
+    rewards: FloatArray
+    rounds: NDArray[Any]
+    oldest: IntArray
+    held: IntArray
+
+
 @kernel
 def learn(
-    total: FloatArray, pulls: FloatArray, mean: FloatArray,
-    arms: NDArray[Any], rewards: FloatArray, rounds: NDArray[Any], oldest: IntArray, held: IntArray,
-    t: int, window: int, action: IntArray, reward: FloatArray, lanes: IntArray | None,
-) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Absorb rewards that arrive in round t, each after those of its lane that leave the window.
-
-    The ring, ``arms``, ``rewards`` and ``rounds`` (n, B), has ``held`` rewards of each lane from row ``oldest`` on.
-    """
-    rows = arms.shape[0]
+    total: FloatArray,
+    pulls: FloatArray,
+    mean: FloatArray,
+    ring: Ring,
+    t: int,
+    window: int,
+    action: IntArray,
+    reward: FloatArray,
+    lanes: IntArray | None,
+) -> None:
+    """Absorb rewards that arrive in round t, each after those of its lane that leave the window."""
+    rows = ring.arms.shape[0]
     for i in range(action.size):
         a = unsigned(action[i])
         b = lane_of(i, lanes)
-        first, n = oldest[b], held[b]
-        while n == rows or (n > 0 and rounds[unsigned(first), b] <= t - window):
-            old = unsigned(arms[unsigned(first), b])
+        first = ring.oldest[b]
+        n = ring.held[b]
+        while n == rows or (n > 0 and ring.rounds[unsigned(first), b] <= t - window):
+            old = unsigned(ring.arms[unsigned(first), b])
             pulls[old, b] -= 1.0
-            total[old, b] = total[old, b] - rewards[unsigned(first), b] if pulls[old, b] > 0.0 else 0.0
+            total[old, b] = total[old, b] - ring.rewards[unsigned(first), b] if pulls[old, b] > 0.0 else 0.0
             mean[old, b] = total[old, b] / max(pulls[old, b], 1.0)
             first = first + 1 if first + 1 < rows else 0
             n -= 1
         free = unsigned(first + n if first + n < rows else first + n - rows)
-        arms[free, b] = action[i]
-        rewards[free, b] = reward[i]
-        rounds[free, b] = t
-        oldest[b] = first
-        held[b] = n + 1
+        ring.arms[free, b] = action[i]
+        ring.rewards[free, b] = reward[i]
+        ring.rounds[free, b] = t
+        ring.oldest[b] = first
+        ring.held[b] = n + 1
         add_reward(mean, pulls, total, a, b, reward[i])
 
 
@@ -127,8 +146,8 @@ class SWUCB(FormulaPolicy):
         self.oldest, self.held = np.zeros((2, streams.size), dtype=np.int64)
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
-        ring = self.arms, self.rewards, self.rounds, self.oldest, self.held
-        learn(self.total, self.pulls, self.mean, *ring, t, self.window, action, reward, lanes)
+        ring = Ring(arms=self.arms, rewards=self.rewards, rounds=self.rounds, oldest=self.oldest, held=self.held)
+        learn(self.total, self.pulls, self.mean, ring, t, self.window, action, reward, lanes)
 
 
 def window_length(problem: Problem, changes: int) -> int:

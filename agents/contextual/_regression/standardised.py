@@ -23,6 +23,8 @@ or the scale of a feature has grown eightfold.
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 import numpy as np
 
 from bandits.numerics.arrays import empty, zeros
@@ -41,6 +43,19 @@ _NO_STEP = 1e-100  # a smaller one, as of a probability that underflows, would m
 _INDICATOR = 0.5  # the scale of a 0/1 column, and so of a feature that has not varied yet
 
 
+class Moments(NamedTuple):
+    """The arrays of `FeatureScales`, for kernels; the class describes them."""
+
+    n_contexts: FloatArray
+    n_varying: FloatArray
+    origin: FloatArray
+    unit: FloatArray
+    mean: FloatArray
+    squares: FloatArray
+    deviations: FloatArray
+    scale: FloatArray
+
+
 @kernel
 def encode(x: FloatArray, origin: FloatArray, unit: FloatArray, out: FloatArray) -> None:
     """Write u into the first d rows of out: x is (d, K, B). A first step away from the origin is 1, as it will be."""
@@ -52,42 +67,36 @@ def encode(x: FloatArray, origin: FloatArray, unit: FloatArray, out: FloatArray)
 
 
 @kernel
-def observe(
-    x: FloatArray, weight: FloatArray, count: FloatArray, origin: FloatArray, unit: FloatArray, n_varying: FloatArray,
-    mean: FloatArray, squares: FloatArray, deviations: FloatArray, scale: FloatArray, grown: BoolArray,
-) -> None:  # fmt: skip  # arguments in rows that belong together
+def observe(x: FloatArray, weight: FloatArray, moments: Moments, grown: BoolArray) -> None:
     """Update `FeatureScales` where the weight is not 0, and replace the first d rows of x by u."""
     for b in range(weight.size):
-        count[b] += weight[b]
+        moments.n_contexts[b] += weight[b]
         grown[b] = False
-    for i in range(origin.shape[0]):
+    for i in range(moments.origin.shape[0]):
         for b in range(weight.size):
             if weight[b] == 0.0:
                 x[i, b] = 0.0
                 continue
-            if count[b] == 1.0:
-                origin[i, b] = x[i, b]
-            step = x[i, b] - origin[i, b]
-            if unit[i, b] == 0.0 and abs(step) >= _NO_STEP:
-                unit[i, b] = step
-                n_varying[b] += 1.0
-            x[i, b] = 0.0 if abs(step) < _NO_STEP else step / unit[i, b]
-            deviation = x[i, b] - mean[i, b]
-            mean[i, b] += deviation / count[b]
-            squares[i, b] += deviation * deviation
-            deviations[i, b] += abs(deviation)
-            grown[b] |= squares[i, b] > 8.0 * scale[i, b] * deviations[i, b]
+            if moments.n_contexts[b] == 1.0:
+                moments.origin[i, b] = x[i, b]
+            step = x[i, b] - moments.origin[i, b]
+            if moments.unit[i, b] == 0.0 and abs(step) >= _NO_STEP:
+                moments.unit[i, b] = step
+                moments.n_varying[b] += 1.0
+            x[i, b] = 0.0 if abs(step) < _NO_STEP else step / moments.unit[i, b]
+            deviation = x[i, b] - moments.mean[i, b]
+            moments.mean[i, b] += deviation / moments.n_contexts[b]
+            moments.squares[i, b] += deviation * deviation
+            moments.deviations[i, b] += abs(deviation)
+            grown[b] |= moments.squares[i, b] > 8.0 * moments.scale[i, b] * moments.deviations[i, b]
 
 
 @kernel
-def observe_rows(
-    x: FloatArray, count: FloatArray, origin: FloatArray, unit: FloatArray, n_varying: FloatArray, mean: FloatArray,
-    squares: FloatArray, deviations: FloatArray, scale: FloatArray, grown: BoolArray,
-) -> int:  # fmt: skip  # arguments in rows that belong together
+def observe_rows(x: FloatArray, moments: Moments, grown: BoolArray) -> int:
     """`observe` the rows of x (n, d + 1, 1) in the first lane, until a scale has grown; return their number."""
     one = np.ones(1)
     for row in range(len(x)):
-        observe(x[row], one, count, origin, unit, n_varying, mean, squares, deviations, scale, grown)
+        observe(x[row], one, moments, grown)
         if grown[0]:
             return row + 1
     return len(x)
@@ -114,24 +123,31 @@ class FeatureScales:
         self.scale = np.full((n_features, size), _INDICATOR)
         self._grown = np.zeros(size, np.bool_)
 
+    @property
+    def _moments(self) -> Moments:
+        return Moments(
+            n_contexts=self.count,
+            n_varying=self.n_varying,
+            origin=self.origin,
+            unit=self.unit,
+            mean=self.mean,
+            squares=self.squares,
+            deviations=self.deviations,
+            scale=self.scale,
+        )
+
     def encode(self, x: FloatArray, out: FloatArray) -> None:
         """Write u for every arm: x is (d, K, B), out (d + 1, K, B)."""
         encode(x, self.origin, self.unit, out)
 
     def observe(self, x: FloatArray, weight: FloatArray) -> BoolArray:
         """Learn from the context in x (d + 1, B) and replace it by u; return the lanes whose scales are outdated."""
-        observe(
-            x, weight, self.count, self.origin, self.unit, self.n_varying,
-            self.mean, self.squares, self.deviations, self.scale, self._grown,
-        )  # fmt: skip  # as in the kernel
+        observe(x, weight, self._moments, self._grown)
         return self._grown
 
     def observe_rows(self, x: FloatArray) -> tuple[int, bool]:
         """`observe` rows (n, d + 1) in the first lane until a scale has grown; return how many, and whether it has."""
-        n = observe_rows(
-            x[..., None], self.count, self.origin, self.unit, self.n_varying,
-            self.mean, self.squares, self.deviations, self.scale, self._grown,
-        )  # fmt: skip  # as in the kernel
+        n = observe_rows(x[..., None], self._moments, self._grown)
         return n, bool(self._grown[0])
 
     def settle(self, lanes: IntArray) -> FloatArray:
