@@ -180,8 +180,21 @@ def firsts(entry: Entry) -> list[Cell]:
     return [cell for cells in played(entry.name) for cell in one_of_each(cells)]
 
 
-every_agent = pytest.mark.parametrize("entry", AGENTS, ids=lambda entry: entry.name)
-torch_agents_too = pytest.mark.parametrize("entry", PRESENTED, ids=lambda entry: entry.name)
+def keywords(entry: Entry) -> list[inspect.Parameter]:
+    return list(inspect.signature(entry.target).parameters.values())[2:]
+
+
+def float_parameters(entry: Entry) -> list[str]:
+    hints = typing.get_type_hints(entry.target.__init__)
+    return [p.name for p in keywords(entry) if float in (hints[p.name], *typing.get_args(hints[p.name]))]
+
+
+def each_of(agents):
+    return pytest.mark.parametrize("entry", list(agents), ids=lambda entry: entry.name)
+
+
+every_agent = each_of(AGENTS)
+torch_agents_too = each_of(PRESENTED)
 
 
 # --- how it presents itself
@@ -193,10 +206,6 @@ def test_it_has_a_summary_and_a_source_unless_it_is_a_baseline(entry: Entry):
     assert len(entry.summary) > 10
     assert entry.summary[-1] in ".;:"
     assert entry.source or not keywords(entry)
-
-
-def keywords(entry: Entry) -> list[inspect.Parameter]:
-    return list(inspect.signature(entry.target).parameters.values())[2:]
 
 
 @torch_agents_too
@@ -215,7 +224,7 @@ def test_a_parameter_that_it_does_not_have_is_refused_by_name(entry: Entry):
         _ = agent(entry.name, no_such_parameter=1).parameters
 
 
-@torch_agents_too
+@each_of(filter(keywords, PRESENTED))
 def test_a_parameter_of_the_wrong_type_is_refused_by_name(entry: Entry):
     """An object is the right type for none."""
     for spec in declared(entry):
@@ -224,12 +233,11 @@ def test_a_parameter_of_the_wrong_type_is_refused_by_name(entry: Entry):
                 _ = spec.with_parameters(**{parameter.name: {"an": "object"}}).parameters
 
 
-@every_agent
+@each_of(filter(float_parameters, AGENTS))
 def test_nan_is_refused_wherever_a_number_is_expected(entry: Entry):
     """By the type check or by the constructor: a cell with NaN in its key is never played."""
-    hints = typing.get_type_hints(entry.target.__init__)
     for first, *_ in played(entry.name):
-        for name in (p.name for p in keywords(entry) if float in (hints[p.name], *typing.get_args(hints[p.name]))):
+        for name in float_parameters(entry):
             with pytest.raises(BadParameter, match=name):
                 build(cell_of(first.environment, first.agent.with_parameters(**{name: math.nan})))
 
@@ -275,14 +283,12 @@ def plays_valid_arms(cell: Cell):
     assert (np.array(log["pulls"].to_pylist()).sum(axis=1) == at_once * rounds.to_numpy()).all(), cell.label
 
 
-@every_agent
-def test_it_tries_an_arm_that_has_no_noise(entry: Entry):
+def test_every_agent_of_gaussian_arms_tries_an_arm_that_has_no_noise():
     """A bonus in proportion to the arm's noise is 0 there, also for an arm that was never played."""
-    for spec in declared(entry):
-        cell = cell_of(environment("gaussian", means=[0.5, 0.9], sd=[1.0, 0.0]), spec)
-        if can_play(cell):
-            actions = play(*build(cell))
-            assert (actions == 1).any(axis=0).all()
+    env = environment("gaussian", means=[0.5, 0.9], sd=[1.0, 0.0])
+    cells = [cell for entry in AGENTS for spec in declared(entry) if can_play(cell := cell_of(env, spec))]
+    assert cells
+    assert [cell.label for cell in cells if not (play(*build(cell)) == 1).any(axis=0).all()] == []
 
 
 # --- the rules of every round
@@ -301,16 +307,21 @@ def test_some_agent_keeps_every_rule_on_each_environment(name: str):
 
 
 @every_agent
-def test_it_plays_valid_arms_in_any_batch_on_the_other_instances(entry: Entry):
-    checked = {id(cell) for cell in firsts(entry)}
+def test_it_plays_valid_arms_in_any_batch_on_every_instance(entry: Entry):
     for cell in itertools.chain(*played(entry.name)):
-        if id(cell) not in checked:
-            same_in_two_batches(cell)
+        same_in_two_batches(cell)
 
 
-@pytest.mark.parametrize("spec", [c for e in AGENTS for a in declared(e) for c in choices(a)], ids=lambda a: a.label)
-def test_it_keeps_the_rules_with_other_parameters(spec: Spec):
-    for cell in one_of_each(cells_of(spec, (UnsupportedProblem, BadParameter))):  # some go with another parameter
+def variants(entry: Entry) -> list[Spec]:
+    return [variant for spec in declared(entry) for variant in choices(spec)]
+
+
+@each_of(filter(variants, AGENTS))
+def test_it_keeps_the_rules_with_other_parameters(entry: Entry):
+    declines = (UnsupportedProblem, BadParameter)  # some values go with another parameter
+    cells = [cell for spec in variants(entry) for cell in one_of_each(cells_of(spec, declines))]
+    assert cells
+    for cell in cells:
         keeps(cell, *FOR_VARIANTS)
 
 

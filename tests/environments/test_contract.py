@@ -12,6 +12,7 @@ from functools import wraps
 import numpy as np
 import pytest
 from environment_examples import (
+    EXAMPLES,
     HORIZON,
     KNOWN,
     SIZE,
@@ -33,20 +34,33 @@ from bandits.simulation.specs import Spec
 
 
 def where(condition):
-    """Run a test on each example that meets a condition.
+    """Make one test that checks every example that meets a condition, of which there must be one.
 
     The test finds that out, not the collection: building compiles kernels, and every process of pytest collects.
     """
 
-    def decorate(test):
-        @wraps(test)
-        def if_met(spec: Spec, **others):
-            if condition(spec):
-                test(spec, **others)
+    def decorate(check):
+        @wraps(check)
+        def test(**others):
+            applicable = [spec for spec in EXAMPLES if condition(spec)]
+            assert applicable
+            for spec in applicable:
+                try:
+                    check(spec, **others)
+                except Exception as error:
+                    error.add_note(f"on {spec.label}")
+                    raise
 
-        return every_example(if_met)
+        _, *other_parameters = inspect.signature(check).parameters.values()
+        test.__signature__ = inspect.Signature(other_parameters)
+        return test
 
     return decorate
+
+
+def has_bound(spec: Spec) -> bool:
+    env = build(spec)
+    return hasattr(env, "bound") and env.bound() is not None
 
 
 def pays_its_mean(spec: Spec) -> bool:
@@ -80,6 +94,7 @@ def has_context(spec: Spec) -> bool:
 
 @every_environment
 def test_it_shows_examples_a_summary_and_a_source(entry: Entry):
+    assert hasattr(entry.target, "examples"), "a built-in environment lists parameters for the tests in `examples`"
     assert len(entry.target.examples) >= 1
     assert len(entry.summary) > 10
     assert entry.summary[-1] in ".;:"
@@ -113,7 +128,7 @@ def test_a_parameter_of_the_wrong_type_is_refused_by_name(spec: Spec):
             _ = spec.with_parameters(**{name: ["a list"] if is_mapping else {"an": "object"}}).parameters
 
 
-@every_example
+@where(lambda spec: any(isinstance(value, float | list) and value != [] for value in spec.parameters.values()))
 def test_nan_is_refused_wherever_a_number_is_expected(spec: Spec):
     """By the type check or by the constructor: a cell with NaN in its key is never played."""
     for name, value in spec.parameters.items():
@@ -287,11 +302,9 @@ def test_any_window_of_replications_gives_the_same_contexts(spec: Spec, first: i
         assert part.observe(t).tobytes() == expected.tobytes()
 
 
-@every_example
-def test_its_bound_if_it_has_one_is_a_curve_that_starts_at_0_and_never_falls(spec: Spec):
+@where(has_bound)
+def test_its_bound_is_a_curve_that_starts_at_0_and_never_falls(spec: Spec):
     bound = build(spec).bound()
-    if bound is None:
-        return
     assert isinstance(bound, Bound)
     assert bound.name
     rounds = np.array([1, 2, 10, 19, 20, 21, 100, 10**6])
