@@ -6,11 +6,14 @@ BIN    := $(VENV)/bin
 READY  := $(VENV)/.ready
 READY_DEV := $(VENV)/.ready-dev
 READY_DOCS := $(VENV)/.ready-docs
+SINCE  ?= HEAD
+# a process for each core, with one thread; the many that they start load bytecode, whatever the environment says
+PYTEST := OMP_NUM_THREADS=1 PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n logical --dist worksteal
 
-.PHONY: help quickstart test lint types unit models gpu chaos pythons reproduce bench peers docs release clean
+.PHONY: help quickstart quick test test-slow lint types unit models gpu chaos pythons reproduce bench peers docs release clean
 
 help:  ## say what there is
-	@grep -E '^[a-z]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 12
+	@grep -E '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 12
 
 quickstart: $(READY)  ## install into .venv, run the tour of the three core settings, print its tables
 	@if [ -f results/tour/run.json ]; then \
@@ -21,7 +24,15 @@ quickstart: $(READY)  ## install into .venv, run the tour of the three core sett
 	  $(BIN)/bandits run tour --report --out results/tour; \
 	fi
 
-test: lint types unit  ## install into .venv, then lint, types and all tests
+quick: lint  ## lint, the pinned numbers, and the tests of what differs from the commit SINCE (default: HEAD)
+	@echo "== pinned numbers, and tests of changed files =="
+	$(PYTEST) -q -m 'not slow' $$($(BIN)/python .ci/changed_tests.py $(SINCE))
+
+test: lint types unit  ## install into .venv, then lint, types, and all tests but the slow ones
+
+test-slow: $(READY_DEV)  ## the other tests: clusters, reproductions, long regret tests, all pages
+	@echo "== slow tests =="
+	$(PYTEST) -m slow
 
 lint: $(READY_DEV)
 	@echo "== lint =="
@@ -34,8 +45,7 @@ types: $(READY_DEV)
 
 unit: $(READY_DEV)
 	@echo "== tests =="
-	@# a process for each core, with one thread; the many that they start load bytecode, whatever the environment says
-	OMP_NUM_THREADS=1 PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n logical --dist worksteal
+	$(PYTEST) -m 'not slow'
 
 models: $(READY_DEV)  ## download pre-trained models (2 GB), and run the docs' examples with them (five minutes)
 	@echo "== pre-trained models =="

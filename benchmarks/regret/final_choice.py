@@ -1,4 +1,4 @@
-"""How good is the arm that looks best after 30 tries? ``python benchmarks/regret/final_choice.py`` takes a minute.
+"""Simple regret of the arm that looks best after 30 rounds: ``python benchmarks/regret/final_choice.py``, a minute.
 
 30 arms in a row whose neighbours are similar, as the agents expect. Printed is by how much the mean of the arm with the
 largest posterior mean lies below the best one, with 95 % intervals over 600 replications, for two levels of noise.

@@ -1,4 +1,4 @@
-"""What does a Ray cluster cost for tasks of a second? ``python benchmarks/speed/cluster_overhead.py`` takes 90 seconds.
+"""Overhead of a Ray cluster for tasks of a second: ``python benchmarks/speed/cluster_overhead.py``, 90 seconds.
 
 Nodes of one core each run on this machine, on loopback: as many as the argument says, or else so many, up to four, that
 a core is left for the head. They play UCB1 and write the usual log. Measured is the stretch in which all are at work:

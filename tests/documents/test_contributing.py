@@ -1,0 +1,39 @@
+"""The tools that CONTRIBUTING.md names: the choice of tests for `make quick`, and the index of benchmarks."""
+
+from __future__ import annotations
+
+import runpy
+from pathlib import Path
+
+import pytest
+from snippets import ROOT
+
+TESTS = {
+    Path("tests/agents/test_moss.py"): "",
+    Path("tests/cli/test_moss.py"): "",
+    Path("tests/agents/test_best_arm.py"): 'agent("kl_lucb")',
+    Path("tests/runs/test_merge.py"): "from bandits.io.store.parts import Part",
+}
+
+
+@pytest.mark.parametrize(
+    ("changed", "expected"),
+    [
+        ("agents/stochastic/moss.py", ["tests/agents/test_moss.py"]),
+        ("agents/best_arm/lucb.py", ["tests/agents/test_best_arm.py"]),
+        ("bandits/io/store/parts.py", ["tests/runs/test_merge.py"]),
+        ("tests/cli/test_moss.py", ["tests/cli/test_moss.py"]),
+        ("docs/make_site.py", []),
+    ],
+)
+def test_a_changed_file_selects_its_nearest_tests(changed, expected):
+    find = runpy.run_path(str(ROOT / ".ci/changed_tests.py"))["find_nearest_tests"]
+    assert find(Path(changed), TESTS) == list(map(Path, expected))
+
+
+def test_the_index_of_benchmarks_names_every_script():
+    index = (ROOT / "benchmarks/README.md").read_text()
+    scripts = [
+        path for kind in ("speed", "regret", "calibration", "neural") for path in ROOT.glob(f"benchmarks/{kind}/*.py")
+    ]
+    assert [path.name for path in scripts if f"`{path.name}`" not in index and not path.name.startswith("_")] == []
