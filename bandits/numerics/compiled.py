@@ -10,6 +10,7 @@ import sys
 from collections.abc import Callable
 from functools import cache, cached_property, partial, update_wrapper
 from typing import Any
+from weakref import WeakKeyDictionary, WeakSet
 
 from .numba_internals import known_options, optional
 
@@ -34,7 +35,17 @@ class Compiled(partial[Any]):
         self.py_func = function
         self.options = options
         self._hold(partial(_first_call, self))
+        if not (function.__module__ or "bandits.").startswith("bandits."):  # `eval` gives no module
+            _of_users[self] = None
+        elif "<" in function.__qualname__:  # made by a function, or a lambda
+            _composed.add(self)
         return self
+
+    def forget(self) -> None:
+        """Drop the machine code: the next call compiles again, or finds it on disk."""
+        vars(self).pop("machine_code", None)
+        vars(self).pop("_for_kernels", None)
+        self._hold(partial(_first_call, self))
 
     def _hold(self, function: Callable[..., Any]) -> None:
         self.__setstate__((function, (), {}, vars(self)))  # type: ignore[attr-defined]  # unknown to mypy
@@ -87,6 +98,31 @@ class Compiled(partial[Any]):
         if module.startswith("bandits.") and getattr(sys.modules.get(module), name, None) is self:
             return name
         return _again, (self.py_func, self.options)
+
+
+_of_users: WeakKeyDictionary[Compiled, str | None] = WeakKeyDictionary()  # each with its latest fingerprint
+_composed: WeakSet[Compiled] = WeakSet()  # the package's loops around other kernels, which may be those of users
+
+
+def forget_outdated_code() -> None:
+    """Drop the machine code of users' kernels and formulas if a global or a function that one uses has changed.
+
+    numba compiles the values of globals into the code. So in a notebook, a formula would keep those of its first call.
+    """
+    if not _of_users:
+        return
+    from .kernel_cache import fingerprint_or_none, recompile_helpers
+
+    kernels = list(_of_users)
+    in_use = [one for one in kernels if vars(one).keys() & {"machine_code", "_for_kernels"}]
+    fingerprints = {one: fingerprint_or_none(one.py_func) for one in kernels}
+    changed = [one for one in in_use if fingerprints[one] != _of_users[one]]
+    _of_users.update(fingerprints)
+    if changed:
+        for one in (*kernels, *_composed):
+            one.forget()
+        for one in changed:
+            recompile_helpers(one.py_func)
 
 
 @cache

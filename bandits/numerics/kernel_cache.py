@@ -20,6 +20,7 @@ import pickle
 import platform
 import tempfile
 import time
+from collections.abc import Callable
 from enum import Enum
 from pathlib import Path
 from types import BuiltinFunctionType, CodeType, FunctionType, ModuleType
@@ -65,8 +66,12 @@ def why_not_kept() -> str | None:
     return None
 
 
-def fingerprint(function: Any) -> str:
+def fingerprint(function: Any, on_dispatcher: Callable[[Any], object] = lambda dispatcher: None) -> str:
     """Hash of what a function computes: its bytecode, and that of all it calls, with the globals that they use.
+
+    Args:
+        function: A Python function, or a compiled one.
+        on_dispatcher: Called with each of numba's dispatchers that it reaches, after those that this one calls.
 
     Raises:
         _Unknown: It uses an object that cannot be told apart from others of its kind.
@@ -92,10 +97,11 @@ def fingerprint(function: Any) -> str:
     def visit(value: Any, attributes: tuple[str, ...] = ()) -> None:
         seen_by_numba = getattr(value, "_numba_type_", None)
         if isinstance(seen_by_numba, types.Dispatcher):
-            value = seen_by_numba.dispatcher
-            add(sorted((option, repr(given)) for option, given in value.targetoptions.items()))
-            value = value.py_func
-        if isinstance(value, FunctionType) and not _of_a_library(value.__module__):
+            dispatcher = seen_by_numba.dispatcher
+            add(sorted((option, repr(given)) for option, given in dispatcher.targetoptions.items()))
+            visit(dispatcher.py_func)
+            on_dispatcher(dispatcher)
+        elif isinstance(value, FunctionType) and not _of_a_library(value.__module__):
             first = id(value) not in seen
             add("function", seen.setdefault(id(value), len(seen)))
             if first:
@@ -128,6 +134,23 @@ def fingerprint(function: Any) -> str:
 
     visit(function)
     return digest.hexdigest()
+
+
+def fingerprint_or_none(function: Any) -> str | None:
+    """Return the `fingerprint`; None if there is none. The compiler says what it cannot use."""
+    with contextlib.suppress(_Unknown, ValueError):  # the latter of an empty closure
+        return fingerprint(function)
+    return None
+
+
+def recompile_helpers(function: Any) -> None:
+    """Compile again what a function calls among the user's own ``numba.njit`` functions, with the globals of now."""
+    reached: list[Any] = []
+    with contextlib.suppress(_Unknown, ValueError):
+        fingerprint(function, reached.append)
+    for dispatcher in dict.fromkeys(reached):
+        if not (dispatcher.py_func.__module__ or "").startswith("bandits."):
+            dispatcher.recompile()
 
 
 def _loads_global(code: CodeType, name: str) -> bool:
