@@ -290,14 +290,15 @@ class SupportsRemarks(Protocol):
 
 
 class SupportsLogColumns(Protocol):
-    """Logging: an environment with log columns of its own."""
+    """Logging: an environment or agent with log columns of its own."""
 
     @abstractmethod
     def log(self, t: int) -> Mapping[str, Any]:
-        """Columns by name, each with the shape of a reward; by default they are summed over learners.
+        """Columns by name, each with the shape of a reward, or with a further first axis for the arms.
 
-        It is called only in recorded rounds, and the log keeps what it returns. For a total, such as the cost so far,
-        add up in ``step``.
+        It is called only in recorded rounds, after ``update``, and the log keeps what it returns. For a total, such as
+        the cost so far, add up in ``step``. Unless the log has a row for each learner, an environment's columns are
+        summed over learners, and an agent's are averaged. The parameter of an agent's method must be named ``t``.
         """
 
 

@@ -20,8 +20,8 @@ MOST_ROWS = 100_000_000  # of a log in memory: some gigabytes
 
 
 def simulate(
-    environment: Spec | Sequence[Spec],
-    agent: Spec | Sequence[Spec] = (),
+    environment: Spec | str | type | Sequence[Spec | str | type],
+    agent: Spec | str | type | Sequence[Spec | str | type] = (),
     *,
     horizon: int | None = None,
     replications: int = 100,
@@ -38,7 +38,7 @@ def simulate(
 
     Args:
         environment: An environment, such as ``environment("bernoulli", means=[0.9, 0.8])``, or a list of them.
-        agent: An agent, such as ``agent("ucb1", c=2.0)``, or a list of them.
+        agent: An agent, such as ``agent("ucb1", c=2.0)``, the name ``"ucb1"`` or a class; or a list of them.
         horizon: Number of rounds T. Required.
         replications: Number of independent replications R.
         seed: Seed of all randomness.

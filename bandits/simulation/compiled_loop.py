@@ -1,23 +1,29 @@
 """Compiled simulation loop: many rounds in one call, if both agent and environment provide kernels.
 
 A round costs Python five microseconds, however few replications play it. Here the four calls of a round are compiled
-into one loop. It calls the same kernels in the same order, so the bits are the same.
+into one loop. It calls the same kernels in the same order, so the bits are the same. It also records the
+checkpoints that it passes: returning to Python for one takes as long as a hundred rounds of a small batch.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from functools import cache
-from typing import Any
+from abc import abstractmethod
+from bisect import bisect_left, bisect_right
+from functools import cache, partial
+from typing import Any, NamedTuple, Protocol
 
+import numpy as np
+
+from ..feedback_graph import Revealed
 from ..interfaces import SupportsRecommendation, SupportsRejection, SupportsRoundKernel, SupportsRoundKernels, supports
 from ..numerics.arrays import FloatArray, IntArray, empty
 from ..numerics.kernels import count_pulls, inline
 from ..protocol import Agent, Environment, RoundKernels, method
-from .record import Record, add_round
+from .record import Record, Rows, add_round
 from .validation import RoundValidator, first_invalid
 
 _WORK_OF_A_CALL = 2**23  # rounds times arms times lanes: some milliseconds, after which Ctrl-C is heard
+_NO_ROWS = Rows(empty((0, 0)), empty((0, 0)), empty((0, 0)))
 
 
 def is_worth_compiling(horizon: int, replications: int, size: int) -> bool:
@@ -29,12 +35,30 @@ def is_worth_compiling(horizon: int, replications: int, size: int) -> bool:
     return horizon * batches >= (10_000 if replications <= 256 else 200_000)
 
 
+class SupportsRevealingKernel(Protocol):
+    """An environment with side observations whose round can be compiled into the loop."""
+
+    @abstractmethod
+    def revealing_kernel(self, revealed: Revealed) -> partial[Any] | None:
+        """Like ``round_kernel``, but the kernel also writes the side observations into these lists."""
+
+
+class _Outcome(NamedTuple):
+    """The arrays that the loop writes: reward and regret of the latest round, and `Record.totals`."""
+
+    reward: FloatArray
+    regret: FloatArray
+    total_reward: FloatArray
+    total_regret: FloatArray
+    pulls: IntArray
+
+
 class CompiledLoop:
-    """Plays the rounds between two checkpoints of a batch.
+    """Plays many rounds of a batch in one call.
 
     Args:
-        environment: Its ``round_kernel``.
-        agent: Its ``round_kernels``.
+        environment: An environment with ``round_kernel``.
+        agent: An agent with ``round_kernels``.
         n_arms: Number of arms K.
         size: Number of replications B.
         record: Adds up the rounds.
@@ -43,8 +67,8 @@ class CompiledLoop:
 
     def __init__(
         self,
-        environment: Callable[[], Any],
-        agent: Callable[[int], RoundKernels | None],
+        environment: SupportsRoundKernel,
+        agent: SupportsRoundKernels,
         n_arms: int,
         size: int,
         record: Record,
@@ -55,14 +79,14 @@ class CompiledLoop:
         self._n_arms = n_arms
         self._validator = validator
         self._record = record
-        self._outcome = (empty(size), empty(size), *record.totals)
+        self._outcome = _Outcome(empty(size), empty(size), *record.totals)
         self._most_rounds = max(1, _WORK_OF_A_CALL // (n_arms * size))
 
     @staticmethod
     def of(
         environment: Environment, agent: Agent, size: int, record: Record, validator: RoundValidator
     ) -> CompiledLoop | None:
-        """Return the compiled loop; None unless both have kernels, and a round is only an arm and its reward."""
+        """Return the compiled loop; None unless both have kernels, and a round is one arm and what that reveals."""
         problem = environment.problem
         if problem.context or problem.absent or problem.n_places or problem.n_learners:
             return None
@@ -72,19 +96,40 @@ class CompiledLoop:
             return None
         if not supports(agent, SupportsRoundKernels) or _is_outdated(agent, "round_kernels"):
             return None
-        return CompiledLoop(environment.round_kernel, agent.round_kernels, problem.n_arms, size, record, validator)
+        return CompiledLoop(environment, agent, problem.n_arms, size, record, validator)
 
-    def play(self, t: int, checkpoint: int) -> int:
-        """Play on after round t, up to the checkpoint at most; return the last round played, t if the agent cannot."""
+    def play(self, t: int, checkpoint: int, recorded: tuple[int, ...] = ()) -> int:
+        """Play on after round t.
+
+        Args:
+            t: The last round that was played.
+            checkpoint: The round to play up to, at most.
+            recorded: All checkpoints. Those before the last round played are written into `Record.unwritten`.
+
+        Returns:
+            The last round played; t if the agent or the environment has no kernel for the next one.
+        """
         last = min(checkpoint, t + self._most_rounds)
-        if (agent := self._agent(last)) is None:
+        agent = self._agent.round_kernels(last)
+        if agent is None or (step := self._step_for(agent)) is None:
             return t
-        step = self._environment()
+        passed = np.array(recorded[bisect_right(recorded, t) : bisect_left(recorded, last)], dtype=np.int64)
         loop = _compose(agent.act.func, step.func, agent.learn.func)
-        if not loop(agent.act.args, step.args, agent.learn.args, t, last, self._n_arms, agent.action, *self._outcome):
+        states = (agent.act.args, step.args, agent.learn.args)
+        rows = self._record.unwritten or _NO_ROWS
+        if not loop(*states, t, last, self._n_arms, agent.action, self._outcome, passed, rows):
             self._validator.action(agent.action)  # raises, with the arm and the replication
-        self._record.latest = self._outcome[1]
+        self._record.latest = self._outcome.regret
+        self._record.skip(len(passed))
         return last
+
+    def _step_for(self, agent: RoundKernels) -> partial[Any] | None:
+        """Return the environment's kernel that gives the agent all that it reads."""
+        if agent.revealed is None:
+            return self._environment.round_kernel()
+        if supports(self._environment, SupportsRevealingKernel):
+            return self._environment.revealing_kernel(agent.revealed)
+        return None
 
 
 def _is_outdated(holder: Any, name: str) -> bool:
@@ -104,8 +149,10 @@ def _compose(act: Any, step: Any, learn: Any) -> Any:
     @inline  # saves numba's reference counting of the arrays
     def play_rounds(
         of_act: Any, of_step: Any, of_learn: Any, before: int, last: int, n_arms: int, action: IntArray,
-        reward: FloatArray, regret: FloatArray, total_reward: FloatArray, total_regret: FloatArray, pulls: IntArray,
+        outcome: _Outcome, checkpoints: IntArray, rows: Rows,
     ) -> bool:  # fmt: skip  # arguments in rows that belong together
+        reward, regret, total_reward, total_regret, pulls = outcome
+        row = 0
         for t in range(before + 1, last + 1):
             act(*of_act, t, action)
             if first_invalid(action, n_arms, 0) >= 0:
@@ -115,6 +162,12 @@ def _compose(act: Any, step: Any, learn: Any) -> Any:
             if pulls.size:
                 count_pulls(action, pulls)
             learn(*of_learn, t, action, reward, None)
+            if row < checkpoints.size and t == checkpoints[row]:
+                for b in range(action.size):
+                    rows.reward[row, b] = total_reward[b]
+                    rows.regret[row, b] = total_regret[b]
+                    rows.gap[row, b] = regret[b]
+                row += 1
         return True
 
     return play_rounds

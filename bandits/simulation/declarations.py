@@ -24,6 +24,7 @@ _READ_FROM_CLASS = (
     "chooses_points",
     "reads_revealed",
     "follows_graph",
+    "graph_per_replication",
     "knows_neighbours",
     "plays_population",
     "knows_bandits",

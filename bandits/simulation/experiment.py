@@ -51,7 +51,7 @@ class Experiment:
     Attributes:
         name: Name of the experiment, in snake case. The run folder is named after it.
         environments: Environments, from `environment`.
-        agents: Agents, from `agent`. `Spec.in_group` gives environments their own agents.
+        agents: Agents, from `agent`, or their names or classes. `Spec.in_group` gives environments their own agents.
         horizon: Number of rounds T.
         replications: Number of independent replications R of each cell.
         seed: Seed of all randomness; replication r uses (seed, r).
@@ -139,6 +139,8 @@ class Experiment:
 
         If none of the listed rounds are left, it records as many as an experiment that lists none.
         """
+        if "horizon" in changes:
+            whole("horizon", changes["horizon"], 1, MAX_HORIZON)
         if "checkpoints" in changes:
             changes.setdefault("every", None)
         elif "horizon" in changes and not isinstance(self.checkpoints, int):
@@ -231,10 +233,12 @@ class Experiment:
         Raises:
             UsageError: A name or a parameter is wrong, a pair is declared twice or too large, or none can be played.
         """
+        from ..numerics.compiled import forget_outdated_code
         from ..numerics.streams import Streams
         from .footprint import check_memory
 
         self._check_size()
+        forget_outdated_code()
         cells: dict[str, Cell] = {}
         left_out = []
         excused = (UsageError,) if lenient else ()
@@ -380,13 +384,12 @@ class Experiment:
 
 def _ignored_declarations(spec: Spec, player: Any) -> list[str]:
     """Return warnings about the attributes of a user's agent, which ``player`` is or wraps."""
+    from .agent_log import ignored_log, unwrap
+
     entry = lookup("agent", spec.name)
     if entry.built_in or not isinstance(entry.target, type):
         return []
-    layer = player
-    while layer is not None and not isinstance(layer, entry.target):
-        layer = getattr(layer, "agent", None)  # where every wrapper keeps the agent in it
-    return [] if layer is None else ignored_abilities(layer)
+    return [*ignored_abilities(unwrap(player)), *ignored_log(player)]
 
 
 def _remarks(environment: Any, player: Any) -> list[str]:

@@ -17,11 +17,12 @@ _WRONG = object()
 _WORDS = {float: "a number", int: "a whole number", bool: "true or false", str: "a word", type(None): "null"}
 
 
-def coerced(value: Any, hint: Any, where: str) -> Any:
+def coerced(value: Any, hint: Any, where: str, parameter: str | None = None) -> Any:
     """Check a value against a type hint, turning whole numbers into floats where a float is meant."""
     converted = _converted(value, hint)
     if converted is _WRONG or (isinstance(value, float) and math.isnan(value)):
-        raise BadParameter(f"{where} must be {' or '.join(map(_describe, options(hint)))}, got {value!r}")
+        expected = " or ".join(map(_describe, options(hint)))
+        raise BadParameter(f"{where} must be {expected}, got {value!r}", parameter=parameter)
     return converted
 
 

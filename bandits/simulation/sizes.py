@@ -11,7 +11,7 @@ from typing import Any
 import numpy as np
 
 from ..errors import BadParameter
-from .specs import Spec
+from .specs import Spec, SpecKind, as_spec
 
 MAX_HORIZON = 2**32 - 1  # rounds fill one 32-bit word of the random counter
 MAX_REPLICATIONS = 2**31 - 1  # the log numbers them with 32 bits
@@ -39,14 +39,13 @@ def log_spaced(horizon: int, count: int) -> tuple[int, ...]:
     return (*rounds[:-1], horizon)
 
 
-def declared(kind: str, specs: Any, experiment: str) -> tuple[Spec, ...]:
+def declared(kind: SpecKind, specs: Any, experiment: str) -> tuple[Spec, ...]:
     """Return the agents, environments or trials of an experiment as a tuple; a single one needs no list."""
-    declared = tuple(specs) if isinstance(specs, Iterable) and not isinstance(specs, str) else (specs,)
+    if not isinstance(specs, Iterable) or isinstance(specs, str):
+        specs = [specs]
+    declared = tuple(as_spec(kind, spec) for spec in specs)
     if not declared:
         raise BadParameter(f"experiment '{experiment}' has no {kind}s: give it at least one")
-    for spec in declared:
-        if not isinstance(spec, Spec) or spec.kind != kind:
-            raise BadParameter(f"{kind}s must be declared with {kind}(...), got {spec!r:.80}")
     if (title := _shared_title(declared)) is not None:
         raise BadParameter(f"two {kind}s of '{experiment}' are called '{title}': give each its own title")
     return declared

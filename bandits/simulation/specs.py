@@ -23,7 +23,6 @@ import json
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
-from functools import cached_property
 from typing import Any, Literal
 
 from ..errors import BadParameter, BanditsError, UsageError, did_you_mean, location_of, with_location
@@ -82,15 +81,21 @@ class Spec:
         if _nesting(self) > MAX_NESTING:
             raise BadParameter(f"{self.kind} '{self.name}' nests agents more than {MAX_NESTING} deep: use fewer")
 
-    @cached_property
+    @property
     def parameters(self) -> dict[str, Any]:
-        """All parameters, checked against the constructor, defaults filled in.
+        """All parameters, checked against the constructor of the class that is registered now, defaults filled in.
 
         Raises:
             UnknownName, BadParameter: There is no such agent or environment, or it has no such parameter.
         """
-        vars(self)["given"] = _without_files(self)
-        return _resolve(self)
+        entry = find(self.kind, self.name)
+        # A notebook may register another class under the name. Its id stands for it, since a class may not pickle.
+        definition = None if entry is None or entry.built_in else id(entry.target)
+        if "_parameters" not in vars(self) or definition not in (None, vars(self)["_definition"]):
+            vars(self)["given"] = _without_files(self)
+            vars(self).update(_parameters=_resolve(self), _definition=definition)
+        parameters: dict[str, Any] = vars(self)["_parameters"]
+        return parameters
 
     def takes(self, parameter: str) -> bool:
         """Whether it has this parameter: `parameters` lacks later ones that have their defaults."""
@@ -110,6 +115,9 @@ class Spec:
         """Its part of a cell's key: name, parameters and versions."""
         identity: list[Any] = [self.name, self._without_names(self.declared)]
         versions = [entry.version for entry in self.entries]
+        differs = getattr(self._entry.target, "differs_between_versions", None)
+        if differs is not None and not differs(self.parameters):
+            versions[0] = 1  # all its versions play these parameters alike, so the cell keeps its first key
         if max(versions) > 1:  # so that cells of the first version keep their keys
             identity += versions
         return identity
@@ -319,11 +327,12 @@ def only_known(data: Mapping[str, Any], known: Iterable[str], what: str) -> None
         raise BadParameter(f"{what} has '{unknown[0]}', which this version does not know")
 
 
-def agent(name: str, **parameters: Any) -> Spec:
-    """Specify an agent by its registered name and parameters.
+def agent(name: str | type, **parameters: Any) -> Spec:
+    """Specify an agent by its registered name or its class, and its parameters.
 
     Args:
-        name: Registered name; ``bandits list agents`` shows all.
+        name: Registered name; ``bandits list agents`` shows all. Or a class of your own: an agent on arrays, a plain
+            class or a learner. If it is not registered yet, it is now: ``MyUCB`` as ``my_ucb``.
         **parameters: Keyword arguments of the agent's constructor; ``bandits list agents NAME`` shows them.
 
     Returns:
@@ -337,14 +346,14 @@ def agent(name: str, **parameters: Any) -> Spec:
         >>> agent("ucb1", c=0.5).named("UCB").label
         'UCB'
     """
-    return Spec("agent", name, parameters)
+    return Spec("agent", _name_of("agent", name), parameters)
 
 
-def environment(name: str, **parameters: Any) -> Spec:
+def environment(name: str | type, **parameters: Any) -> Spec:
     """Specify an environment by its registered name and parameters.
 
     Args:
-        name: Registered name; ``bandits list environments`` shows all.
+        name: Registered name; ``bandits list environments`` shows all. Or a class of your own, as for `agent`.
         **parameters: Keyword arguments of the environment's constructor; ``bandits list environments NAME`` shows
             them. For delayed, batched or missing feedback, add ``delay``, ``batch_every``, ``missing`` or ``window``.
 
@@ -359,7 +368,38 @@ def environment(name: str, **parameters: Any) -> Spec:
         >>> environment("bernoulli", means=[0.9, 0.8], delay=100).parameters["delay"]
         100.0
     """
-    return Spec("environment", name, parameters)
+    return Spec("environment", _name_of("environment", name), parameters)
+
+
+def _name_of(kind: Literal["agent", "environment"], given: object) -> str:
+    """Return the name of an agent or environment that is given by its name or its class."""
+    if isinstance(given, str):
+        return given
+    if not isinstance(given, type):
+        remedy = f"pass the class itself and its parameters, as in {kind}({type(given).__name__}, ...)"
+        if isinstance(given, Spec):
+            remedy = "to change the parameters of a specification, use its method with_parameters"
+        elif callable(given):
+            remedy = "make a class of a formula with @index_policy" if kind == "agent" else "use external_environment"
+        raise BadParameter(f"{kind}(...) takes a name or a class, got {given!r:.60}: {remedy}")
+    from .class_names import name_class  # here, for the wrappers that it imports are seldom needed
+
+    return name_class(kind, given)
+
+
+def as_spec(kind: SpecKind, given: object) -> Spec:
+    """Return the specification of an agent or environment that is given as one, as a class, or as a text.
+
+    Raises:
+        BadParameter: It is none of these.
+    """
+    if isinstance(given, Spec) and given.kind == kind:
+        return given
+    if kind != "trial" and isinstance(given, type):
+        return Spec(kind, _name_of(kind, given), {})
+    if kind != "trial" and isinstance(given, str) and (spec := from_text(kind, given)):
+        return spec
+    raise BadParameter(f"{kind}s must be declared with {kind}(...), got {given!r:.80}")
 
 
 def from_text(kind: SpecKind, text: str) -> Spec | None:
@@ -395,7 +435,7 @@ def _without_files(spec: Spec) -> dict[str, Any]:
         given = {name: plain(value) for name, value in resolved.items()}
         if spec.kind == "environment" and "delay" not in keywords(target):  # else the name means something of its own
             given = Arrivals.resolve(given)
-    except (ValueError, TypeError) as error:
+    except (ValueError, TypeError, OverflowError) as error:
         raise BadParameter(f"{spec.kind} '{spec.name}': {error}") from error
     return given | {name: _as_agent(spec, name, given[name]) for name in _agent_keywords(target) if name in given}
 
@@ -415,7 +455,8 @@ def _resolve(spec: Spec) -> dict[str, Any]:
             if name in inspect.signature(target).parameters.keys() - {"problem", "streams"}:
                 known = f"Write it after a star, as in __init__(self, ..., *, {name}): parameters are keyword-only."
             raise BadParameter(
-                f"{spec.kind} '{spec.name}' has no parameter '{name}'.{did_you_mean(name, accepted)} {known}"
+                f"{spec.kind} '{spec.name}' has no parameter '{name}'.{did_you_mean(name, accepted)} {known}",
+                parameter=name,
             )
     resolved = {}
     stored_defaults = {}  # a declaration from a file goes on with the defaults of its time
@@ -424,11 +465,11 @@ def _resolve(spec: Spec) -> dict[str, Any]:
     for name, parameter in accepted.items():
         where = f"{spec.kind} '{spec.name}': {name}"
         if name in spec.given:
-            resolved[name] = coerced(plain(spec.given[name]), hints.get(name, Any), where)
+            resolved[name] = coerced(plain(spec.given[name]), hints.get(name, Any), where, name)
         elif name in stored_defaults and stored_defaults[name] != written(parameter.default):
-            resolved[name] = coerced(stored_defaults[name], hints.get(name, Any), where)
+            resolved[name] = coerced(stored_defaults[name], hints.get(name, Any), where, name)
         elif parameter.default is parameter.empty:
-            raise BadParameter(f"{spec.kind} '{spec.name}' needs the parameter '{name}'")
+            raise BadParameter(f"{spec.kind} '{spec.name}' needs the parameter '{name}'", parameter=name, missing=True)
         else:
             resolved[name] = plain(parameter.default)
     for name in getattr(target, "later_parameters", ()):  # listed only where they change something, too
@@ -459,17 +500,22 @@ def _as_agent(outer: Spec, parameter: str, value: Any) -> Spec | None:
     Args:
         outer: The specification that has the parameter.
         parameter: Its name.
-        value: A `Spec`, a text, or the output of `Spec.as_json`; None if the parameter is optional.
+        value: A `Spec`, a text, a class, or the output of `Spec.as_json`; None if the parameter is optional.
     """
     optional = type(None) in options(type_hints(outer._entry.target)[parameter])
     if (value is None and optional) or (isinstance(value, Spec) and value.kind == "agent"):
         return value
+    if isinstance(value, type):
+        return agent(value)
     if isinstance(value, Mapping) and {"name", "parameters"} <= value.keys():
         return Spec.from_json("agent", value)
     if isinstance(value, str) and (inner := from_text("agent", value)):
         return inner
     got = f"the {value.kind} {value.label}" if isinstance(value, Spec) else f"{value!r:.200}"
-    raise BadParameter(f"{outer.kind} '{outer.name}': {parameter} must be an agent, such as ucb1(c=1.0), got {got}")
+    raise BadParameter(
+        f"{outer.kind} '{outer.name}': {parameter} must be an agent, such as ucb1(c=1.0), got {got}",
+        parameter=parameter,
+    )
 
 
 def _in_full(value: Any) -> str:

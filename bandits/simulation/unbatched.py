@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import inspect
 import traceback
-from collections.abc import Callable, Sequence
-from contextlib import suppress
+from collections.abc import Callable
 from functools import cache
 from typing import Any
 
@@ -15,9 +14,9 @@ from ..errors import BadParameter, UnsupportedProblem
 from ..numerics.streams import Streams
 from ..protocol import Problem, method
 from ..registry import lookup
+from .plain_methods import accepts, has_plain_methods, positional_names
 from .specs import Spec
-from .wrappers.binding import by_position, is_name_of, parameters_of
-from .wrappers.external_agent import SELECTING
+from .wrappers.binding import is_name_of
 
 REMEDY = "For a class that plays one replication, use external_environment(name, cls), not @register_environment"
 _NEEDS_BATCHED_METHODS = "needs act(t, context) and update(t, action, feedback) for all replications at once"
@@ -36,13 +35,18 @@ def build_batched(spec: Spec, streams: Streams) -> Any:
         if error.__cause__ is None or "streams" in inspect.signature(entry.target).parameters:
             raise
         raise BadParameter(f"{error}. {REMEDY}") from error
+    check_environment(spec, environment)
+    return environment
+
+
+def check_environment(spec: Spec, environment: Any) -> None:
+    """Raise `BadParameter` unless an environment has a problem, and methods for all replications at once."""
     if not isinstance(getattr(environment, "problem", None), Problem):
         raise BadParameter(f"environment {spec.label} has no attribute 'problem' of type Problem. {REMEDY}")
     for name, arguments in (("step", ("t", "action")), ("observe", ("t",))):
-        if not _accepts(method(environment, name), arguments):
+        if not accepts(method(environment, name), arguments):
             needs = f"needs a method {name}({', '.join(arguments)}) for all replications at once"
             raise BadParameter(f"environment {spec.label} {needs}. {REMEDY}")
-    return environment
 
 
 def build_batched_agent(spec: Spec, problem: Problem, streams: Streams) -> Any:
@@ -63,39 +67,14 @@ def build_batched_agent(spec: Spec, problem: Problem, streams: Streams) -> Any:
     except UnsupportedProblem:
         raise
     except Exception as error:
-        if _has_plain_methods(cls):
+        if has_plain_methods(cls):
             raise BadParameter(f"agent {spec.label} {_NEEDS_BATCHED_METHODS}. {remedy}") from None
-        if isinstance(error, BadParameter) and any(is_name_of("n_arms", name) for name in _positional_names(cls)):
+        if isinstance(error, BadParameter) and any(is_name_of("n_arms", name) for name in positional_names(cls)):
             raise BadParameter(f"{error}. {remedy}") from error
         raise
-    if _has_plain_methods(agent):
+    if has_plain_methods(agent):
         raise BadParameter(f"agent {spec.label} {_NEEDS_BATCHED_METHODS}. {remedy}")
     return agent
-
-
-def _has_plain_methods(holder: Any) -> bool:
-    """Return whether an agent or its class chooses or learns with the methods of an external agent."""
-    if not method(holder, "act"):
-        return any(method(holder, name) for name in SELECTING)
-    own = ("self",) if inspect.isclass(holder) else ()
-    update = method(holder, "update")
-    if update is None or _accepts(update, (*own, "t", "action", "feedback")):
-        return False
-    return any(is_name_of("reward", name) for name in _positional_names(update))
-
-
-def _accepts(function: Any, arguments: Sequence[str]) -> bool:
-    """Return whether a function can be called with so many positional arguments."""
-    try:
-        with suppress(ValueError):  # compiled, without a signature
-            inspect.signature(function).bind(*arguments)
-    except TypeError:
-        return False
-    return True
-
-
-def _positional_names(function: Any) -> list[str]:
-    return [parameter.name for parameter in by_position(parameters_of(function, ()))]
 
 
 def takes_array_for_number(environment: Any, error: BaseException) -> bool:

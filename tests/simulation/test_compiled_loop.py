@@ -42,8 +42,9 @@ CHECKPOINTS = (1, 7, 8, 33, 1500)  # stretches begin in odd and even rounds, and
     ],
     ids=lambda spec: spec.name,
 )
-def test_the_log_has_the_same_bits_without_the_rounds_in_python(player, arms, monkeypatch):
-    cell = Cell(arms, player, 3, CHECKPOINTS, 20, ("pulls",))
+@pytest.mark.parametrize("extras", [("pulls",), ()], ids=["stopping at checkpoints", "passing checkpoints"])
+def test_the_log_has_the_same_bits_without_the_rounds_in_python(player, arms, extras, monkeypatch):
+    cell = Cell(arms, player, 3, CHECKPOINTS, 20, extras)
     plain = SimulationJob(cell, compiled=False).run(5, 9)
     rounds = []
     monkeypatch.setattr("bandits.environments.stochastic._arms.Arms.observe", lambda self, t: rounds.append(t))

@@ -176,7 +176,7 @@ def test_a_sweep_that_cannot_be_is_refused(target, values, says):
         ({"seed": 1.5}, "seed must be"),
         ({"agents": []}, "has no agents"),
         ({"environments": []}, "has no environments"),
-        ({"agents": ["ucb1"]}, "must be declared with agent"),
+        ({"agents": [1]}, "must be declared with agent"),
         ({"agents": [ENVIRONMENT]}, "must be declared with agent"),
         ({"every": 0}, "every must be"),
         ({"extras": ("pull",)}, "extras may contain"),

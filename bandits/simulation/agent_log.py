@@ -1,0 +1,157 @@
+"""Log columns of an agent: the quantities that its method ``log(t)`` returns, such as a confidence width.
+
+The method is found inside the engine's wrappers, and its columns are translated back through them: from the lanes of
+independent copies to learners, and from shuffled arms to those of the environment.
+"""
+
+from __future__ import annotations
+
+import inspect
+import warnings
+from abc import abstractmethod
+from collections.abc import Callable, Mapping
+from functools import partial
+from typing import Any, Protocol
+
+import numpy as np
+
+from ..errors import PlayError
+from ..interfaces import SupportsLogColumns, supports
+from ..numerics.arrays import FloatArray
+from ..protocol import Problem
+from .delays.agent import DelayedAgent
+from .wrappers.copies import Copies
+from .wrappers.shuffled_arms import Shuffled
+from .wrappers.slate import SlateAgent
+
+Columns = dict[str, FloatArray]  # each in the shape of a reward, or with the arms as a further first axis
+AgentLog = Callable[[int], Columns]
+
+_WRAPPERS = (Copies, DelayedAgent, Shuffled, SlateAgent)
+
+
+class AgentColumn(str):
+    """The name of a column that an agent logs. Its field in the log is marked, so that readers average learners."""
+
+
+class SupportsPlainObjects(Protocol):
+    """An agent that plays objects of a user's class, one for each replication and learner."""
+
+    @abstractmethod
+    def objects_of(self, lane: int) -> list[Any]:
+        """Return the objects of a lane, one for each learner; none if the lane only fills up the batch."""
+
+
+def unwrap(player: Any) -> Any:
+    """Return the agent inside the engine's wrappers."""
+    while isinstance(player, _WRAPPERS):
+        player = player.agent
+    return player
+
+
+def find_log(player: Any, problem: Problem, size: int) -> AgentLog | None:
+    """Return the function that reads an agent's columns in round t; None if it logs nothing.
+
+    Args:
+        player: The agent, inside its wrappers.
+        problem: The environment's problem.
+        size: Number of replications B.
+    """
+    shape = (size,) if problem.n_learners is None else (problem.n_learners, size)
+    return _find_log(player, problem.n_arms, shape)
+
+
+def _find_log(player: Any, n_arms: int, shape: tuple[int, ...]) -> AgentLog | None:
+    """`find_log` for an agent whose rewards have this shape."""
+    if isinstance(player, Copies):
+        inner = _find_log(player.agent, n_arms, (shape[0] * shape[1],))
+        return inner and partial(_split_copies, inner, shape[0])
+    if isinstance(player, Shuffled):
+        inner = _find_log(player.agent, n_arms, shape)
+        return inner and partial(_unshuffle_arms, inner, player)
+    if isinstance(player, _WRAPPERS):
+        return _find_log(player.agent, n_arms, shape)
+    if supports(player, SupportsPlainObjects):
+        return partial(_read_objects, player, n_arms, shape) if _logs_columns(player.objects_of(0)[0]) else None
+    return partial(_read, player, n_arms, shape) if _logs_columns(player) else None
+
+
+def _logs_columns(agent: Any) -> bool:
+    """Whether an agent has ``log(t)``. A method such as ``log(message)`` is its own business."""
+    return supports(agent, SupportsLogColumns) and list(inspect.signature(agent.log).parameters) == ["t"]
+
+
+def ignored_log(player: Any) -> list[str]:
+    """Return a warning if an agent has a method ``log`` that the engine does not call."""
+    agent = unwrap(player)
+    if supports(agent, SupportsPlainObjects):
+        agent = agent.objects_of(0)[0]
+    if not supports(agent, SupportsLogColumns) or not inspect.ismethod(agent.log) or _logs_columns(agent):
+        return []
+    written = f"{type(agent).__name__}.log({', '.join(inspect.signature(agent.log).parameters)})"
+    return [f"{written} is ignored: to add columns to the log, it must be log(t); else rename it"]
+
+
+def _read(agent: SupportsLogColumns, n_arms: int, shape: tuple[int, ...], t: int) -> Columns:
+    """Call ``log(t)``, and return copies of its columns as floats.
+
+    Args:
+        agent: An agent on arrays, or one object of a plain class.
+        n_arms: Number of arms K.
+        shape: Shape of a reward; () for an object of a plain class.
+        t: The round.
+
+    Raises:
+        PlayError: It returned something other than numbers by name, or these have another shape.
+    """
+    returned: object = agent.log(t)
+    if returned is None:  # earlier releases never called it, so it may serve another purpose
+        name = type(agent).__name__
+        warnings.warn(f"{name}.log(t) returns None, so it adds no columns: return them as a dict", stacklevel=1)
+        return {}
+    if not isinstance(returned, Mapping) or not all(isinstance(name, str) for name in returned):
+        raise PlayError("log(t) of the agent must return its columns by name, such as {'width': self.width}")
+    columns = {}
+    for name, value in returned.items():
+        values = np.array(value)
+        if values.dtype.kind not in "biuf" or values.shape not in ((), shape, (n_arms, *shape)):
+            expected = f"numbers of shape {shape}" if shape else "a number"
+            raise PlayError(
+                f"log(t) of the agent gives '{name}' {values.dtype} of shape {values.shape}: expected {expected}, or "
+                f"shape {(n_arms, *shape)} with one for each arm"
+            )
+        columns[name] = np.full(values.shape or shape, values, dtype=np.float64)
+    return columns
+
+
+def _read_objects(player: SupportsPlainObjects, n_arms: int, shape: tuple[int, ...], t: int) -> Columns:
+    """Gather the columns of the objects of a plain class."""
+    columns: Columns = {}
+    for lane in range(shape[-1]):
+        for learner, one in enumerate(player.objects_of(lane)):
+            own = _read(one, n_arms, (), t)
+            if lane == learner == 0:
+                columns = {name: np.full((*values.shape, *shape), np.nan) for name, values in own.items()}
+            if own.keys() != columns.keys():
+                raise PlayError("log(t) of the agent must name the same columns in every replication and learner")
+            position = (lane,) if len(shape) == 1 else (learner, lane)
+            for name, values in own.items():
+                columns[name][..., *position] = values
+    return columns
+
+
+def _split_copies(log: AgentLog, n_learners: int, t: int) -> Columns:
+    """Split the lanes of `Copies`, (.., B N), into learners and replications, (.., N, B)."""
+    return {
+        name: values.reshape(*values.shape[:-1], -1, n_learners).swapaxes(-1, -2) for name, values in log(t).items()
+    }
+
+
+def _unshuffle_arms(log: AgentLog, shuffled: Shuffled, t: int) -> Columns:
+    """Put columns of shape (K, B) into the environment's order of arms."""
+    columns = log(t)
+    for name, values in columns.items():
+        if values.ndim == 2:
+            arms = np.arange(len(values))[:, None]
+            columns[name] = np.take_along_axis(values, shuffled.own(arms), axis=0)
+    return columns
