@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import inspect
 import re
+from collections.abc import Callable
 from typing import Any, Literal, get_type_hints
 
 import numpy as np
@@ -17,65 +18,96 @@ __all__ = ["Family", "ScorePolicy", "Tie", "leave_out"]
 
 Tie = Literal["first", "random"]
 
-_ARGS = "\n\nArgs:\n"
+_ARGS_HEADING = "\n\nArgs:\n"
+_BEFORE_ENTRY = r"\n(?= {4}\S)"  # an entry under "Args" is indented by four spaces, and its further lines by more
 
 
 class Family:
-    """Agents that share parameters.
+    """Base of agents that inherit parameters, so that each is declared and documented once.
 
-    A constructor that ends with ``**shared`` also has the keyword-only parameters of its base class, and passes them
-    on. A class explains under "Args" only what is its own. Its signature and its docstring get the rest from its base
-    classes, so that the engine, ``help`` and the reference know every parameter of every agent.
+    A constructor that ends with ``**shared`` accepts the keyword-only parameters of its base class, and passes them on.
+    When such a class is defined, these parameters are added to its signature and to the "Args" of its docstring, where
+    the engine, ``help`` and the reference read them. For example, if the base class takes ``*, delta=0.05``, then
+    ``__init__(self, problem, streams, *, c=2.0, **shared)`` gets the signature ``(..., *, c=2.0, delta=0.05)``.
     """
 
     def __init_subclass__(cls) -> None:
         if "**shared" in str(inspect.signature(cls)):
-            _spell_out_shared(vars(cls)["__init__"], super(cls, cls).__init__)
-        own = _explained(cls)
-        inherited = {name: lines for base in cls.__mro__[:0:-1] for name, lines in _explained(base).items()}
-        keywords = [name for name, p in inspect.signature(cls).parameters.items() if p.kind is p.KEYWORD_ONLY]
-        missing = [inherited[name] for name in keywords if name in inherited.keys() - own]
-        if cls.__doc__ and missing:
-            description, _, sections = inspect.cleandoc(cls.__doc__).partition(_ARGS)
-            _, gap, others = sections.partition("\n\n")
-            cls.__doc__ = description + _ARGS + "\n".join([*own.values(), *missing]) + gap + others
+            _inherit_parameters(vars(cls)["__init__"], super(cls, cls).__init__)
+        _inherit_descriptions(cls)
 
 
-def _spell_out_shared(constructor: Any, base: Any) -> None:
+def _inherit_parameters(constructor: Any, base_constructor: Any) -> None:
     """Replace ``**shared`` in the signature of a constructor by the keyword-only parameters of its base class."""
     signature = inspect.signature(constructor)
-    own = [p for p in signature.parameters.values() if p.kind is not p.VAR_KEYWORD]
-    of_base = inspect.signature(base).parameters
-    shared = [p for name, p in of_base.items() if p.kind is p.KEYWORD_ONLY and name not in signature.parameters]
-    constructor.__signature__ = signature.replace(parameters=own + shared)
-    constructor.__annotations__ |= {p.name: get_type_hints(base).get(p.name, Any) for p in shared}
+    parameters = [own for own in signature.parameters.values() if own.kind is not own.VAR_KEYWORD]
+    for inherited in _list_keyword_parameters(base_constructor):
+        if inherited.name not in signature.parameters:
+            parameters.append(inherited)
+            constructor.__annotations__[inherited.name] = get_type_hints(base_constructor).get(inherited.name, Any)
+    constructor.__signature__ = signature.replace(parameters=parameters)
 
 
-def _explained(cls: type) -> dict[str, str]:
-    """The entries under "Args" of a class's docstring, by the name of their parameter."""
-    args = inspect.cleandoc(cls.__doc__ or "").partition(_ARGS)[2].partition("\n\n")[0]
-    return {entry.partition(":")[0].strip(): entry for entry in re.split(r"\n(?= {4}\S)", args) if entry}
+def _inherit_descriptions(cls: type) -> None:
+    """Add to a class's docstring the descriptions of the keyword-only parameters that only a base class describes."""
+    own = _read_descriptions(cls)
+    inherited: dict[str, str] = {}
+    for base in reversed(cls.__mro__[1:]):  # the nearest base class comes last, and wins
+        inherited.update(_read_descriptions(base))
+    missing = []
+    for parameter in _list_keyword_parameters(cls):
+        if parameter.name in inherited and parameter.name not in own:
+            missing.append(inherited[parameter.name])
+    if cls.__doc__ and missing:
+        before, _, after = _split_docstring(cls)
+        cls.__doc__ = before + _ARGS_HEADING + "\n".join([*own.values(), *missing]) + after
+
+
+def _list_keyword_parameters(function: Callable[..., Any]) -> list[inspect.Parameter]:
+    """Return the keyword-only parameters of a function or class."""
+    parameters = inspect.signature(function).parameters.values()
+    return [parameter for parameter in parameters if parameter.kind is parameter.KEYWORD_ONLY]
+
+
+def _read_descriptions(cls: type) -> dict[str, str]:
+    """Return the entries under "Args" in a class's docstring, by the name of their parameter."""
+    _, entries, _ = _split_docstring(cls)
+    descriptions = {}
+    for entry in re.split(_BEFORE_ENTRY, entries):
+        if entry:
+            name, _, _ = entry.partition(":")
+            descriptions[name.strip()] = entry
+    return descriptions
+
+
+def _split_docstring(cls: type) -> tuple[str, str, str]:
+    """Split a class's docstring into the text before "Args", the entries of that section, and the text after it."""
+    before, _, rest = inspect.cleandoc(cls.__doc__ or "").partition(_ARGS_HEADING)
+    entries, blank_line, after = rest.partition("\n\n")
+    return before, entries, blank_line + after
 
 
 @kernel
-def _lowest_where(absent: BoolArray, index: FloatArray) -> None:
+def _mask_indices(absent: BoolArray, index: FloatArray) -> None:
+    """Set the index (K, B) to the lowest number where ``absent`` (K, B) is true."""
     for k in range(index.shape[0]):
         for b in range(index.shape[1]):
             index[k, b] = -HUGE if absent[k, b] else index[k, b]
 
 
 def leave_out(problem: Problem, t: int, index: FloatArray) -> None:
-    """Give arms that are not there in round t an index (K, B) below all others."""
+    """Mask the sleeping arms of round t: set their index (K, B) below all others, in place."""
     if problem.absent is None:
         return
-    if (absent := problem.absent(t)).shape == index.shape:
-        _lowest_where(absent, index)  # NumPy would branch on every entry
-    else:
+    absent = problem.absent(t)
+    if absent.shape == index.shape:
+        _mask_indices(absent, index)  # faster than NumPy, which would branch on every entry
+    else:  # the mask has to be broadcast
         np.copyto(index, -HUGE, where=absent)
 
 
 class ScorePolicy(Family):
-    """Plays the arm with the largest score.
+    """Base of index policies: a subclass scores the arms, and `largest` selects the one with the largest score.
 
     Args:
         tie: Tie-breaking rule: play the "first" of equally good arms, or a "random" one.
@@ -88,7 +120,7 @@ class ScorePolicy(Family):
         self._best = empty(streams.size)
 
     def largest(self, t: int, index: FloatArray) -> IntArray:
-        """The arm with the largest score, of those that are there: (K, B) to (B,)."""
+        """Return the available arm with the largest score in each replication: (K, B) to (B,)."""
         leave_out(self._problem, t, index)
         if self._tie is None:
             argmax(index, self._action, self._best)
@@ -97,7 +129,11 @@ class ScorePolicy(Family):
         return self._action
 
     def largest_number(self, t: int, scores: FloatArray) -> IntArray:
-        """Like `largest`, and refuse scores that are not numbers: features can be anything."""
+        """Like `largest`, for scores computed from a user's features, which may be NaN.
+
+        Raises:
+            FloatingPointError: A score is NaN.
+        """
         action = self.largest(t, scores)
         if np.isnan(self._best).any():
             raise FloatingPointError(
