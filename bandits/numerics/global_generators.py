@@ -1,45 +1,136 @@
-"""Private copies of the global generators of NumPy and Python, for third-party code that draws from them."""
+"""Private copies of the global generators of NumPy, Python and torch, for third-party code that draws from them."""
 
 from __future__ import annotations
 
 import random
+import sys
+from collections.abc import Sequence
+from typing import Any
 
 import numpy as np
 from numpy.random import mtrand
 
+from .random_module import Redirection
+
+
+def torch_generator() -> Any:
+    """Return torch's global generator for the CPU; None unless other code has imported torch."""
+    return getattr(sys.modules.get("torch"), "default_generator", None)
+
 
 class GlobalGenerators:
-    """The state of ``np.random`` and ``random`` for one replication, which is in force inside a ``with`` block.
+    """The state of ``np.random``, ``random`` and torch for one replication, which is in force inside a ``with`` block.
 
     Code that draws from the global generators then has the same numbers in any batch, and the caller's own draws go on
-    where they were. A block costs some ten microseconds, nearly all of it for Python's generator.
+    where they were. A block costs tens of microseconds, nearly all for Python's generator: see `GeneratorSwitch`.
 
     Args:
         seed: A whole number below 2^64.
+
+    Attributes:
+        numpy: NumPy's bit generator.
+        python: The state of Python's generator.
+        torch: The state of torch's generator; None if torch was not imported when they were seeded.
     """
 
     def __init__(self, seed: int) -> None:
         self.seed(seed)
 
     def seed(self, seed: int) -> None:
-        """Start both generators anew. Call it outside a block."""
-        self._numpy = np.random.MT19937(seed)  # the kind that np.random.seed and get_state expect
+        """Start all generators anew. Call it outside a block."""
+        self.numpy = np.random.MT19937(seed)  # the kind that np.random.seed and get_state expect
         # From a text, so that it does not repeat the numbers of a random.Random(seed) that the code has beside it.
-        self._python = random.Random(f"global {seed}").getstate()
+        self.python = random.Random(f"global {seed}").getstate()
+        self.torch: Any = None
+        if (generator := torch_generator()) is not None:
+            hashed = int(np.random.SeedSequence(seed).generate_state(1)[0])  # torch reads only 32 bits of a seed
+            self.torch = type(generator)().manual_seed(hashed).get_state()
 
     def position(self) -> tuple[object, ...]:
-        """Return a value that changes whenever code draws from either generator, or seeds it."""
-        state = self._numpy.state["state"]
-        return np.asarray(state["key"]).tobytes(), state["pos"], self._python
+        """Return a value that changes whenever code draws from one of the generators, or seeds it."""
+        state = self.numpy.state["state"]
+        of_torch = None if self.torch is None else self.torch.numpy().tobytes()
+        return np.asarray(state["key"]).tobytes(), state["pos"], self.python, of_torch
 
     def __enter__(self) -> None:
-        self._outer = mtrand.get_bit_generator(), random.getstate()
-        mtrand.set_bit_generator(self._numpy)
-        random.setstate(self._python)
+        self._switch = GeneratorSwitch([self])
+        self._switch.__enter__()
+        self._switch.to(0)
 
     def __exit__(self, *exception: object) -> None:
-        self._python = random.getstate()
-        of_numpy, of_python = self._outer
-        del self._outer
+        self._switch.__exit__()
+        del self._switch
+
+
+class GeneratorSwitch:
+    """Switch between the global generators of a batch's lanes. The caller's are put back when the block ends.
+
+        with switch:
+            for lane, policy in enumerate(policies):
+                switch.to(lane)
+                policy.select_arm()
+
+    Args:
+        generators: Those of each lane; empty if the code draws from none, and nothing is to be switched.
+        redirection: Makes the module ``random`` draw from another generator. Without one, its state is copied, which
+            gives the same numbers in fifty times the time.
+    """
+
+    def __init__(self, generators: Sequence[GlobalGenerators], redirection: Redirection | None = None) -> None:
+        self._generators = generators
+        self._redirection = redirection
+        self._python = [] if redirection is None else [_python_generator(each.python) for each in generators]
+        self._has_torch = any(each.torch is not None for each in generators)
+        self._current: GlobalGenerators | None = None
+        self._outer: tuple[Any, Any, Any] = (None, None, None)
+
+    def __enter__(self) -> None:
+        if not self._generators:
+            return
+        of_python = random.getstate() if self._redirection is None else self._redirection.begin(self._python[0])
+        of_torch = torch_generator().get_state() if self._has_torch else None
+        self._outer = mtrand.get_bit_generator(), of_python, of_torch
+
+    def to(self, lane: int) -> None:
+        """Put the generators of a lane in force."""
+        if not self._generators:
+            return
+        self._save()
+        self._current = generators = self._generators[lane]
+        mtrand.set_bit_generator(generators.numpy)
+        if self._redirection is None:
+            random.setstate(generators.python)
+        else:
+            self._redirection.to(self._python[lane])
+        if generators.torch is not None:
+            torch_generator().set_state(generators.torch)
+
+    def _save(self) -> None:
+        """Copy back the states that were copied into the global generators."""
+        if self._current is None:
+            return
+        if self._redirection is None:
+            self._current.python = random.getstate()
+        if self._current.torch is not None:
+            self._current.torch = torch_generator().get_state()
+
+    def __exit__(self, *exception: object) -> None:
+        if not self._generators:
+            return
+        self._save()
+        self._current = None
+        of_numpy, of_python, of_torch = self._outer
+        self._outer = (None, None, None)
         mtrand.set_bit_generator(of_numpy)
-        random.setstate(of_python)
+        if self._redirection is None:
+            random.setstate(of_python)
+        else:
+            self._redirection.end(of_python)
+        if of_torch is not None:
+            torch_generator().set_state(of_torch)
+
+
+def _python_generator(state: tuple[Any, ...]) -> random.Random:
+    generator = random.Random(0)
+    generator.setstate(state)
+    return generator

@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import functools
 import random
+from random import uniform
 
 import numpy as np
 import pytest
@@ -25,12 +26,14 @@ from bandits import (
     simulate,
 )
 from bandits.errors import BadParameter, BanditsError
+from bandits.numerics.random_module import redirection_for
 from bandits.simulation.cell import Cell
 from bandits.simulation.job import SimulationJob
 from bandits.simulation.wrappers.external_agent import seeds_of
 
 COINS = environment("bernoulli", means=[0.2, 0.5, 0.8])
 LINEAR = environment("linear", n_arms=4, n_features=4)  # square, so that swapped axes raise nothing
+WIDE = environment("linear", n_arms=5, n_features=3)
 FULL = environment("bernoulli_side_observations", means=[0.0, 0.5, 1.0], graph="full")
 SEED = seeds_of(Streams(0, 2))[0]
 
@@ -70,6 +73,13 @@ def noting(seen, result=None):
         (lambda f: lambda *arguments: f(*arguments), {}, (3, SEED)),
         (lambda f: lambda seed, n_arms: f(n_arms, seed), {}, (3, SEED)),
         (lambda f: lambda n_arms, epsilon=0.1: f(n_arms, epsilon), {}, (3, 0.1)),
+        (lambda f: lambda n_arms, warm_up=0: f(n_arms, warm_up), {}, (3, 0)),
+        (lambda f: lambda size, run_id: f(size, run_id), {}, (3, SEED)),
+        (lambda f: lambda size, run_id=0: f(size, run_id), {}, (3, SEED)),
+        (lambda f: lambda n_arms, z: np.random.default_rng(z) and f(n_arms, z), {}, (3, SEED)),
+        (lambda f: lambda n_arms, run_id: f(n_arms, run_id), {"run_id": 4}, (3, 4)),
+        (lambda f: lambda n_arms, run_id=0: f(n_arms, run_id), {"run_id": 0}, (3, 0)),
+        (lambda f: lambda n_arms, run_id=0, seed=1: f(run_id, seed), {}, (0, SEED)),
         (lambda f: lambda n_arms, c: f(n_arms, c), {"c": 2}, (3, 2)),
         (lambda f: lambda alpha, seed: f(alpha, seed), {"alpha": 2}, (2, SEED)),
         (lambda f: lambda c=1.0, k=10, *, random_state=None: f(c, k, random_state), {"c": 2.0}, (2.0, 3, SEED)),
@@ -90,15 +100,67 @@ def test_a_constructor_gets_what_its_parameters_are_called(make, given, expected
 
 def test_a_parameter_that_could_not_be_set_before_leaves_the_key_alone():
     keys = []
+    external_agent("mine", lambda n_arms, run_id: Last())
+    keys.append(Cell(COINS, agent("mine"), 0, (5,), 2).key)
     for make in (lambda n_arms, seed: Last(), lambda n_arms, seed, c=2.0, model=object: Last()):
         external_agent("mine", make)
         keys.append(Cell(COINS, agent("mine"), 0, (5,), 2).key)
-    assert keys[0] == keys[1] != Cell(COINS, agent("mine", c=1.0), 0, (5,), 2).key
+    assert keys[0] == keys[1] == keys[2] != Cell(COINS, agent("mine", c=1.0), 0, (5,), 2).key
 
 
 def test_a_class_of_a_library_is_registered_as_the_callers_so_that_workers_get_it():
     external_agent("mine", functools.partial(random.Random))
     assert registry.lookup("agent", "mine").origin == __name__
+
+
+class Counted(Last):
+    def __init__(self, d, seed):
+        self.weights = np.ones(d)
+
+
+class PerArm(Counted):
+    def select_arm(self, context):
+        return (context.sum(axis=0) * self.weights).argmax()
+
+
+class PerFeature(Counted):
+    def select_arm(self, context):
+        return (self.weights @ context).argmax()
+
+
+class InRows(Counted):
+    def select_arm(self, arm_features):
+        return 0
+
+
+@pytest.mark.parametrize(
+    ("make", "env", "expected"),
+    [
+        (Counted, COINS, 3),
+        (Counted, WIDE, 5),
+        (lambda d, run_id: Counted(d, run_id), WIDE, 5),
+        (lambda d=2, seed=0: Counted(d, seed), COINS, 3),
+        (PerArm, WIDE, 5),
+        (PerFeature, WIDE, 3),
+        (InRows, WIDE, 3),
+    ],
+)
+def test_d_counts_arms_or_features_if_the_class_plays_with_only_one_of_them(make, env, expected):
+    player = external_agent("mine", make)(env.build(Streams(0, 2)).problem, Streams(0, 2))
+    assert player.objects_of(1)[0].weights.size == expected
+
+
+@pytest.mark.parametrize(
+    ("register", "declare", "make"),
+    [
+        (external_environment, environment, lambda instance=0: None),
+        (external_optimiser, agent, lambda box, trial=None: None),
+    ],
+)
+def test_environments_and_optimisers_are_asked_for_their_seed(register, declare, make):
+    register("mine", make)
+    with pytest.raises(BadParameter, match="may be the seed"):
+        _ = declare("mine").parameters
 
 
 # --- methods
@@ -127,10 +189,14 @@ def test_update_gets_what_its_parameters_are_called(update):
     ("make", "env", "says"),
     [
         (
-            lambda n_arms, salt: Last(),
+            lambda n_arms, m: Last(),
             COINS,
-            "needs the parameter 'salt': pass salt=..., or rename it.* seed",
+            "needs the parameter 'm': pass m=..., or rename it.* seed",
         ),
+        (lambda n_arms, run_id=0: Last(), COINS, "'run_id' of .* may be the seed.*rename it seed, or pass run_id=0"),
+        (lambda n_arms, z=7: random.Random(10 * z) and Last(), COINS, "'z' of .* may be the seed"),
+        (lambda d, eta=0.5: Last(), WIDE, r"'d' of .* may be the number of arms \(5\) or of features \(3\)"),
+        (lambda d, seed: variant(select_arm=lambda self, context: 0)(), WIDE, "may be the number of arms"),
         (lambda n_arms, d: Last(), COINS, "needs a context for its parameter 'd'"),
         (variant(update=lambda self, paid, arm: None), COINS, "'paid', whose meaning is unknown"),
         (variant(update=lambda self, arm, loss: None), COINS, "takes a loss, but environments give rewards"),
@@ -222,6 +288,86 @@ def test_global_generators_are_private_to_a_replication_and_the_callers_stay_as_
     assert len(set(whole["regret"].to_pylist())) == 6
 
 
+class Dice(Last):
+    """Notes its draws from the module, which each subclass reaches in another way."""
+
+    def __init__(self):
+        self.drawn = []
+
+    def draw(self):
+        return random.random()
+
+    def select_arm(self):
+        self.drawn += [self.draw(), random.gauss(0, 1), random.randrange(1000), random.betavariate(2, 3)]
+        return 0
+
+
+class ImportedName(Dice):
+    def draw(self):
+        return uniform(0, 1)
+
+
+class KeptInDefault(Dice):
+    def draw(self, function=random.random):
+        return function()
+
+
+class KeptInAttribute(Dice):
+    def reset(self):
+        self.draw = random.random
+
+
+class KeptLater(Dice):
+    def draw(self):
+        self.draw = random.random
+        return self.draw()
+
+
+@pytest.mark.parametrize(
+    ("cls", "is_redirected"),
+    [(Dice, True), (ImportedName, True), (KeptLater, True), (KeptInDefault, False), (KeptInAttribute, False)],
+)
+def test_the_module_random_gives_a_replications_own_numbers_under_any_name(cls, is_redirected):
+    before = dict(vars(random)), uniform, random.getstate()
+    player = external_agent("mine", cls)(Problem(n_arms=3), Streams(0, 2))
+    for t in (1, 2, 3):
+        player.act(t)
+    own = random.Random(f"global {SEED + 2**32}")
+    expected = [[own.random(), own.gauss(0, 1), own.randrange(1000), own.betavariate(2, 3)] for _ in range(3)]
+    [dice] = player.objects_of(0)
+    assert dice.drawn == np.ravel(expected).tolist()
+    assert (redirection_for(dice) is not None) == is_redirected
+    assert (vars(random), uniform, random.getstate()) == before
+
+
+def test_the_module_random_is_put_back_after_an_error():
+    before = dict(vars(random))
+    player = external_agent("mine", variant(select_arm=lambda self: 1 // 0))(Problem(n_arms=3), Streams(0, 2))
+    with pytest.raises(ZeroDivisionError):
+        player.act(1)
+    assert vars(random) == before
+
+
+@pytest.mark.slow
+def test_the_generator_of_torch_is_private_to_a_replication():
+    torch = pytest.importorskip("torch")
+
+    class Network(Last):
+        def __init__(self, n_arms):
+            self.layer = torch.nn.Linear(2, n_arms)
+
+        def select_arm(self):
+            return int(self.layer(torch.randn(2)).argmax())
+
+    external_agent("mine", Network)
+    cell = Cell(COINS, agent("mine"), 3, (40,), 6)
+    before = torch.get_rng_state()
+    whole = SimulationJob(cell, 6).run(0, 6)
+    assert torch.equal(torch.get_rng_state(), before)
+    assert SimulationJob(cell, 2).run(3, 3).equals(whole.slice(3, 3))
+    assert len(set(whole["regret"].to_pylist())) > 3
+
+
 class LinUCB:
     """One row of features for each arm."""
 
@@ -240,8 +386,8 @@ class LinUCB:
 
 @pytest.mark.parametrize("late", [{}, {"delay": 3}], ids=["at once", "late"])
 def test_a_linear_agent_gets_a_row_for_each_arm(late):
-    uniform = simulate(LINEAR, agent("uniform"), horizon=200, replications=4).summary()["regret"][0]
-    assert table(LinUCB, LINEAR.with_parameters(**late), 200)["regret"].mean() < 0.4 * uniform
+    chance = simulate(LINEAR, agent("uniform"), horizon=200, replications=4).summary()["regret"][0]
+    assert table(LinUCB, LINEAR.with_parameters(**late), 200)["regret"].mean() < 0.4 * chance
 
 
 class UCBN:

@@ -7,12 +7,14 @@ one for it. Else it may have one by its position, where the documented order lea
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from inspect import Parameter, signature
+from itertools import repeat
 from typing import Any
 
 from ...errors import BadParameter
+from ...numerics.global_generators import GeneratorSwitch
 
 # The usual names of each role, in lower case and without underscores.
 _NAMES = {
@@ -88,6 +90,41 @@ class Call:
         for name, role in self.keywords.items():
             more[name] = values[role]
         return function(*[values[role] for role in self.positional], **more)
+
+    def on_lanes(
+        self,
+        name: str,
+        objects: Sequence[Any],
+        switch: GeneratorSwitch,
+        lanes: Sequence[int],
+        columns: Mapping[str, Iterable[Any]],
+    ) -> list[Any]:
+        """Call a method of the objects in some lanes, each under its global generators, and return the results.
+
+        Args:
+            name: Name of the method.
+            objects: The object of each lane.
+            switch: The switch of their generators.
+            lanes: The lanes whose objects are called.
+            columns: For each role, its value in each of these lanes.
+        """
+        positional = _rows([columns[role] for role in self.positional])
+        named = _rows([columns[role] for role in self.keywords.values()])
+        results = []
+        with switch:
+            for lane, arguments, values in zip(lanes, positional, named, strict=False):
+                switch.to(lane)
+                function = getattr(objects[lane], name)
+                if values:
+                    results.append(function(*arguments, **dict(zip(self.keywords, values, strict=True))))
+                else:
+                    results.append(function(*arguments))
+        return results
+
+
+def _rows(columns: Sequence[Iterable[Any]]) -> Iterable[tuple[Any, ...]]:
+    """Return the rows of some columns; without a column, empty rows."""
+    return zip(*columns, strict=False) if columns else repeat(())
 
 
 def bind_method(function: Callable[..., Any], order: Sequence[str], others: Sequence[str] = ()) -> Call:

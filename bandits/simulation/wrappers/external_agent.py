@@ -9,23 +9,26 @@ from __future__ import annotations
 
 import hashlib
 import operator
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import nullcontext
+from functools import partial
+from itertools import repeat
 from typing import Any, ClassVar, Protocol
 
 import numpy as np
 
 from ...errors import BadParameter, UnsupportedProblem
 from ...numerics.arrays import BoolArray
-from ...numerics.global_generators import GlobalGenerators
 from ...numerics.streams import Streams
 from ...protocol import Abilities, Feedback, IntArray, Problem, method
 from ...registry import register_agent
 from .binding import Call, bind_method, is_name_of, written_call
-from .factory import Factory, call_method
+from .factory import Factory
 
 SELECTING = ("select_arm", "select_action", "choose_arm", "choose_action", "get_action", "select", "choose", "act")
 _LEARNING = ("update", "learn", "observe")
 _FACTS = ("horizon", "n_features", "observation_sd", "adjacency", "problem")
+_DIMENSIONS = ("d", "dim", "dims", "dimension", "dimensions")  # of the features, or of a vector over the arms
 _CONTEXTS = ("context", "features", "arm_features", "chosen_features")
 _NOT_OFFERED = {
     **dict.fromkeys(_CONTEXTS, "needs a context, but the environment has none: run it on linear or classification"),
@@ -48,6 +51,7 @@ class _ForeignAgent:
     """Plays one object of a plain class in each replication."""
 
     factory: ClassVar[Factory]
+    without_features: ClassVar[Factory]  # reads no parameter as the number of features
     # Only an object shows whether it takes absent arms and side observations, so the constructor checks both.
     leaves_out_arms = True
     learns_from: tuple[str, ...] = ("reward", "observations")
@@ -56,41 +60,69 @@ class _ForeignAgent:
 
     def __init__(self, problem: Problem, streams: Streams, **parameters: Any) -> None:
         self._problem = problem
-        self._policies = []
-        self._generators: dict[int, GlobalGenerators] = {}  # by lane, of the objects that may draw from np.random
-        for b, seed in enumerate(seeds_of(streams)):
-            policy, generators = self.factory(_facts(problem, self.factory.call), seed, parameters)
-            self._policies.append(policy)
-            if generators is not None:
-                self._generators[b] = generators
-        if "n_arms" not in self.factory.call.names and method(self._policies[0], "initialize"):
-            self._initialize()
+        factory = self._choose_factory(parameters)
+        facts = partial(_facts, problem, factory.call)
+        self._policies, self._switch = factory.make_batch(facts, seeds_of(streams), parameters)
+        self._lanes = range(streams.size)
+        is_initialized = "n_arms" not in factory.call.names and method(self._policies[0], "initialize") is not None
+        if is_initialized:  # it takes the number of arms there, not in the constructor
+            initialize = _Method("initialize", bind_method(self._policies[0].initialize, ("n_arms",)))
+            self._call(initialize, self._lanes, {"n_arms": repeat(problem.n_arms)})
         self._select = _selecting(self._policies[0], problem)
         self._learn = _learning(self._policies[0], problem, self._select)
+        if not is_initialized and not self._select.takes_context and not self._learn.takes_context:
+            _refuse_unused_features(factory, problem)
         self.context: Any = None
         self._asked = 0  # the round of the last choice, with its context and its absent arms
         self._last: Any = None
         self._arms = np.zeros(streams.size, dtype=np.int64)
-        if problem.absent is not None:
-            self._absent = np.zeros((problem.n_arms, streams.size), dtype=np.bool_)
+        self._absent = np.zeros((problem.n_arms, streams.size), dtype=np.bool_)
         self.remembers = ("context",) if self._learn.takes_context else ()
 
-    def _initialize(self) -> None:
-        """Tell the number of arms to objects that take it in ``initialize(n_arms)``, not in the constructor."""
-        call = bind_method(self._policies[0].initialize, ("n_arms",))
-        for b, policy in enumerate(self._policies):
-            call_method(call, policy.initialize, {"n_arms": self._problem.n_arms}, self._generators.get(b))
+    def _choose_factory(self, parameters: Mapping[str, Any]) -> Factory:
+        """Decide whether the ``d`` of a constructor ``(d, seed)`` is the number of features or that of the arms.
+
+        Raises:
+            BadParameter: The class plays with both.
+        """
+        names = self.factory.call.names
+        as_arms = self.without_features
+        name = names.get("n_features", "")
+        if name.lower() not in _DIMENSIONS or as_arms.documented_name("n_arms", parameters) != name:
+            return self.factory
+        if len(names.get("n_arms", "")) > 1:  # a word outweighs the position; a letter such as k does not
+            return self.factory
+        problem = self._problem
+        roles = _rehearse(as_arms, problem, parameters)
+        if roles is None or roles & {"initialize", "features", "arm_features", "chosen_features"}:
+            return self.factory
+        if problem.context is None or "context" not in roles:
+            return as_arms
+        if problem.context.n_features == problem.n_arms:
+            return self.factory
+        if _rehearse(self.factory, problem, parameters) is None:
+            return as_arms
+        raise BadParameter(_either_count(self.factory, problem))
+
+    def _call(self, called: _Method, lanes: Sequence[int], columns: Mapping[str, Iterable[Any]]) -> list[Any]:
+        return called.call.on_lanes(called.name, self._policies, self._switch, lanes, columns)
+
+    def objects_of(self, lane: int) -> list[Any]:
+        """Return the user's object in a lane, in a list."""
+        return [self._policies[lane]]
 
     def act(self, t: int, context: Any = None) -> IntArray:
         self.context = context
+        lanes = self._lanes_to_ask(t, context)
         roles = self._select.call.names
-        for b in self._lanes_to_ask(t, context):
-            values: dict[str, Any] = {"t": t}
-            if self._select.takes_context:
-                values |= self._context_of(b)
-            if "available" in roles or "absent" in roles:
-                values |= self._arms_of(b)
-            self._arms[b] = _arm(self._select(self._policies[b], values, self._generators.get(b)), self._select.name)
+        columns: dict[str, Iterable[Any]] = {"t": repeat(t)}
+        if self._select.takes_context:
+            columns |= _contexts(context, lanes)
+        if "available" in roles or "absent" in roles:
+            columns["available"] = (np.flatnonzero(~self._absent[:, b]).tolist() for b in lanes)
+            columns["absent"] = (np.flatnonzero(self._absent[:, b]).tolist() for b in lanes)
+        chosen = self._call(self._select, lanes, columns)
+        self._arms[lanes] = [_arm(arm, self._select.name) for arm in chosen]
         return self._arms.copy()
 
     def _lanes_to_ask(self, t: int, context: Any) -> list[int]:
@@ -118,31 +150,18 @@ class _ForeignAgent:
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         """Update the policies that ``seen`` marks."""
         roles = self._learn.call.names
-        revealed = feedback.revealed(self._problem, action) if "observations" in roles else None
-        for b in np.flatnonzero(seen).tolist():
-            arm = int(action[b])
-            values: dict[str, Any] = {"t": t, "arm": arm, "reward": float(feedback.reward[b])}
-            if self._learn.takes_context:
-                values |= self._context_of(b)
-            if "chosen_features" in roles:
-                values["chosen_features"] = values["arm_features"][arm]
-            if revealed is not None:  # in a dict, no unobserved arm can be read as a 0
-                values["observations"] = revealed.of_replication(b)
-            if "costs" in roles and feedback.costs is not None:
-                values["costs"] = feedback.costs[:, b].copy()
-            self._learn(self._policies[b], values, self._generators.get(b))
-
-    def _context_of(self, b: int) -> dict[str, Any]:
-        """Return the context of a lane in its forms. It is a copy, because the environment reuses its array."""
-        context = self.context[..., b].copy()
-        return {"context": context, "features": context, "arm_features": context.T}
-
-    def _arms_of(self, b: int) -> dict[str, list[int]]:
-        """Return the available and the absent arms of a lane."""
-        if self._problem.absent is None:
-            return {"available": list(range(self._problem.n_arms)), "absent": []}
-        absent = self._absent[:, b]
-        return {"available": np.flatnonzero(~absent).tolist(), "absent": np.flatnonzero(absent).tolist()}
+        lanes = np.flatnonzero(seen).tolist()
+        arms = action[seen].tolist()
+        rewards = np.asarray(feedback.reward[seen], dtype=np.float64).tolist()
+        columns: dict[str, Iterable[Any]] = {"t": repeat(t), "arm": arms, "reward": rewards}
+        if self._learn.takes_context:
+            columns |= _contexts(self.context, lanes)
+            columns["chosen_features"] = (self.context[:, arm, b].copy() for arm, b in zip(arms, lanes, strict=True))
+        if "observations" in roles and (revealed := feedback.revealed(self._problem, action)) is not None:
+            columns["observations"] = map(revealed.of_replication, lanes)  # a dict: no unobserved arm reads as a 0
+        if "costs" in roles and feedback.costs is not None:
+            columns["costs"] = [feedback.costs[:, b].copy() for b in lanes]
+        self._call(self._learn, lanes, columns)
 
 
 class _Method:
@@ -153,8 +172,50 @@ class _Method:
         self.call = call
         self.takes_context = any(role in call.names for role in _CONTEXTS)
 
-    def __call__(self, policy: Any, values: dict[str, Any], generators: GlobalGenerators | None) -> Any:
-        return call_method(self.call, getattr(policy, self.name), values, generators)
+
+def _contexts(context: Any, lanes: Sequence[int]) -> dict[str, Iterable[Any]]:
+    """Return the contexts of some lanes in their forms. They are copies, because the environment reuses its array."""
+    copies = [context[..., b].copy() for b in lanes]
+    return {"context": copies, "features": copies, "arm_features": (each.T for each in copies)}
+
+
+def _rehearse(factory: Factory, problem: Problem, parameters: Mapping[str, Any]) -> set[str] | None:
+    """Play one round on a spare object if its methods take a ``context``, to see whether its shapes fit.
+
+    Returns:
+        The roles that its methods take, and "initialize" if it has that method; None if it raises an error.
+    """
+    try:
+        policy, generators = factory(_facts(problem, factory.call), 0, parameters)
+        select = _selecting(policy, problem)
+        learn = _learning(policy, problem, select)
+        roles = {*select.call.names, *learn.call.names}
+        if problem.context is not None and "context" in roles:
+            n_features = problem.context.n_features
+            context = np.ones((n_features, problem.n_arms) if problem.context.per_arm else n_features)
+            values = {"t": 1, "context": context, "available": list(range(problem.n_arms)), "absent": []}
+            with generators or nullcontext():
+                arm = select.call(getattr(policy, select.name), values)
+                learn.call(getattr(policy, learn.name), values | {"arm": arm, "reward": 0.5})
+    except Exception:  # a true fault shows again when the class is played
+        return None
+    return roles | {"initialize"} if method(policy, "initialize") else roles
+
+
+def _refuse_unused_features(factory: Factory, problem: Problem) -> None:
+    """Refuse a class without contexts whose only count is a ``d``: it would play as many arms as there are features."""
+    counts = factory.call.names.keys() & {"n_features", "n_arms", "problem"}
+    if counts == {"n_features"} and problem.context and factory.call.names["n_features"].lower() in _DIMENSIONS:
+        raise BadParameter(_either_count(factory, problem))
+
+
+def _either_count(factory: Factory, problem: Problem) -> str:
+    """Return the question whether a parameter counts arms or features."""
+    counts = _facts(problem, factory.call)
+    return (
+        f"'{factory.call.names['n_features']}' of {written_call(factory.make)} may be the number of arms "
+        f"({counts['n_arms']}) or of features ({counts['n_features']}): name it n_arms or n_features"
+    )
 
 
 def _facts(problem: Problem, call: Call) -> dict[str, Any]:
@@ -281,13 +342,15 @@ def external_agent(name: str, make: Callable[..., Any], *, source: str = "") -> 
 
     Arguments are bound by name, in any order. Both methods can also take the round ``t`` and the ``context``;
     ``select_arm`` the list of ``available`` arms; and ``update`` the side ``observations``, a dict from arm to value.
-    The guide "Writing agents" lists all names.
+    The guide "Writing agents" lists all names. An optional method ``log(t)`` returns numbers by name, such as
+    ``{"width": 0.3}``, which become columns of the log.
 
     Args:
         name: Name to register.
         make: The class, or a function that returns the object for one replication. It can take ``n_arms``,
             ``horizon``, ``n_features``, and a ``seed`` below 2^32 or a NumPy generator ``rng``. If it takes neither,
-            ``np.random`` and ``random`` are seeded for each replication. Its other parameters become the agent's.
+            ``np.random``, ``random`` and torch are seeded for each replication. Its other parameters become the
+            agent's.
         source: Paper or package that it comes from.
 
     Returns:
@@ -319,6 +382,7 @@ def external_agent(name: str, make: Callable[..., Any], *, source: str = "") -> 
         name,
         _ForeignAgent,
         factory=factory,
+        without_features=Factory(make, ("n_arms", "seed"), [role for role in _FACTS if role != "n_features"]),
         uses_horizon=bool(factory.call.names.keys() & {"horizon", "problem"}),
         learns_from=(*(Abilities.of(make).learns_from or ("reward",)), "observations"),
     )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 from collections.abc import Callable, Sequence
+from itertools import repeat
 from typing import Any, ClassVar
 
 import numpy as np
@@ -17,7 +18,7 @@ from ..classes import keywords
 from ..declarations import ignored_traits
 from ..delays.schedule import Arrivals
 from .binding import Call, bind_method, by_position, is_required, parameters_of
-from .factory import Factory, call_method
+from .factory import Factory
 
 _NEED_A_BATCH = ("absent", "box", "n_places", "n_learners")  # fields of Problem
 
@@ -28,12 +29,9 @@ class _ExternalEnvironment:
     factory: ClassVar[Factory]
 
     def __init__(self, streams: Streams, **parameters: Any) -> None:
-        def objects(of: Streams) -> list[tuple[Any, Any]]:
-            return [self.factory({}, seed, parameters) for seed in of.instance.integers(0, 2**32).tolist()]
-
         # A spare copy of replication 0, the same in every batch, shows the problem and whether regret is known.
-        self._objects = objects(Streams(streams.seed))
-        spare = self._objects[0][0]
+        self._objects, self._switch = self.factory.make_batch(dict, _seeds(Streams(streams.seed)), parameters)
+        spare = self._objects[0]
         self.problem = _problem_of(spare)
         self._calls = _bind_methods(spare)
         traits = Traits.of(spare)
@@ -47,21 +45,16 @@ class _ExternalEnvironment:
         self.observe(1)
         self.regret_unknown = bool(np.isnan(self.step(1, np.zeros(1, dtype=np.int64)).regret[0]))
 
-        self._objects = objects(streams)
-        made = [one for one, _ in self._objects]
-        if len({id(one) for one in (spare, *made)}) <= streams.size:
+        self._objects, self._switch = self.factory.make_batch(dict, _seeds(streams), parameters)
+        if len({id(one) for one in (spare, *self._objects)}) <= streams.size:
             raise ValueError("make returned the same object twice: each replication needs a new one")
-        if not all(_same(_problem_of(one), self.problem) for one in made):
+        if not all(_same(_problem_of(one), self.problem) for one in self._objects):
             raise ValueError("its problem differs between replications: draw the means from the seed, not the problem")
 
     def _call(self, name: str, t: int, arms: Sequence[int] = ()) -> list[Any]:
         """Call a method of every object, with the round and its arm if it takes them."""
-        call = self._calls[name]
-        results = []
-        for b, (one, generators) in enumerate(self._objects):
-            values = {"t": t, "arm": arms[b]} if arms else {"t": t}
-            results.append(call_method(call, getattr(one, name), values, generators))
-        return results
+        lanes = range(len(self._objects))
+        return self._calls[name].on_lanes(name, self._objects, self._switch, lanes, {"t": repeat(t), "arm": arms})
 
     def remarks(self, agent: Any) -> list[str]:
         return self._remarks
@@ -97,6 +90,11 @@ class _ExternalEnvironment:
 
     def bound(self) -> None:
         return None
+
+
+def _seeds(streams: Streams) -> list[int]:
+    seeds: list[int] = streams.instance.integers(0, 2**32).tolist()
+    return seeds
 
 
 def _problem_of(one: Any) -> Problem:
@@ -182,8 +180,8 @@ def external_environment(name: str, make: Callable[..., Any], *, source: str = "
     Args:
         name: Name to register.
         make: The class, or a function that returns the object for one replication. It can take a ``seed`` below 2^32
-            or a NumPy generator ``rng``, from the replication's stream. If it takes neither, ``np.random`` and
-            ``random`` are seeded for each replication. Its other parameters become the environment's.
+            or a NumPy generator ``rng``, from the replication's stream. If it takes neither, ``np.random``,
+            ``random`` and torch are seeded for each replication. Its other parameters become the environment's.
         source: Paper or package that it comes from.
 
     Returns:

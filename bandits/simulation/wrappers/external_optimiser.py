@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable
+from contextlib import nullcontext
 from functools import partial
 from queue import SimpleQueue
 from typing import Any, Protocol
@@ -30,7 +31,7 @@ from ...protocol import Feedback, FloatArray, IntArray, Problem
 from ...registry import register_agent
 from .binding import bind_method
 from .external_agent import seeds_of
-from .factory import Factory, call_method
+from .factory import Factory
 
 Function = Callable[[ArrayLike], float]
 
@@ -106,17 +107,19 @@ class _BoundByName:
 
     def __init__(self, optimiser: Optimiser, generators: GlobalGenerators | None) -> None:
         self._optimiser = optimiser
-        self._generators = generators
+        self._generators = generators or nullcontext()
         self._ask = bind_method(optimiser.ask, ())
         self._tell = bind_method(optimiser.tell, ("point", "value"), ("maximised",))
 
     def ask(self) -> ArrayLike:
-        point: ArrayLike = call_method(self._ask, self._optimiser.ask, {}, self._generators)
+        with self._generators:
+            point: ArrayLike = self._ask(self._optimiser.ask, {})
         return point
 
     def tell(self, point: FloatArray, value: float) -> None:
         values = {"point": point, "value": value, "maximised": -value}
-        call_method(self._tell, self._optimiser.tell, values, self._generators)
+        with self._generators:
+            self._tell(self._optimiser.tell, values)
 
 
 def _make_by_name(factory: Factory, box: FloatArray, seed: int, /, **parameters: Any) -> Any:

@@ -6,7 +6,7 @@ import functools
 import inspect
 import math
 import re
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from inspect import Parameter
 from itertools import pairwise
@@ -16,9 +16,11 @@ import numpy as np
 
 from ...errors import BadParameter, UnsupportedProblem
 from ...io.plugins.sources import is_installed
-from ...numerics.global_generators import GlobalGenerators
+from ...numerics.global_generators import GeneratorSwitch, GlobalGenerators, torch_generator
+from ...numerics.random_module import redirection_for
 from ...protocol import method
 from .binding import Call, by_position, is_name_of, is_required, named_roles, parameters_of, written_call
+from .seed_names import may_be_seed
 
 _COUNTS = ("n_arms", "horizon", "n_features")
 _SHORT_FOR_SEED = re.compile(r"_.*|s|rs|key|rep|replication|run|unused|ignored")  # only in the seed's position
@@ -35,6 +37,9 @@ class Factory:
     """Calls a user's class or function for one replication, with its arguments bound by name.
 
     Parameters without a role become parameters of the agent or environment, which users set.
+
+    The parameter in the seed's position may be the seed under another name, such as ``run_id``. If the user sets it, it
+    is not. Else it is, if the constructor could not be called otherwise; and if both readings work, the user is asked.
 
     Args:
         make: The class, or a function that returns an object.
@@ -61,16 +66,38 @@ class Factory:
             )
         self.make = make
         parameters = parameters_of(make, order)
+        documented = by_position(parameters)[: len(order)]
         self._is_documented = _has_documented_form(by_position(parameters), order, others)
+        self._by_position: Call | None = None  # the documented form, if the seed may have another name
         if self._is_documented:
             roles = _roles_by_position(parameters, order, others)
         else:
+            if _may_have_documented_form(make, parameters, order, others):
+                self._by_position = Call.of(parameters, _roles_by_position(parameters, order, others))
             parameters = parameters_of(make, ())
             parameters += _inherited(make, parameters, [*order, "rng", *others])
             roles = _roles_by_name(parameters, [*order, "rng", *others])
         self.call = Call.of(parameters, roles)
         self._unused_roles = [role for role in (*order, *others) if role not in self.call.names]
         self.parameters = [p for p in parameters if p.name not in roles and _can_be_set(p, reserved)]
+        # The parameters that have a role in the documented form only.
+        self._doubtful = {p.name: p for p in documented if self._by_position and p.name not in roles}
+
+    def make_batch(
+        self, facts: Callable[[], Mapping[str, Any]], seeds: Iterable[int], parameters: Mapping[str, Any]
+    ) -> tuple[list[Any], GeneratorSwitch]:
+        """Construct an object for each seed, with new ``facts()``; return them and the switch of their generators."""
+        objects = []
+        generators = []
+        is_needed = False
+        for seed in seeds:
+            made, own = self(facts(), seed, parameters)
+            objects.append(made)
+            generators.append(own)
+            is_needed |= own is not None
+        if not is_needed:
+            return objects, GeneratorSwitch([])
+        return objects, GeneratorSwitch([own or GlobalGenerators(0) for own in generators], redirection_for(objects[0]))
 
     def __call__(
         self, facts: Mapping[str, Any], seed: int, parameters: Mapping[str, Any]
@@ -89,21 +116,39 @@ class Factory:
         Raises:
             UnsupportedProblem: It needs a fact that the setting does not have.
         """
-        missing = [role for role in self.call.names if role in facts and facts[role] is None]
+        call = self.call
+        is_documented = self._is_documented
+        if self._by_position is not None and self._needs_positions(parameters):
+            call = self._by_position
+            is_documented = True
+            parameters = {name: value for name, value in parameters.items() if name not in call.names.values()}
+        missing = [role for role in call.names if role in facts and facts[role] is None]
         for role in missing:
-            if role in self.call.required:
-                raise UnsupportedProblem(_MISSING[role].format(self.call.names[role]))
+            if role in call.required:
+                raise UnsupportedProblem(_MISSING[role].format(call.names[role]))
         generators = GlobalGenerators(seed)
         before = generators.position()
         with generators:
-            made = self._construct(self.call.without(missing), {**facts, "seed": seed}, parameters)
+            made = self._construct(call.without(missing), {**facts, "seed": seed}, parameters)
             # Many classes set up their state in reset(). The documented form never had it called, and keeps its bits.
-            if not self._is_documented and (reset := method(made, "reset")) and not parameters_of(reset, ()):
+            if not is_documented and (reset := method(made, "reset")) and not parameters_of(reset, ()):
                 reset()
-        if self.call.names.keys() & {"seed", "rng"} and generators.position() == before:
+        if generators.torch is None and torch_generator() is not None:  # the constructor has imported torch
+            return self(facts, seed, parameters)
+        if call.names.keys() & {"seed", "rng"} and generators.position() == before:
             return made, None
         generators.seed(seed + 2**32)  # anew: np.random.seed(0) in a constructor must not make all replications alike
         return made, generators
+
+    def documented_name(self, role: str, given: Mapping[str, Any]) -> str | None:
+        """Return the parameter that gets a role; None unless the constructor is called in the documented form."""
+        if self._by_position is not None and self._needs_positions(given):
+            return self._by_position.names[role]
+        return self.call.names[role] if self._is_documented else None
+
+    def _needs_positions(self, given: Mapping[str, Any]) -> bool:
+        """Return whether only the documented form fills the constructor: the user sets no doubtful parameter."""
+        return not self._doubtful.keys() & given.keys() and any(map(is_required, self._doubtful.values()))
 
     def _construct(self, call: Call, values: Mapping[str, Any], parameters: Mapping[str, Any]) -> Any:
         if "rng" in call.names:
@@ -112,9 +157,16 @@ class Factory:
         return call(self.make, {**values, "rng": values["seed"]}, **parameters)
 
     def check_given(self, given: Mapping[str, Any]) -> Mapping[str, Any]:
-        """Ask for a required parameter that the user has not set: it may be a role under an unknown name."""
+        """Ask for a parameter that the user has not set, and that may be a role under an unknown name."""
+        filled = self._doubtful if self._needs_positions(given) else {}
+        if self._by_position is not None and not filled and not self._doubtful.keys() & given.keys():
+            seed = self._doubtful[self._by_position.names["seed"]]
+            raise ValueError(
+                f"'{seed.name}' of {written_call(self.make)} may be the seed, which differs between replications, or "
+                f"a parameter that they share: rename it seed, or pass {seed.name}={seed.default}"
+            )
         for parameter in by_position(self.parameters):
-            if is_required(parameter) and (name := parameter.name) not in given:
+            if is_required(parameter) and (name := parameter.name) not in given and name not in filled:
                 remedy = f"pass {name}=..."
                 if self._unused_roles:
                     remedy += f", or rename it if it is one of {', '.join(self._unused_roles)}"
@@ -133,13 +185,16 @@ class Factory:
         summary = (inspect.getdoc(self.make) or f"{name}, an external {kind}").split("\n")[0]
         leading = ("problem", "streams") if kind == "agent" else ("streams",)
         parameters = [Parameter(each, Parameter.POSITIONAL_ONLY) for each in leading]
-        parameters += [p.replace(kind=p.KEYWORD_ONLY) for p in self.parameters]
+        settable = [
+            p.replace(default=None) if p.name in self._doubtful and is_required(p) else p for p in self.parameters
+        ]
+        parameters += [p.replace(kind=p.KEYWORD_ONLY) for p in settable]
         attributes |= {
             "__doc__": f"{summary} (external: one Python object per replication, slow).",
             "__module__": _module_of(self.make),
             "__signature__": inspect.Signature(parameters),
             # Up to 0.3.0 only keyword-only ones could be set. Cells that leave the others alone keep their keys.
-            "later_parameters": tuple(p.name for p in by_position(self.parameters) if not is_required(p)),
+            "later_parameters": tuple(p.name for p in by_position(settable) if not is_required(p)),
             "resolve": staticmethod(self.check_given),
         }
         return type(name, (base,), attributes)
@@ -182,7 +237,7 @@ def _has_documented_form(positional: Sequence[Parameter], order: Sequence[str], 
     """Return whether the first parameters are those of the documented form, perhaps under other names."""
     if len(positional) < len(order):
         return False
-    *before, seed = positional[: len(order)]
+    seed = positional[len(order) - 1]
     is_seed = is_name_of("seed", seed.name) or is_name_of("rng", seed.name)
     is_short = _SHORT_FOR_SEED.fullmatch(seed.name) and (is_required(seed) or seed.default in (None, 0))
     if not is_seed and not is_short:
@@ -190,7 +245,26 @@ def _has_documented_form(positional: Sequence[Parameter], order: Sequence[str], 
     named = named_roles(positional, [*order, *others])
     if not is_seed and "seed" in named.values():
         return False
-    for parameter, role in zip(before, order, strict=False):
+    return _fits_before_seed(positional, order, named)
+
+
+def _may_have_documented_form(
+    make: Callable[..., Any], parameters: Sequence[Parameter], order: Sequence[str], others: Sequence[str]
+) -> bool:
+    """Return whether a constructor has the documented form if the parameter in the seed's position is the seed."""
+    positional = by_position(parameters)
+    if len(positional) < len(order):
+        return False
+    seed = positional[len(order) - 1]
+    named = _roles_by_name(parameters, [*order, "rng", *others])
+    if seed.name in named or {"seed", "rng"} & set(named.values()):
+        return False
+    return _fits_before_seed(positional, order, named) and may_be_seed(make, seed)
+
+
+def _fits_before_seed(positional: Sequence[Parameter], order: Sequence[str], named: Mapping[str, str]) -> bool:
+    """Return whether the first parameters may have the roles that come before the seed in the documented form."""
+    for parameter, role in zip(positional, order[:-1], strict=False):
         if parameter.name in named:
             fits = named[parameter.name] == role
         else:
@@ -239,13 +313,3 @@ def _module_of(make: Callable[..., Any]) -> str:
     if frame is None or not is_installed(module):
         return module
     return str(frame.f_globals.get("__name__", module))
-
-
-def call_method(
-    call: Call, function: Callable[..., Any], values: Mapping[str, Any], generators: GlobalGenerators | None
-) -> Any:
-    """Call a method of an object from a `Factory`, under its global generators if it has some."""
-    if generators is None:
-        return call(function, values)
-    with generators:
-        return call(function, values)

@@ -86,6 +86,10 @@ class _Population:
         self._action = np.empty((n_learners, streams.size), dtype=np.int64)
         self._under_way: dict[int, list[tuple[int, int, int, NDArray[Any]]]] = {}  # receiver, sender, lane, message
 
+    def objects_of(self, lane: int) -> list[Any]:
+        """Return the user's objects in a lane: one for each learner."""
+        return [self._learners[i, lane] for i in range(len(self._neighbours))]
+
     def act(self, t: int, context: Any = None) -> IntArray:
         for position, learner in self._learners.items():
             arm = learner.act(t)
