@@ -9,7 +9,14 @@ import numpy as np
 from gymnasium import Space, spaces
 
 from ...errors import BadParameter, UsageError
-from ...interfaces import SupportsBegin, SupportsMortalArms, SupportsRejection, SupportsWatch, supports
+from ...interfaces import (
+    SupportsBegin,
+    SupportsContextForms,
+    SupportsMortalArms,
+    SupportsRejection,
+    SupportsWatch,
+    supports,
+)
 from ...numerics.streams import Streams
 from ...problem import SparseFeedback
 from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
@@ -47,7 +54,7 @@ class Replications:
         self._spec = spec
         self._seed = secrets.randbits(64)
         self._replication = -1
-        self._environment = build_batched(spec, Streams(0, MIN_LANES))
+        self._environment = _with_dense_contexts(build_batched(spec, Streams(0, MIN_LANES)))
         self.problem: Problem = self._environment.problem
         traits = Traits.of(self._environment)
         horizon = self.problem.episode if horizon is None else horizon
@@ -92,7 +99,7 @@ class Replications:
         else:
             seed %= 2**64  # Gymnasium draws seeds of 128 bits
             replication = 0
-        self._environment = self._spec.build(Streams(seed, MIN_LANES, replication))
+        self._environment = _with_dense_contexts(self._spec.build(Streams(seed, MIN_LANES, replication)))
         self._seed = seed
         self._replication = replication
         self.problem = self._environment.problem
@@ -190,6 +197,14 @@ class Replications:
         if feedback.costs is not None:
             info["costs"] = feedback.costs[..., 0].copy()
         return info
+
+
+def _with_dense_contexts(environment: Any) -> Any:
+    """Switch an environment with sparse contexts to its dense view, if it has one."""
+    context = environment.problem.context
+    if context is not None and context.sparse and supports(environment, SupportsContextForms):
+        environment.show_contexts("dense")
+    return environment
 
 
 def _brief(value: Any) -> str:
