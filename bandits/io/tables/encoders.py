@@ -11,6 +11,7 @@ differences, unless a number lies within about 1e-16 of a rounding boundary.
 from __future__ import annotations
 
 import json
+import pickle
 import sys
 import warnings
 from collections.abc import Callable, Sequence
@@ -24,6 +25,7 @@ from numpy.typing import ArrayLike, NDArray
 
 from ...errors import BadParameter, in_one_line
 from ...text.installing import import_of_extra
+from ..model_loading import weights_only
 from .hashing import HASHING, hashed_texts
 
 Encode = Callable[[Sequence[str]], NDArray[Any]]
@@ -37,6 +39,8 @@ _GRID = 2.0**16
 _NO_LIMIT = 10**9  # tokens; a model that reads any text gives infinity or a huge number as its limit
 _FUNCTION = "function "
 _MODULE_CONFIGS = {"Transformer": "sentence_bert_config.json", "Pooling": "config.json", "Dense": "config.json"}
+# These overrule the folder's settings, which could name kernels on the hub: code that transformers would fetch and run.
+_NO_HUB_KERNELS = {"attn_implementation": None, "use_kernels": False, "kernel_config": None}
 _functions: dict[str, Encode] = {}
 
 
@@ -115,6 +119,7 @@ def _cached_files(repository: str) -> str | None:
 
 
 @lru_cache(maxsize=2)
+@weights_only()
 def _model(name: str, files: str | None) -> Encode:
     """Load a model. The hub is asked only for one that has not been downloaded, so an update there changes nothing."""
     folder = Path(name).expanduser()
@@ -123,7 +128,9 @@ def _model(name: str, files: str | None) -> Encode:
     library = import_of_extra("sentence_transformers", "text")
     logging = import_of_extra("transformers", "text").logging
     source = str(folder) if folder.is_dir() else name
-    build = partial(library.SentenceTransformer, source, device="cpu", trust_remote_code=False)
+    build = partial(
+        library.SentenceTransformer, source, device="cpu", trust_remote_code=False, model_kwargs=dict(_NO_HUB_KERNELS)
+    )
     had_bars = logging.is_progress_bar_enabled()
     logging.disable_progress_bar()
     try:
@@ -133,6 +140,11 @@ def _model(name: str, files: str | None) -> Encode:
             if files is None or folder.is_dir():
                 raise
             model = build()  # its download was interrupted
+    except pickle.UnpicklingError as error:
+        raise BadParameter(
+            f"the weights of encoder '{name}' are damaged, or hold objects other than tensors, which could run code: "
+            "give a model whose weights are safetensors"
+        ) from error
     except Exception as error:
         raise BadParameter(
             f"cannot load encoder '{name}' ({in_one_line(error):.200}): give the name or the folder of a "
