@@ -59,6 +59,10 @@ def run_tasks(
         isolated: Whether to run nothing in this process; "serial" then uses one worker.
         say: Gets the lines that a user should read meanwhile.
     """
+    if settings.debug:
+        while (task := queue.next(1)) is not None:
+            yield "serial", task.execute_unguarded()
+        return
     gpus = slots_of(gpu_share)
     if gpus and settings.ray_address is None and not queue.has_cpu_jobs:
         settings = replace(settings, workers=min(settings.worker_count, len(gpus)))

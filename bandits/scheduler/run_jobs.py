@@ -115,7 +115,7 @@ def run_jobs(
     todo = [*(job for job, _ in missing), *added]
     if not todo:
         return outcome
-    if settings.backend in ("auto", "pool") and settings.worker_count > 1:
+    if settings.backend in ("auto", "pool") and settings.worker_count > 1 and not settings.debug:
         prepare_processes({job.imports for job in todo} - {""})
     queue = TaskQueue(missing, settings.task_timeout)
     for job in added:

@@ -43,6 +43,7 @@ class Settings:
         determinism: On a GPU: "auto" takes deterministic kernels, and warns of an operation that has none; "strict"
             fails there; "off" takes the fastest kernels.
         tf32: Whether a GPU may compute float32 products and convolutions in TF32, which is faster and less precise.
+        debug: Play everything in this process, and end the run with the first exception, so that a debugger sees it.
     """
 
     backend: BackendName = "auto"
@@ -55,6 +56,7 @@ class Settings:
     part: tuple[int, int] | None = None
     determinism: Determinism = "auto"
     tf32: bool = False
+    debug: bool = False
 
     def __post_init__(self) -> None:
         if self.backend not in ("auto", "serial", "pool", "ray"):
@@ -69,6 +71,8 @@ class Settings:
             raise UsageError(f"--task-timeout must be a number of seconds above 0, got {self.task_timeout:g}")
         if self.ray_address is not None and self.backend not in ("auto", "ray"):
             raise UsageError(f"--ray-address needs the ray backend, got {self.backend}: leave out one of the two")
+        if self.debug and (self.backend in ("pool", "ray") or self.ray_address or self.task_timeout):
+            raise UsageError("--pdb plays in this process: leave out --backend, --ray-address and --task-timeout")
         if self.part is not None and not 1 <= self.part[0] <= self.part[1]:
             raise UsageError(f"--part must be k/n with 1 <= k <= n, such as 3/10, got {self.part}")
         if self.ray_address is not None:
@@ -106,6 +110,6 @@ class Settings:
     @property
     def workers_here(self) -> int:
         """Processes that may play on this machine at once; 1 with a cluster, whose machines are unknown."""
-        if self.backend == "serial" or self.ray_address is not None:
+        if self.backend == "serial" or self.debug or self.ray_address is not None:
             return 1
         return self.worker_count

@@ -52,6 +52,10 @@ class Task:
         # Also after a success: CUDA reports errors late, and a measurement ignores them.
         return replace(result, spoiled=cuda_is_broken())
 
+    def execute_unguarded(self) -> Result:
+        """Run it in this process, and let its exceptions pass."""
+        return self._measure() if self.measure else self._play()
+
     def _attempt(self, code: UserCode) -> Result:
         try:
             code.load()
@@ -62,7 +66,7 @@ class Task:
                 self.job.prepare()
                 _prepared.add(self.job.key)
         try:
-            return self._measure() if self.measure else self._play()
+            return self.execute_unguarded()
         except BanditsError as error:
             return self._failed(str(error))
         except (Exception, SystemExit) as error:

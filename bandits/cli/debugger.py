@@ -1,0 +1,51 @@
+"""Post-mortem debugging for ``--pdb``: open Python's debugger in the frame of the user's code that raised."""
+
+from __future__ import annotations
+
+import traceback
+from collections.abc import Iterator
+from contextlib import contextmanager
+from types import FrameType, TracebackType
+
+from ..errors import in_one_line, is_library
+from ..text.terminal import remark
+
+
+@contextmanager
+def post_mortem(wanted: bool) -> Iterator[None]:
+    """Open the debugger if the block fails in a user's code. Afterwards the exception goes on."""
+    try:
+        yield
+    except Exception as error:
+        if wanted:
+            _debug(error)
+        raise
+
+
+def _debug(error: BaseException) -> None:
+    """Open the debugger for the first cause of an error that passed through a user's code, or say that none did."""
+    import pdb
+
+    causes = [error]
+    while (cause := causes[0].__cause__) is not None and cause not in causes:
+        causes.insert(0, cause)
+    for cause in causes:
+        if (frames := _up_to_user(cause.__traceback__)) is not None:
+            remark(in_one_line(cause))
+            pdb.post_mortem(frames)
+            return
+    remark("--pdb has no frame to open: your code raised nothing. To look at its rounds, use bandits.step_through")
+
+
+def _up_to_user(whole: TracebackType | None) -> TracebackType | None:
+    """Return a traceback without the frames of engine and libraries at its end; None if it has no others."""
+    shortened = None
+    for frame, line in reversed(list(traceback.walk_tb(whole))):
+        if shortened is not None or _is_users(frame):
+            shortened = TracebackType(shortened, frame, frame.f_lasti, line)
+    return shortened
+
+
+def _is_users(frame: FrameType) -> bool:
+    module = str(frame.f_globals.get("__name__"))
+    return not module.startswith("bandits.") and not is_library(frame.f_code.co_filename)
