@@ -7,11 +7,12 @@ from typing import Any
 
 from ..errors import BadParameter, did_you_mean
 from ..neural.experiment import NeuralExperiment
-from ..registry import entries, find
+from ..registry import describe, entries, find
 from ..simulation.experiment import Experiment
 from ..simulation.specs import Spec, agent, plain
 from ..simulation.values import read_call
 from ..text.labels import names_in
+from ..text.search import suggest
 
 
 def read_agents(lists: Sequence[str], option: str = "--agents") -> list[Spec]:
@@ -70,12 +71,12 @@ def _matching(specs: Sequence[Spec], name: str, parameters: dict[str, Any]) -> l
     if not named:
         shared = set.intersection(*map(_words, specs))  # a model that all trials use tells none of them apart
         names = sorted({word for spec in specs for word in {spec.name, *_words(spec) - shared}})
-        others = []
+        others = {}
         more = ""
         if specs[0].kind == "agent":
-            others = [entry.name for entry in entries("agent")]
+            others = describe(entries("agent"))
             more = ". 'bandits list agents' shows others, and --plugin loads yours"
-        hint = f"{did_you_mean(name, [*names, *others])} It has: {', '.join(names)}"
+        hint = f"{suggest(name, dict.fromkeys(names, '') | others)} It has: {', '.join(names)}"
         raise BadParameter(f"this experiment has no {specs[0].kind} '{name}'.{hint}{more}")
     for parameter, wanted in parameters.items():
         own = {key for spec in named for key in spec.parameters}

@@ -1,54 +1,62 @@
-"""Registered names by setting, and the search of ``bandits list``."""
+"""Registered names by setting, and the overview and the search of ``bandits list``."""
 
 from __future__ import annotations
 
-import re
-import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
 
-from ..registry import Entry
+from ..registry import Entry, describe
+from ..text.search import search
+from ..text.tables import print_table
+from ..text.terminal import say
 
 # The folders that lead every list: the core settings. experiments/ has the first under its other name.
 _FIRST = ("side_observations", "side_information", "multi_agent", "contextual", "stochastic")
-
-
-def _folder(entry: Entry) -> str:
-    """The folder of a built-in entry below agents/, environments/ or experiments/; empty if it has none."""
-    parts = entry.origin.split(".")
-    return parts[2] if entry.built_in and len(parts) > 3 else ""
-
-
-def _description(entry: Entry) -> str:
-    """First line of the folder's docstring, which has the form "Setting: explanation"."""
-    if not _folder(entry):
-        return ""
-    package = sys.modules.get(".".join(entry.origin.split(".")[:3]))
-    return ((package and package.__doc__) or "").partition("\n")[0]
+_COLUMN_WIDTH = 40  # of a list of names, so that the overview fits 100 columns
 
 
 def setting_of(entry: Entry) -> str:
     """The setting that an entry belongs to, such as "Bandits with knapsacks"; empty if it has none."""
     if not entry.built_in:
         return "Plug-ins"
-    return _description(entry).partition(":")[0].rstrip(".")
+    return entry.setting.partition(":")[0].rstrip(".")
 
 
 def by_setting(entries: Iterable[Entry]) -> dict[str, list[Entry]]:
     """Group entries by `setting_of`: no setting first, then the core settings, others by name, and plug-ins."""
     order = {folder: i for i, folder in enumerate(("", *_FIRST))}
     groups: dict[str, list[Entry]] = {}
-    for entry in sorted(entries, key=lambda e: (not e.built_in, order.get(_folder(e), len(order)), setting_of(e))):
+    for entry in sorted(entries, key=lambda e: (not e.built_in, order.get(e.folder, len(order)), setting_of(e))):
         groups.setdefault(setting_of(entry), []).append(entry)
     return groups
 
 
 def matching(entries: Iterable[Entry], query: str) -> list[Entry]:
-    """Entries that have every word of the query in their name, summary, source or setting."""
-    words = _plain(query).split()
-    texts = ((e, _plain(f"{e.name} {e.summary} {e.source} {_folder(e)} {_description(e)}")) for e in entries)
-    return [entry for entry, text in texts if words and all(word in text for word in words)]
+    """Entries of one kind that have every word of the query in their name, summary, source or setting."""
+    entries = list(entries)
+    found = set(search(query, describe(entries)))
+    return [entry for entry in entries if entry.name in found]
 
 
-def _plain(text: str) -> str:
-    """Lower case and British spelling, without hyphens: "multiagent" finds "multi-agent"."""
-    return re.sub("[-_]", "", text.lower()).replace("iz", "is")
+def print_overview(groups: Mapping[str, Sequence[Entry]]) -> None:
+    """Print one screen: the settings with their agents and environments, the plug-ins, and how to see more."""
+    environments = [entry for entry in groups["environments"] if entry.built_in]
+    rows = []
+    for setting, agents in by_setting(entry for entry in groups["agents"] if entry.built_in).items():
+        own = [e.name for e in environments if e.folder == agents[0].folder or setting_of(e) == setting]
+        rows.append([setting, str(len(agents)), _abridge(own)])
+    print_table("", ["setting", "agents", "environments"], rows, right=(1,))
+    for group, listed in groups.items():
+        if names := [entry.name for entry in listed if not entry.built_in]:
+            say(f"Your {group}: {_abridge(names)}")
+    say(f"bandits list KIND           list the {', '.join(groups)}, or all")
+    say("bandits list KIND WORDS     search, as in: bandits list agents 'side information'")
+    say("bandits list KIND NAME      explain one, as in: bandits list experiments tour")
+
+
+def _abridge(names: Sequence[str]) -> str:
+    """Return as many names as fit a column, and the number of the others."""
+    shown = list(names[:1])
+    while len(shown) < len(names) and len(", ".join(names[: len(shown) + 1])) <= _COLUMN_WIDTH:
+        shown.append(names[len(shown)])
+    rest = len(names) - len(shown)
+    return ", ".join(shown) + (f" and {rest} more" if rest else "")

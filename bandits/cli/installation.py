@@ -9,8 +9,9 @@ from typing import TYPE_CHECKING, Annotated, get_args
 
 from typer import Argument, Exit, Option
 
-from ..errors import BadParameter, UnknownName, did_you_mean
+from ..errors import BadParameter, UnknownName
 from ..text.labels import names_in
+from ..text.search import suggest
 from ..text.tables import print_table
 from ..text.terminal import print_json, say
 from .options import AsJson, Device, Plugins
@@ -20,7 +21,9 @@ if TYPE_CHECKING:
 
 
 def list_(
-    what: Annotated[str, Argument(help="agents, environments, experiments, trials or recipes; default: all.")] = "all",
+    what: Annotated[
+        str | None, Argument(help="agents, environments, experiments, trials, recipes or all; default: an overview.")
+    ] = None,
     name: Annotated[
         str | None,
         Argument(help="A name to explain, with its parameters; or words to search in names, summaries and settings."),
@@ -32,10 +35,14 @@ def list_(
 
     Example: bandits list agents knapsack
     """
-    from ..registry import Kind, entries, find
-    from .catalogue import by_setting, matching
+    from ..registry import Kind, describe, entries, find
+    from .catalogue import by_setting, matching, print_overview
 
     kinds = {f"{kind}s": kind for kind in get_args(Kind) if kind != "listener"}
+    if what is None and not as_json:
+        print_overview({group: entries(kind) for group, kind in kinds.items()})
+        return
+    what = what or "all"
     if what != "all" and what not in kinds:
         search = f"To search them: bandits list all {shlex.quote(what)}"
         raise BadParameter(f"cannot list '{what}': expected {', '.join(kinds)} or all. {search}")
@@ -44,7 +51,7 @@ def list_(
         return
     groups = {group: entries(kind) for group, kind in kinds.items() if what in (group, "all")}
     if name is not None:
-        nearest = did_you_mean(name, [entry.name for listed in groups.values() for entry in listed])
+        nearest = suggest(name, describe(entry for listed in groups.values() for entry in listed))
         groups = {group: found for group, listed in groups.items() if (found := matching(listed, name))}
         if not groups:
             none = "nothing" if what == "all" else f"no {kinds[what]}"

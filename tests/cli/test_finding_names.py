@@ -1,0 +1,46 @@
+"""Unknown names get suggestions by the field's words, and a bare ``bandits list`` is an overview."""
+
+from __future__ import annotations
+
+import pytest
+
+from bandits.errors import UnknownName
+from bandits.registry import lookup
+
+
+@pytest.mark.parametrize(
+    ("kind", "name", "meant"),
+    [
+        ("agent", "thompson", "'thompson_beta', 'thompson_gaussian'"),
+        ("agent", "thompson_sampling", "'thompson_beta', 'thompson_gaussian'"),
+        ("agent", "ThompsonSampling", "'thompson_beta', 'thompson_gaussian'"),
+        ("agent", "thompsom", "'thompson_beta', 'thompson_gaussian'"),
+        ("agent", "explore_then_commit", "'etc'?"),
+        ("agent", "KL-UCB", "'kl_ucb'?"),
+        ("agent", "ubc1", "'ucb1'?"),
+        ("environment", "side_information", "'gaussian_side_observations'"),
+        ("environment", "multiagent", "'channels' or 'collaborative'"),
+    ],
+)
+def test_an_unknown_name_leads_to_what_the_field_means_by_it(kind, name, meant):
+    with pytest.raises(UnknownName) as raised:
+        lookup(kind, name)
+    assert f"Did you mean {meant}" in str(raised.value)
+
+
+def test_a_name_that_resembles_none_gets_no_suggestion():
+    with pytest.raises(UnknownName) as raised:
+        lookup("agent", "xyzzy")
+    assert "Did you mean" not in str(raised.value)
+
+
+def test_the_bare_list_fits_one_screen_and_names_the_plug_ins(bandits, plugin):
+    mine = plugin("from bandits import register_agent\n@register_agent('mine')\nclass Mine: ...")
+    lines = bandits("list", "--plugin", mine).out.splitlines()
+    assert len(lines) <= 24
+    assert "Your agents: mine" in lines
+    assert any("Contextual bandits" in line for line in lines)
+
+
+def test_the_help_recommends_the_tour(bandits):
+    assert "Start with 'bandits run tour'" in bandits("--help").out
