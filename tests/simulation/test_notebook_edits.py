@@ -90,7 +90,7 @@ def test_a_plain_environment_plays_as_its_class():
             return float(arm)
 
     assert environment(Steps) == environment(Steps)
-    assert regrets("kl_ucb(sd=0.01)", Steps) == [1]
+    assert regrets("ucb1", Steps) == regrets("ucb1")
 
 
 @pytest.mark.parametrize(
