@@ -81,7 +81,6 @@ def test_classes_from_one_function_get_different_names(notebook):
 def test_a_plain_environment_plays_as_its_class():
     class Steps:
         n_arms = 2
-        means = (0.0, 1.0)
 
         def __init__(self, seed):
             pass
@@ -90,7 +89,7 @@ def test_a_plain_environment_plays_as_its_class():
             return float(arm)
 
     assert environment(Steps) == environment(Steps)
-    assert regrets("ucb1", Steps) == regrets("ucb1")
+    assert simulate(Steps, "ucb1", horizon=2, replications=2).to_pandas(at=2)["reward"].tolist() == [1, 1]
 
 
 @pytest.mark.parametrize(
