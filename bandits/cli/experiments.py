@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Sequence
 from dataclasses import fields, replace
 from pathlib import Path
@@ -12,6 +13,7 @@ from ..errors import BadParameter, UsageError
 from ..io.plugins.files import load_plugin
 from ..neural.experiment import NeuralExperiment
 from ..registry import find, lookup, registered
+from ..runs.held_out import Tuning
 from ..scheduler.settings import Settings
 from ..simulation.experiment import Experiment
 from ..simulation.specs import Spec
@@ -19,6 +21,7 @@ from ..simulation.study_file import REPLICATIONS, read_spec, read_study
 from ..text.labels import names_in, split
 from .agent_names import choose_agents, choose_trials, read_agents
 from .options import Changes, TrialChanges
+from .typed_numbers import whole_number
 
 
 def from_options(changes: Changes) -> tuple[Experiment, Changes]:
@@ -148,7 +151,7 @@ def _with_parameters(declared: Any, changes: Changes) -> Any:
     for item in changes.set_:
         declared = declared.override(*parse_assignment(item))
     for item in changes.sweep:
-        declared = declared.sweep(*parse_assignment(item))
+        declared = declared.sweep(*parse_sweep(item))
     return declared
 
 
@@ -200,6 +203,31 @@ def parse_assignment(text: str) -> tuple[str, Any]:
     if isinstance(value, str) and value[:1] == "[" and value.count("[") == 1 and value[-1] == "]" and '"' not in value:
         return target, [_number_or_word(word.strip(" '")) for word in split(value[1:-1])]
     return target, value
+
+
+def parse_sweep(text: str) -> tuple[str, Any]:
+    """Like `parse_assignment`, where ``1..30`` stands for these whole numbers, with both ends."""
+    target, values = parse_assignment(text)
+    if isinstance(values, str) and (ends := re.fullmatch(r"(-?\d{1,18})\.\.(-?\d{1,18})", values.strip())):
+        return target, range(int(ends[1]), int(ends[2]) + 1)
+    return target, values
+
+
+def read_tuning(text: str) -> Tuning:
+    """Read the option --tune: a number of replications, or the values of an environment's parameter."""
+    if "=" in text:
+        return Tuning(instances=dict([parse_sweep(text)]))
+    if not text[:1].isdecimal():
+        raise BadParameter(
+            "--tune needs a number of replications, such as 50, or instances, such as "
+            f"gaussian_side_observations.draw=100..119, got '{text}'"
+        )
+    return Tuning(replications=whole_number(text, option="--tune", least=1))
+
+
+def study_files(name: str | None) -> list[Path]:
+    """Return the file that `find_experiment` has read, unless it is a plug-in."""
+    return [Path(name)] if name and name.lower().endswith(".toml") else []
 
 
 def _number_or_word(text: str) -> Any:

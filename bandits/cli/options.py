@@ -53,6 +53,7 @@ Plugins = Annotated[  # they are loaded as the option is read, so a command need
 ]
 AsJson = Annotated[bool, Option("--json", help="Print JSON, for use in scripts.")]
 Quiet = Annotated[bool, Option("--quiet", help="Do not show progress.")]
+Pdb = Annotated[bool, Option("--pdb", help="Play in this process, and open the debugger where your code raises.")]
 Seed = Annotated[int, Option(help="Seed of all randomness.")]
 RunPath = Annotated[str, Argument(metavar="RUN", parser=path, help="Run folder, path or URI.")]
 NewRun = Annotated[
@@ -87,8 +88,8 @@ class TrialChanges:
         list[str],
         Option(
             metavar="NAME.PARAM=[V,V,..]",
-            help="Try several values of a parameter instead of its own. A.X,B.Y=[[V,V],..] changes two parameters "
-            "together.",
+            help="Try several values of a parameter instead of its own, or whole numbers such as 1..30. "
+            "A.X,B.Y=[[V,V],..] changes two parameters together.",
         ),
     ] = field(default_factory=list)
     smoke: Annotated[bool, Option("--smoke", help="Run a small version, as a quick test.")] = False

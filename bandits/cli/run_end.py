@@ -5,16 +5,19 @@ from __future__ import annotations
 import shlex
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
-from dataclasses import asdict
+from dataclasses import asdict, replace
+from pathlib import Path
 from typing import Any
 
 import typer
 
 from ..errors import NotLogged
 from ..io.store.run_folder import RunFolder
+from ..io.store.run_notes import run_notes
 from ..runs import Run
 from ..simulation.cell import LeftOut, left_out_lines
 from ..text.terminal import print_json, remark, say
+from ..text.wording import some
 from .options import Display
 
 
@@ -43,6 +46,10 @@ def conclude(
     facts = RunFolder.open(finished.place).facts()
     is_search = "tuned" in facts
     looks = " --until-separated" if "sequential" in facts else ""
+    if finished.tunes is not None:
+        remedy = f"the same command, with --out {shlex.quote(finished.tunes)}"
+        remark("no setting is chosen yet: the tuning has not ended well")
+        display = replace(display, report=False)
     remedy = remedy or f"bandits resume {shlex.quote(finished.place)}{looks}"
     if finished.lost is not None:
         remark(f"error: {finished.lost}; finished parts are kept. Continue with: {remedy}")
@@ -50,6 +57,9 @@ def conclude(
         remark(f"interrupted; finished parts are kept. Continue with: {remedy}")
     if not (finished.interrupted or display.as_json):  # first, so that a figure that fails cannot hide the tables
         _print_results(finished, is_search=is_search)
+    elif not finished.interrupted:
+        for line in run_notes(RunFolder(finished.place)):
+            remark(line)
     report = None
     if display.report and not finished.interrupted:
         from ..analysis.report import write_report
@@ -62,6 +72,8 @@ def conclude(
         drawn = save_declared(finished.place, figures)
     if display.as_json:
         summary = _facts(finished)
+        if "tuning" in facts:
+            summary["tuning"] = facts["tuning"]
         if drawn:
             summary["figures"] = drawn
         print_json(summary | dict(more or {}))
@@ -70,6 +82,8 @@ def conclude(
             say(f"figure  {file}")
         if report is not None:
             say(f"report  {report}")
+    if not finished.interrupted:
+        _name_outdated_figures(finished.place)
     if finished.failures:
         _print_failures(finished, remedy, is_search=is_search)
     if finished.interrupted and finished.lost is None:
@@ -84,9 +98,22 @@ def _print_results(finished: Run, *, is_search: bool) -> None:
         _print_search(finished.place)
     else:
         _print_tables(finished.place)
+    for line in run_notes(RunFolder(finished.place)):
+        say(line)
     say(f"run     {finished.place}  ({finished.wall_s:.1f} s)")
     if not is_search:
         say(f"log     {finished.place}/log/  (Parquet)")
+
+
+def _name_outdated_figures(place: str) -> None:
+    """Say which of the run's report and figures are older than its results."""
+    folder = Path(place)
+    drawn = [file for file in (folder / "report.html", *sorted(folder.glob("figures/*"))) if file.is_file()]
+    if not drawn:
+        return
+    changed = max((path.stat().st_mtime for path in (folder / "log", *folder.glob("log/*"))), default=0.0)
+    if old := [str(file) for file in drawn if file.stat().st_mtime < changed]:
+        remark(f"older than these results: {some(old, 'and')}. 'bandits report' and 'bandits plot' draw them again")
 
 
 def _print_tables(path: str) -> None:
@@ -132,4 +159,7 @@ def _facts(finished: Run) -> dict[str, Any]:
     """The one object that ``bandits run --json`` ends with."""
     cells = [{"cell": cell.key, **cell.names} for cell in finished.cells]
     failures = [asdict(failure) | {"message": str(failure)} for failure in finished.failures]
-    return {"run": finished.place, "cells": cells, "failures": failures, "wall_s": round(finished.wall_s, 3)}
+    found = {"run": finished.place, "cells": cells, "failures": failures, "wall_s": round(finished.wall_s, 3)}
+    if finished.kept:
+        found["kept"] = list(finished.kept)
+    return found

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import shlex
+import sys
+from collections.abc import Callable
 from dataclasses import asdict, dataclass, replace
 from functools import partial
 from pathlib import Path
@@ -13,10 +15,12 @@ from typer import Argument, Exit, Option
 from ..errors import BadParameter
 from ..text.terminal import print_json, remark, say
 from ..text.wording import count, duration, file_size
-from .options import AsJson, Batch, Changes, Device, Display, Execution, NewRun, Plugins, RunPath, path
+from .debugger import post_mortem
+from .options import AsJson, Batch, Changes, Device, Display, Execution, Pdb, Plugins, RunPath, path
 
 if TYPE_CHECKING:
     from ..scheduler.declaration import Declaration
+    from ..scheduler.progress import Progress
     from ..scheduler.settings import Settings
 
 
@@ -86,7 +90,23 @@ def run(
     stopping: Stopping,
     execution: Execution,
     display: Display,
-    out: NewRun = None,
+    out: Annotated[
+        str | None,
+        Option(
+            metavar="FOLDER",
+            parser=path,
+            help="Run folder or URI; default: results/NAME-TIME. If it holds an earlier run of the study, only new "
+            "and stale cells are played.",
+        ),
+    ] = None,
+    tune: Annotated[
+        str | None,
+        Option(
+            metavar="N|NAME.PARAM=[V,V,..]",
+            help="Choose each agent's best setting of a sweep on N other replications, or on other instances, such as "
+            "gaussian_side_observations.draw=100..119. The run then plays the chosen settings.",
+        ),
+    ] = None,
     batch: Batch = None,
     part: Annotated[
         str | None,
@@ -96,50 +116,81 @@ def run(
         bool,
         Option("--dry-run", help="Run nothing: say how long it will take here, and how large the log will be."),
     ] = False,
+    pdb: Pdb = False,
     plugin: Plugins = [],
 ) -> None:
     """Run an experiment and print its table.
 
     Example: bandits run quickstart --smoke --set ucb1.c=1.0 --agents +my_agent --plugin my_agent.py
 
+    Example: bandits run study.py --sweep 'ucb1.c=[0.25,1,4]' --tune 50 --out results/study
+
     Example: bandits run --environment 'bernoulli(means=[0.3,0.6])' --agents ucb1,imed --horizon 1000
     """
-    from ..runs import start
-    from .experiments import find_experiment, from_options, refuse_for_neural, with_changes
+    from ..runs.held_out import tune_and_run
+    from ..runs.update import Request, update
+    from .experiments import find_experiment, from_options, read_tuning, study_files, with_changes
     from .run_end import conclude, say_left_out
 
-    settings = execution.settings()
-    if experiment is not None:
-        found, left = find_experiment(experiment), changes
-    else:
-        found, left = from_options(changes)
-    declared, remarks = with_changes(found, left, settings)
-    for line in remarks:
-        remark(line)
-    stopping.check(declared)
+    settings = replace(execution.settings(), debug=pdb)
+    with post_mortem(pdb):
+        if experiment is not None:
+            found, left = find_experiment(experiment), changes
+        else:
+            found, left = from_options(changes)
+        declared, remarks = with_changes(found, left, settings)
+        for line in remarks:
+            remark(line)
+        stopping.check(declared)
+        _check_together(declared, stopping, part=part, tune=tune, dry_run=dry_run)
+        if part is not None:
+            settings = replace(settings, part=_part(part))
+        if dry_run:
+            _say_costs(declared, settings, batch, display)
+            return
+        request = Request(settings, _progress(display, declared, settings), batch, study_files(experiment))
+        if stopping.until_separated:
+            from ..runs.until_separated import StoppingRule, start_until_separated
+
+            rule = StoppingRule.of(declared.replications, stopping.max_replications, stopping.alpha, stopping.margin)
+            finished = start_until_separated(declared, rule, out, settings, request.progress, batch)
+        elif tune is not None:
+            finished = tune_and_run(declared, read_tuning(tune), out, request)
+        else:
+            finished = update(declared, out, request)
+    if display.quiet and changes.agents:
+        say_left_out(finished)
+    conclude(finished, display, figures=getattr(declared, "figures", None))
+
+
+def _check_together(
+    declared: Declaration, stopping: Stopping, *, part: str | None, tune: str | None, dry_run: bool
+) -> None:
+    """Refuse options of ``run`` that exclude each other, or a neural experiment."""
+    from .experiments import refuse_for_neural
+
     if part is not None:
         if declared.horizon is None:
             refuse_for_neural("part")
         if stopping.until_separated:
             raise BadParameter("use either --part or --until-separated, not both: a part cannot know when to stop")
-        settings = replace(settings, part=_part(part))
-    if dry_run:
-        if stopping.until_separated:
-            raise BadParameter(
-                "use either --dry-run or --until-separated, not both: its length is not known in advance"
-            )
-        _say_costs(declared, settings, batch, display)
-        return
-    if stopping.until_separated:
-        from ..runs.until_separated import StoppingRule, start_until_separated
+    if tune is not None:
+        if declared.horizon is None:
+            raise BadParameter("--tune works only with agents and environments: for neural trials, use 'bandits tune'")
+        others = {"part": part, "until-separated": stopping.until_separated, "dry-run": dry_run}
+        if given := [name for name, value in others.items() if value]:
+            raise BadParameter(f"use either --tune or --{given[0]}, not both: the agents are known after the tuning")
+    if dry_run and stopping.until_separated:
+        raise BadParameter("use either --dry-run or --until-separated, not both: its length is not known in advance")
 
-        rule = StoppingRule.of(declared.replications, stopping.max_replications, stopping.alpha, stopping.margin)
-        finished = start_until_separated(declared, rule, out, settings, partial(display.progress, declared), batch)
-    else:
-        finished = start(declared, out, settings, display.progress(declared), batch)
-    if display.quiet and changes.agents:
-        say_left_out(finished)
-    conclude(finished, display, figures=getattr(declared, "figures", None))
+
+def _progress(display: Display, declared: Declaration, settings: Settings) -> Callable[[], Progress]:
+    """Return a function that makes a progress display. Live bars would draw over the prompt of a debugger."""
+    from ..scheduler.progress import PlainProgress
+
+    if settings.debug and not display.quiet:
+        return partial(PlainProgress, sys.stderr, declared.horizon)
+    return partial(display.progress, declared)
 
 
 def _say_costs(declared: Declaration, settings: Settings, batch: int | None, display: Display) -> None:
@@ -167,6 +218,7 @@ def resume(
     display: Display,
     replications: Annotated[int | None, Option(help="New total number of replications.")] = None,
     batch: Batch = None,
+    pdb: Pdb = False,
     plugin: Plugins = [],
 ) -> None:
     """Continue an interrupted run, or add replications to it.
@@ -181,8 +233,8 @@ def resume(
     from .run_end import conclude
 
     _, facts, declared = reopen(folder)
-    settings = execution.settings()
-    progress = partial(display.progress, declared)
+    settings = replace(execution.settings(), debug=pdb)
+    progress = _progress(display, declared, settings)
     stopping.check(declared)
     if "space" in facts.get("tuned", {}):
         from .tune_trials import resume_search
@@ -203,11 +255,13 @@ def resume(
             raise BadParameter(
                 "use either --replications or --until-separated, not both; --max-replications sets the limit"
             )
-        finished = continue_until_separated(
-            folder, stopping.max_replications, stopping.alpha, stopping.margin, settings, progress, batch
-        )
+        with post_mortem(pdb):
+            finished = continue_until_separated(
+                folder, stopping.max_replications, stopping.alpha, stopping.margin, settings, progress, batch
+            )
     else:
-        finished = resume_run(folder, settings, progress(), batch, replications, **moved.paths())
+        with post_mortem(pdb):
+            finished = resume_run(folder, settings, progress(), batch, replications, **moved.paths())
     entry = find("experiment", declared.name)  # a run does not store the code of its figures
     conclude(finished, display, figures=getattr(entry and entry.target, "figures", None))
 

@@ -1,4 +1,4 @@
-"""The command ``tune``: hyperparameter search over a command, a function or the trials of a neural experiment."""
+"""The command ``tune``: hyperparameter search over a command, a function, or an experiment's trials or agents."""
 
 from __future__ import annotations
 
@@ -31,10 +31,16 @@ def tune(
             help="A command with placeholders such as {lr}, a Python function, or an experiment by its name or file.",
         ),
     ],
-    budget: Annotated[int, Option(min=1, help="Number of replications of all trials together, or of evaluations.")],
     changes: TrialChanges,
     execution: Execution,
     display: Display,
+    budget: Annotated[
+        int | None,
+        Option(
+            min=1,
+            help="Number of evaluations, or of replications of all trials or settings together. Only agents need none.",
+        ),
+    ] = None,
     metric: Annotated[
         str | None, Option(help="The objective, such as psnr: a logged metric, or a word that a command prints.")
     ] = None,
@@ -60,7 +66,9 @@ def tune(
         ),
     ] = None,
 ) -> None:
-    """Tune hyperparameters of a command, a function or neural trials.
+    """Tune hyperparameters of a command, a function, neural trials or agents.
+
+    Agents are tuned as by 'bandits run --tune': each gets its best setting of a sweep, and plays fresh replications.
 
     A command has placeholders for its hyperparameters, such as {lr}, and {seed} if it takes a seed. The objective is
     the last number that it prints, or the one after --metric; of a function, what it returns. --workers sets the
@@ -88,15 +96,30 @@ def tune(
         for flag, given in flags.items():
             if given:
                 remark(f"warning: --{flag} is ignored: it works only with experiments")
-        _search(target, metric, goal, budget, player, changes, execution, out, display, items)
+        _search(target, metric, goal, _required(budget), player, changes, execution, out, display, items)
         return
     if items is not None:
         raise BadParameter("--items works only with a command that has {item}, or a function that takes item")
+    from ..simulation.experiment import Experiment
+    from .experiments import find_experiment
+    from .tune_agents import tune_agents
     from .tune_trials import tune_experiment
 
+    found = find_experiment(target)
+    if isinstance(found, Experiment):
+        if by or goal:
+            raise BadParameter("agents are tuned on a grid, by a metric of known direction: leave out --by and --goal")
+        tune_agents(found, target, metric, budget, changes, execution, display, out, batch)
+        return
     if metric is None or goal is not None:
         raise BadParameter("tuning an experiment needs --metric and takes no --goal: its trials declare the direction")
-    tune_experiment(target, metric, budget, player, changes, execution, display, out, batch)
+    tune_experiment(found, metric, _required(budget), player, changes, execution, display, out, batch)
+
+
+def _required(budget: int | None) -> int:
+    if budget is None:
+        raise BadParameter("--budget is missing: give the number of evaluations, such as --budget 60")
+    return budget
 
 
 def _agent(text: str) -> Spec:

@@ -19,14 +19,14 @@ from ..neural.experiment import NeuralExperiment
 from ..scheduler.settings import Settings
 from ..simulation.specs import Spec, agent
 from ..text.terminal import remark
-from .experiments import find_experiment, with_changes
+from .experiments import with_changes
 from .options import Changes, Display, Execution, TrialChanges
 from .run_end import conclude
 from .search_space import search_space
 
 
 def tune_experiment(
-    target: str,
+    found: NeuralExperiment,
     metric: str,
     budget: int,
     player: Spec | None,
@@ -38,10 +38,7 @@ def tune_experiment(
 ) -> None:
     """Search among the trials of an experiment, or over ranges of their parameters, and print the result."""
     settings = execution.settings()
-    found = find_experiment(target)
     space = search_space(changes.sweep)[0]
-    if not isinstance(found, NeuralExperiment):
-        raise BadParameter(f"'{found.name}' is not a neural experiment. Compare its agents with run --until-separated")
     intervals = [name for name, values in space.items() if isinstance(values, tuple)]
     player = player or agent("tpe" if intervals else "sequential_halving")
     if proposes_trials(player):

@@ -51,6 +51,8 @@ def continued(folder: RunFolder, facts: Mapping[str, Any], plan: Planned) -> Con
     if not plan.cells and plan.left_out:
         raise RunFolderError(f"{folder.place} cannot be resumed: {plan.left_out[0].reason}")
     now = {cell.key for cell in plan.cells}
+    if facts.get("cells_outdated"):  # an update was killed between run.json and cells.parquet
+        return Continued(plan.cells, {}, plan.table, described=False)
     try:
         recorded = folder.cells()
     except RunFolderError as error:
@@ -97,9 +99,9 @@ def changed(
     parts = {job.key: folder.parts(job.key) for job in jobs}
     begun = [job for job in jobs if parts[job.key] and missing_ranges(job.replications, parts[job.key])]
     if plays_on(facts):
-        first = {label: job for job in reversed(begun) for label in _user_parts(job.cell)}
+        first = {label: job for job in reversed(begun) for label in user_parts(job.cell)}
         samples = {job.key: job for job in first.values()}
-        if all(_plays_alike(folder, job, parts[key][-1:], apart, beside=1) for key, job in samples.items()):
+        if all(plays_alike(folder, job, parts[key][-1:], apart, beside=1) for key, job in samples.items()):
             return {}
     if begun:
         progress.say("replaying some finished replications to check that the code gives the same results")
@@ -110,7 +112,7 @@ def changed(
         "it does not reproduce its finished replications, because its code, or a file that it reads, has changed since "
         f"{folder.place} was written: {remedy}"
     )
-    return {job.key: (job.label, why) for job in begun if not _plays_alike(folder, job, parts[job.key], apart)}
+    return {job.key: (job.label, why) for job in begun if not plays_alike(folder, job, parts[job.key], apart)}
 
 
 def check_sample(
@@ -133,19 +135,19 @@ def check_sample(
     with IsolatedCall(settings.task_timeout, progress) as apart:
         for job in jobs:
             progress.say(f"replaying {job.label} to check that the code gives the same results")
-            if not _plays_alike(folder, job, folder.parts(job.key), apart, beside=0):
+            if not plays_alike(folder, job, folder.parts(job.key), apart, beside=0):
                 raise RunFolderError(
                     f"{folder.place} cannot be resumed: {job.label} does not reproduce its results, because its code, "
                     "or a file that it reads, has changed. Undo the change, or choose another --out"
                 )
 
 
-def _user_parts(cell: AnyCell) -> list[str]:
+def user_parts(cell: AnyCell) -> list[str]:
     """Labels of its agent, environment or trial, where they do not come with the package."""
     return [part.full_label for part in vars(cell).values() if isinstance(part, Spec) and not part.built_in]
 
 
-def _plays_alike(folder: RunFolder, job: Job, parts: Sequence[Part], apart: IsolatedCall, beside: int = 15) -> bool:
+def plays_alike(folder: RunFolder, job: Job, parts: Sequence[Part], apart: IsolatedCall, beside: int = 15) -> bool:
     """Whether a job repeats the first ``1 + beside`` replications of its first part, and of its last one.
 
     One version of the code wrote a whole part, so its beginning stands for all of it.

@@ -22,6 +22,7 @@ from ..io.store.parts import encode, facts_of, identity, missing_ranges, without
 from ..io.store.run_folder import RunFolder
 from ..scheduler.run_jobs import total_timing
 from ..simulation.specs import key_of
+from .code_record import copy_sources
 
 _MAY_DIFFER = {"agents", "environments", "replications", "seed", "summary"}
 _BOUNDS = ("bound_name", "bound_constants", "bound_starts", "bound_allocation", "more_bounds", "fewest_samples")
@@ -75,6 +76,8 @@ def merge(places: Sequence[str | Path], out: str | Path, say: Callable[[str], ob
     table = pa.Table.from_pylist(rows, tables[0].schema)
     whole = RunFolder.create(out, facts["experiment"]["name"], facts | {"status": "running"}, table)
     with whole.locked():
+        for folder in runs:
+            copy_sources(folder, whole)
         for source, key in sources.items():
             _copy(runs, source.cell, whole, key, source.offset)
         gaps = {row["cell"]: missing_ranges(replications, whole.parts(row["cell"])) for row in rows}
@@ -108,6 +111,11 @@ def _check(runs: Mapping[RunFolder, Mapping[str, Any]]) -> None:
             raise RunFolderError(
                 "runs stopped by --until-separated cannot be merged: the stopping time of each depends on its own data"
             )
+        if "tuning" in facts:
+            raise RunFolderError(
+                f"{folder.place} has chosen its agents' settings by tuning, and cannot be merged: add to its study, "
+                "and run that again with the same --out"
+            )
         if isinstance(facts["experiment"]["seed"], str):
             raise RunFolderError(f"{folder.place} pools several seeds already: merge the original runs instead")
         settings = _settings(facts)
@@ -117,11 +125,20 @@ def _check(runs: Mapping[RunFolder, Mapping[str, Any]]) -> None:
                 "in replications, agents, environments or seed only. 'bandits show A B' reads any runs together"
             )
         same_version = release_of(facts) == release_of(runs[model])
-        if not (same_version and plugin_hashes(facts) <= plugin_hashes(runs[model])):
+        same_files = plugin_hashes(facts) <= plugin_hashes(runs[model])
+        if not (same_version and (same_files or _have_same_code(list(runs.values())))):
             raise RunFolderError(
                 f"{folder.place} and {model.place} were played by different code: a plug-in has changed between them, "
                 "or their releases of bandits log other numbers. Repeat one of the runs with the code of the other"
             )
+
+
+def _have_same_code(runs: Sequence[Mapping[str, Any]]) -> bool:
+    """Whether the runs record one fingerprint for each of the user's agents and environments, whatever their files."""
+    if not all("user_code" in facts for facts in runs):
+        return False
+    states = {(code["kind"], code["name"], code["fingerprint"]) for facts in runs for code in facts["user_code"]}
+    return len(states) == len({state[:2] for state in states}) and all(state[2] for state in states)
 
 
 def _settings(facts: Mapping[str, Any]) -> dict[str, Any]:
@@ -172,13 +189,30 @@ def _facts(runs: Sequence[Mapping[str, Any]], merged_key: Mapping[str, str]) -> 
     together = facts_together(runs, finished=False)
     declared = {name: union(facts["experiment"][name] for facts in runs) for name in ("environments", "agents")}
     latest_calls = [(facts.get("resumed") or [facts])[-1] for facts in runs]
-    return {name: value for name, value in together.items() if name not in ("part", "resumed")} | {
-        "experiment": together["experiment"] | declared,
-        "timing": total_timing((merged_key[key], spent) for facts in runs for key, spent in facts["timing"].items()),
-        "plugins": list({plugin["sha256"]: plugin for call in latest_calls for plugin in call["plugins"]}.values()),
-        "code": sorted(union(facts.get("code", ["unknown"]) for facts in runs)),
-        "wall_s": max(facts.get("wall_s", 0.0) for facts in runs),
-    }
+    own = ("part", "resumed", "sources", "user_code")
+    kept = {name: value for name, value in together.items() if name not in own}
+    return (
+        kept
+        | _code_record(runs)
+        | {
+            "experiment": together["experiment"] | declared,
+            "timing": total_timing(
+                (merged_key[key], spent) for facts in runs for key, spent in facts["timing"].items()
+            ),
+            "plugins": list({plugin["sha256"]: plugin for call in latest_calls for plugin in call["plugins"]}.values()),
+            "code": sorted(union(facts.get("code", ["unknown"]) for facts in runs)),
+            "engine": sorted(union(facts.get("engine", ["unknown"]) for facts in runs)),
+            "wall_s": max(facts.get("wall_s", 0.0) for facts in runs),
+        }
+    )
+
+
+def _code_record(runs: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
+    """Join the records of the user's code; there is none unless every run has one."""
+    if not all("user_code" in facts for facts in runs):
+        return {}
+    files = {(file["path"], file["sha256"]): file | {"from_run": None} for facts in runs for file in facts["sources"]}
+    return {"sources": list(files.values()), "user_code": union(facts["user_code"] for facts in runs)}
 
 
 def _copy(folders: Iterable[RunFolder], key: str, whole: RunFolder, merged_key: str, offset: int) -> None:

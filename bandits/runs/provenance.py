@@ -45,6 +45,18 @@ def code_states(facts: Mapping[str, Any] | None = None) -> list[str]:
     return sorted(before | {hashlib.sha256(state.encode()).hexdigest() for state in now})
 
 
+def engine_states(facts: Mapping[str, Any] | None = None) -> list[str]:
+    """Return `code_states` of the package and the libraries alone, without the user's code."""
+    before = set() if facts is None else set(facts.get("engine", [UNKNOWN]))
+    now = {json.dumps([engine, versions()], sort_keys=True) for engine in (_engine_at_start, engine_digest())}
+    return sorted(before | {hashlib.sha256(state.encode()).hexdigest() for state in now})
+
+
+def is_same_engine(facts: Mapping[str, Any]) -> bool:
+    """Whether it is sure that all of a run was played by the package and the libraries that are loaded now."""
+    return len(engine_states(facts)) == 1
+
+
 def plays_on(facts: Mapping[str, Any]) -> bool:
     """Whether it is sure that all of a run was played by the code that is loaded now."""
     states = code_states(facts)

@@ -30,10 +30,11 @@ from ..scheduler.settings import Settings
 from ..simulation.cell import left_out_lines
 from ..simulation.specs import alike
 from ..version import __version__
+from .code_record import PresentCode
 from .continuity import changed, continued, lacking
 from .costs import check_room
-from .declarations import planned, read_declaration, reopen
-from .provenance import code_states, commit, machine, plugin_facts, versions
+from .declarations import Planned, planned, read_declaration, reopen
+from .provenance import code_states, commit, engine_states, machine, plugin_facts, versions
 from .restart import is_restart
 
 _log = logging.getLogger(__name__)
@@ -51,6 +52,8 @@ class Run:
         wall_s: Duration of this call in seconds.
         waiting: Keys of cells that did not run, because a cell that they need failed.
         lost: If the run was stopped by the loss of its Ray cluster, the reason; else None.
+        kept: Keys of the cells that an update found complete and up to date.
+        tunes: If this is the tuning of another run, and has not ended well, the folder of that run; else None.
     """
 
     place: str
@@ -60,6 +63,8 @@ class Run:
     wall_s: float
     waiting: Sequence[str] = ()
     lost: str | None = None
+    kept: Sequence[str] = ()
+    tunes: str | None = None
 
 
 def start(
@@ -69,7 +74,7 @@ def start(
     progress: Progress | None = None,
     batch: int | None = None,
 ) -> Run:
-    """Run an experiment and write its log to a new folder.
+    """Run an experiment and write its log to a new folder. To update an existing one, use `bandits.run`.
 
     A part (see `Settings`), or a job that SLURM has requeued, resumes the folder if it holds the very same run.
 
@@ -83,21 +88,37 @@ def start(
     Raises:
         UsageError: The experiment or a setting is invalid; nothing was run.
     """
+    return begin(experiment, out, settings or Settings(), progress or bars_on_terminal(experiment.horizon), batch)
+
+
+def begin(
+    experiment: Declaration,
+    out: str | Path | None,
+    settings: Settings,
+    progress: Progress,
+    batch: int | None,
+    files: Sequence[Path] = (),
+    **more: Any,
+) -> Run:
+    """Do the work of `start`; ``files`` and ``more`` are as for `create`."""
     stop_workers_here()
-    settings = settings or Settings()
-    progress = progress or bars_on_terminal(experiment.horizon)
     if out is not None and is_restart(experiment, out, settings):
         progress.say(f"{out} holds this run already: resuming it")
         return resume(out, settings, progress, batch)
-    folder, facts, cells = create(experiment, out, settings, progress)
+    folder, facts, cells = create(experiment, out, settings, progress, files, **more)
     with folder.locked():
-        run = _Writer(folder, facts, experiment, settings, progress, batch).play(cells)
-    warn_of_failures([folder], stacklevel=2)
+        run = RunWriter(folder, facts, experiment, settings, progress, batch).play(cells)
+    warn_of_failures([folder], stacklevel=3)
     return run
 
 
 def create(
-    experiment: Declaration, out: str | Path | None, settings: Settings, progress: Progress, **more: Any
+    experiment: Declaration,
+    out: str | Path | None,
+    settings: Settings,
+    progress: Progress,
+    files: Sequence[Path] = (),
+    **more: Any,
 ) -> tuple[RunFolder, dict[str, Any], Sequence[AnyCell]]:
     """Check an experiment and make its run folder.
 
@@ -106,15 +127,42 @@ def create(
         out: Run folder or URI; None for a new one in ``results``.
         settings: Workers, whose memory is checked, and the part to play.
         progress: Is told of the pairs that are left out.
+        files: Files that declare the experiment and are no plug-ins. The run keeps a copy of them, too.
         more: Further entries of run.json.
 
     Returns:
         The folder, the entries of its run.json, and the cells.
     """
     with IsolatedCall(settings.task_timeout, progress) as apart:
+        code = PresentCode.of(experiment, apart, files)
         plan = planned(experiment, apart, workers=settings.workers_here)
     check_room(plan.cells, settings, out)
-    facts = {
+    facts = new_facts(experiment, plan, code, out or Path("results", experiment.name)) | more
+    if settings.part is not None:
+        facts["part"] = settings.part
+    say_left_out(plan, progress)
+    folder = RunFolder.create(out, experiment.name, facts, plan.table)
+    code.write_copies(folder, facts)
+    return folder, facts, plan.cells
+
+
+def new_facts(
+    experiment: Declaration,
+    plan: Planned,
+    code: PresentCode,
+    place: str | Path,
+    copied: Sequence[Mapping[str, Any]] = (),
+) -> dict[str, Any]:
+    """Return the entries of run.json for a run that begins now.
+
+    Args:
+        experiment: The experiment.
+        plan: Its plan.
+        code: The user's code.
+        place: The run folder, or one beside it.
+        copied: The user's files of which the folder has copies already, as in the entry ``sources``.
+    """
+    return {
         "schema": SCHEMA_VERSION,
         "sealed": True,
         "streams": experiment.stream_version,
@@ -125,17 +173,20 @@ def create(
         "timing": {},
         "started": _utc(),
         "plugins": plugin_facts(),
+        "sources": code.described(place, copied),
+        "user_code": code.entries(plan.cells),
         "code": code_states(),
+        "engine": engine_states(),
         "versions": versions(),
         "commit": commit(),
         "machine": machine(),
-        **more,
     }
-    if settings.part is not None:
-        facts["part"] = settings.part
+
+
+def say_left_out(plan: Planned, progress: Progress) -> None:
+    """Name the pairs of a plan that are not played, with the reason."""
     for line in left_out_lines(plan.left_out):
         progress.say(line)
-    return RunFolder.create(out, experiment.name, facts, plan.table), facts, plan.cells
 
 
 def resume(
@@ -181,7 +232,7 @@ def resume(
         facts["part"] = list(part)
         settings = replace(settings, part=tuple(part))
     with IsolatedCall(settings.task_timeout, progress) as apart:
-        run = _Writer(folder, facts, experiment, settings, progress, batch).resume(apart)
+        run = RunWriter(folder, facts, experiment, settings, progress, batch).resume(apart)
     warn_of_failures([folder], stacklevel=2)
     return run
 
@@ -210,7 +261,7 @@ def extend(
     chosen: Any = [cell for cell in run.cells if cell.key in replications]
     more = [replace(cell, replications=replications[cell.key]) for cell in chosen]
     with folder.locked():
-        longer = _Writer(folder, facts, experiment, settings, progress, batch).play(more, run.failures, run.wall_s)
+        longer = RunWriter(folder, facts, experiment, settings, progress, batch).play(more, run.failures, run.wall_s)
     warn_of_failures([folder], stacklevel=2)
     return replace(longer, cells=run.cells, waiting=run.waiting)
 
@@ -218,6 +269,7 @@ def extend(
 def note_resumed(facts: dict[str, Any]) -> None:
     """Add to the facts of a run that the code of this process goes on with it."""
     facts["code"] = code_states(facts)
+    facts["engine"] = engine_states(facts)
     call = {"at": _utc(), "plugins": plugin_facts(), "commit": commit(), "version": __version__}
     facts.setdefault("resumed", []).append(call)
 
@@ -233,11 +285,11 @@ def follow(source: JobSource, folder: RunFolder, facts: dict[str, Any], settings
         progress: Shows progress.
     """
     stop_workers_here()
-    return _Writer(folder, facts, read_declaration(facts["experiment"]), settings, progress, None, source).play([])
+    return RunWriter(folder, facts, read_declaration(facts["experiment"]), settings, progress, None, source).play([])
 
 
 @dataclass(frozen=True)
-class _Writer:
+class RunWriter:
     """Plays the missing replications of a run folder, and keeps its run.json, the ``facts``, up to date."""
 
     folder: RunFolder
@@ -253,6 +305,7 @@ class _Writer:
         folder = self.folder
         facts = self.facts
         replications = self.experiment.replications
+        code = PresentCode.of(self.experiment, apart)
         plan = planned(self.experiment, apart, lenient=True, workers=self.settings.workers_here)
         cells, others, table, described = continued(folder, facts, plan)
         stuck = lacking(folder, others, replications)
@@ -278,8 +331,10 @@ class _Writer:
             if not stuck and all(map(self._lacks, cells)):  # each was looked at: they are what the code of today plays
                 facts["code"] = []
             note_resumed(facts)
+            code.add_to(facts, folder, [cell for cell in cells if self._lacks(cell)])
             folder.write_facts(facts | {"status": "running"})
             folder.write_cells(table)
+            facts.pop("cells_outdated", None)
             return self.play(cells, stuck)
 
     def play(self, cells: Sequence[AnyCell], failed_before: Sequence[Failure] = (), spent_s: float = 0.0) -> Run:
@@ -345,6 +400,7 @@ class _Writer:
             failures=[asdict(failure) for failure in outcome.failures],
             backend=outcome.backend,
             code=code_states(self.facts),  # a worker that began late plays what somebody has edited meanwhile
+            engine=engine_states(self.facts),
         )
         for name, new in (("notes", outcome.notes), ("devices", outcome.devices)):
             if new:

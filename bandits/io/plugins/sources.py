@@ -100,8 +100,20 @@ def local_sources(file: Path) -> tuple[Source, ...]:
         PluginError: A module that lies beside the file is hidden by another of its name.
         OSError: The file cannot be read.
     """
+    return _with_imports([(file.parent, file)])
+
+
+def module_sources(module: str) -> tuple[Source, ...]:
+    """Return `local_sources` of a module by its name, without importing it; none if it is installed, or not found."""
+    package = module.partition(".")[0]
+    if package in sys.stdlib_module_names or package == "bandits":
+        return ()
+    return _with_imports([*_files_of(package, None, Path(module))][::-1])
+
+
+def _with_imports(waiting: list[tuple[Path, Path]]) -> tuple[Source, ...]:
+    """Read files, each with the folder that it is imported from, and the local modules that they import."""
     sources: dict[Path, Source] = {}
-    waiting = [(file.parent, file)]
     while waiting:
         folder, path = waiting.pop()
         if path not in sources:
@@ -144,7 +156,7 @@ def is_installed(module: str) -> bool:
     return path is not None and _holds_installed(Path(path).parent)
 
 
-def _files_of(name: str, beside: Path, importer: Path) -> Iterator[tuple[Path, Path]]:
+def _files_of(name: str, beside: Path | None, importer: Path) -> Iterator[tuple[Path, Path]]:
     """The files of a module or package, each with the folder that it is imported from; none if it is installed."""
     try:
         spec = importlib.util.find_spec(name)
@@ -159,7 +171,7 @@ def _files_of(name: str, beside: Path, importer: Path) -> Iterator[tuple[Path, P
     folder = next((path.parent for path in [*packages, *files]), None)
     if folder is None or (folder != beside and _holds_installed(folder)):
         return
-    if folder != beside and ((beside / f"{name}.py").exists() or (beside / name / "__init__.py").exists()):
+    if beside and folder != beside and ((beside / f"{name}.py").exists() or (beside / name / "__init__.py").exists()):
         raise PluginError(
             f"{importer} imports '{name}', which lies beside it, but Python has found another in {folder}: rename one"
         )
@@ -168,11 +180,12 @@ def _files_of(name: str, beside: Path, importer: Path) -> Iterator[tuple[Path, P
 
 
 def _code_below(folder: str) -> Iterator[os.DirEntry[str]]:
-    """Every file of code in a folder and its subfolders, but for what editors hide there."""
+    """Every file of code in a folder and its subfolders, but for what editors hide there, and copies in runs."""
     with suppress(OSError), os.scandir(folder) as entries:
         for entry in entries:
             if entry.is_dir(follow_symlinks=False):
-                yield from _code_below(entry.path)
+                if entry.name != "sources" or not Path(folder, "run.json").exists():
+                    yield from _code_below(entry.path)
             elif entry.name.endswith(_CODE) and entry.name[0] != "." and entry.is_file():
                 yield entry
 

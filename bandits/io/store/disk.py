@@ -40,6 +40,11 @@ class Disk:
             raise
         self._unsettled.add(path.parent)
 
+    def move(self, path: Path, new_path: Path) -> None:
+        """Give a file another name. The folder of that must exist."""
+        _replace(path, new_path)
+        self._unsettled |= {path.parent, new_path.parent}
+
     def make_folder(self, path: Path) -> None:
         """Make a folder.
 

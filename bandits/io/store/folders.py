@@ -93,6 +93,24 @@ class Folder:
                 for below in Path(name).parents[:-1]:
                     (self.path / below).rmdir()
 
+    def move(self, name: str, new_name: str) -> None:
+        """Give a file another name in this folder, and remove the folder that it leaves if that is empty.
+
+        Raises:
+            StoreError: It cannot be moved.
+        """
+        try:
+            self.make(new_name.rpartition("/")[0])
+            if self.is_local:
+                self._disk.move(self.path / name, self.path / new_name)
+            else:
+                self._fs.move(self._path(name), self._path(new_name))
+        except OSError as error:
+            raise self._unwritten(new_name, error) from error
+        if self.is_local:
+            with suppress(OSError):
+                (self.path / name).parent.rmdir()
+
     def settle(self) -> None:
         """Return when a power loss can take away none of the names written so far.
 

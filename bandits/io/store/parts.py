@@ -212,6 +212,7 @@ class Rows:
 
     Attributes:
         names: Its columns.
+        schema: Their types and metadata.
         checksummed: Whether it has checksums.
 
     Raises:
@@ -220,7 +221,8 @@ class Rows:
 
     def __init__(self, source: pa.NativeFile, part: Part | None, checksummed: bool) -> None:
         self._file = pq.ParquetFile(source, page_checksum_verification=True)
-        self.names: list[str] = self._file.schema_arrow.names
+        self.schema: pa.Schema = self._file.schema_arrow
+        self.names: list[str] = self.schema.names
         facts = _facts(self._file.metadata.metadata)
         self._sums: dict[str, int] | None = facts.get("columns")
         self.checksummed = self._sums is not None

@@ -5,6 +5,9 @@
       cells.parquet     one row per cell: agent, environment, parameters, bound
       log/cell=<key>/replications-000000-001023.parquet
       tensors/cell=<key>/replications-000000-001023.parquet    what a neural run keeps for its report
+      sources/<id>/     copies of the user's source files: a record, which nothing runs
+      replaced/<n>/     results that an update has replaced, as a run folder
+      tuning/           the run on which the agents' settings were chosen, as a run folder
 
 Log rows are sorted by (replication, t): `replication` int32, `t` int64, `regret` and `reward` float64 (cumulative),
 and what the setting adds. A neural run has a trial in place of agent and environment, and logs `replication`, `step`,
@@ -45,6 +48,8 @@ SCHEMA = pa.schema(  # of the log of a neural run
     [("replication", pa.int32()), ("step", pa.int64()), ("metric", pa.string()), ("value", pa.float64())]
 )
 
+TUNING = "tuning"  # the folder of the run on which a tuned run has chosen its settings
+
 _CELL_COLUMNS = (  # of a run of agents on environments, or of trials
     {"cell", "environment", "agent", "horizon", "bound_constants"},
     {"cell", "trial", "trial_name", "parameters", "replications"},
@@ -83,10 +88,50 @@ class RunFolder(Folder):
             folder = cls(path)
             if folder._begin(facts, cells):
                 return folder
+        raise folder.not_empty()
+
+    @classmethod
+    def reserve(cls, name: str) -> RunFolder:
+        """Make the empty folder ``results/<name>-<UTC time>``, for a run that begins later."""
+        try:
+            return next(folder for folder in map(cls, _fresh_places(name)) if folder.make())
+        except OSError as error:
+            raise RunFolderError(f"cannot write to results: {reason(error)}. Name a folder with --out.") from error
+
+    def not_empty(self) -> RunFolderError:
+        """Return the error for a new run in this folder, which holds something else."""
         remedy = "choose another --out"
-        if folder._has("run.json"):
-            remedy += f", or continue the run there, with its own settings: bandits resume {place}"
-        raise RunFolderError(f"{place} is not empty: {remedy}")
+        if self.is_run():
+            remedy += f", or continue the run there, with its own settings: bandits resume {self.place}"
+        return RunFolderError(f"{self.place} is not empty: {remedy}")
+
+    def is_run(self) -> bool:
+        """Whether the folder has a run.json."""
+        try:
+            return self._has("run.json")
+        except OSError:  # whoever writes there says what is wrong
+            return False
+
+    def is_free(self) -> bool:
+        """Whether a new run can begin here."""
+        try:
+            return self._holds_no_run()
+        except OSError as error:
+            raise RunFolderError(f"cannot write to {self.place}: {reason(error)}. Choose another --out.") from error
+
+    def below(self, name: str) -> RunFolder:
+        """Return a run folder that lies in this one."""
+        return RunFolder(f"{self.place.rstrip('/')}/{name}")
+
+    def replaced(self) -> list[int]:
+        """Return the numbers of the folders in ``replaced``, in increasing order."""
+        return sorted(int(name) for name in self._names("replaced") if name.isdecimal())
+
+    def move_log(self, cell: str, below: str) -> None:
+        """Move the files of a cell, damaged ones included, into a run folder that lies in this one."""
+        folder = f"log/cell={cell}"
+        for name in self._names(folder):
+            self.move(f"{folder}/{name}", f"{below}/{folder}/{name}")
 
     def _begin(self, facts: Mapping[str, Any], cells: pa.Table) -> bool:
         """Claim the folder, and write cells.parquet and run.json; return False if another run has it."""
@@ -115,6 +160,8 @@ class RunFolder(Folder):
     def _holds_no_run(self) -> bool:
         """Whether the folder is empty, or as a start leaves it that ended before it had written run.json."""
         there = {name for name in self._names() if name != ".lock" and not name.endswith(".tmp")}
+        if TUNING in there and (self.below(TUNING).is_run() or self.below(TUNING).is_unstarted()):
+            there.remove(TUNING)  # it is played first
         return there <= {"log", "cells.parquet"} and not self._names("log")
 
     def is_unstarted(self) -> bool:
@@ -312,6 +359,12 @@ class RunFolder(Folder):
                 return table.filter(pc.greater_equal(rows.read(["replication"])["replication"], part.first))
         except UNREADABLE as error:
             raise DamagedPart(self.place, part.path, reason(error)) from error
+
+    def schema(self, part: Part) -> pa.Schema | None:
+        """The columns of a part, from its footer alone; None if it is damaged, which `read_part` reports."""
+        with suppress(*UNREADABLE), self._fs.open_input_file(self._path(part.path)) as source:
+            return Rows(source, part, self._checksummed).schema
+        return None
 
     def outline(self, part: Part, column: str) -> Outline | None:
         """The outline that a part holds of a column; None if `read_part` must be asked, which also names damage."""

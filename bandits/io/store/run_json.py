@@ -58,6 +58,8 @@ def read_run_json(folder: Folder) -> tuple[bytes, dict[str, Any]]:
 def _why_no_run(location: str) -> str:
     """Describe a path that has no run.json, for the error message."""
     path = Path(location)
+    if path.joinpath("tuning", "run.json").is_file():
+        return f"its tuning has not ended. Repeat the command that began it; {path / 'tuning'} has the results so far"
     if "://" in location or (path.is_dir() and not any(path.glob("*/run.json"))):
         return "it has no run.json"
     if path.is_dir():

@@ -1,0 +1,44 @@
+"""``bandits tune`` on an experiment of agents and environments: another spelling of ``bandits run --tune``."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import partial
+
+from ..errors import BadParameter
+from ..runs.held_out import Tuning, tune_and_run
+from ..runs.update import Request
+from ..simulation.experiment import Experiment
+from ..simulation.sweeps import in_step
+from .experiments import study_files, with_changes
+from .options import Changes, Display, Execution, TrialChanges
+from .run_end import conclude
+
+
+def tune_agents(
+    found: Experiment,
+    target: str,
+    metric: str | None,
+    budget: int | None,
+    changes: TrialChanges,
+    execution: Execution,
+    display: Display,
+    out: str | None,
+    batch: int | None,
+) -> None:
+    """Choose each agent's best setting, play these on fresh replications, and print the result."""
+    settings = execution.settings()
+    study, _ = with_changes(found, Changes(**vars(changes)), settings)
+    tuning = Tuning(metric=metric)
+    if budget is not None:
+        tuning = replace(tuning, replications=_equal_share(budget, tuning.experiment_for(study)))
+    request = Request(settings, partial(display.progress, study), batch, study_files(target))
+    conclude(tune_and_run(study, tuning, out, request), display, figures=study.figures)
+
+
+def _equal_share(budget: int, trial: Experiment) -> int:
+    """Return the replications that a budget gives each setting on each environment."""
+    pairs = sum(in_step(trial.tied, environment, agent) for environment in trial.environments for agent in trial.agents)
+    if budget < pairs:
+        raise BadParameter(f"--budget {budget} is less than the {pairs} pairs of setting and environment: raise it")
+    return budget // max(1, pairs)

@@ -1,0 +1,204 @@
+"""Fingerprints of user code: a hash of a class and of all that it refers to, as it is in memory.
+
+The hash covers bytecode, defaults and closures, and follows the globals that a function reads into other functions,
+classes, local modules and data. So a comment, or another agent in the same file, changes nothing; a constant in another
+cell of a notebook does. Installed code counts by its name and version. Files that the code reads are not seen.
+"""
+
+from __future__ import annotations
+
+import copyreg
+import dis
+import hashlib
+import logging
+import random
+import sys
+from collections.abc import Iterable, Iterator, Mapping
+from functools import cached_property, reduce
+from types import CodeType, FunctionType, MappingProxyType, ModuleType
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from ...errors import in_one_line
+from ...numerics.compiled import Compiled
+from .sources import is_installed, module_sources
+
+_log = logging.getLogger(__name__)
+
+_SCALARS = (type(None), bool, int, float, complex, str, bytes)
+_IMMUTABLE_TYPE = 1 << 8  # the flag of types that are written in C
+_HIDDEN_LOOKUPS = frozenset({"globals", "eval", "exec"})  # through them, a function may read any global
+# Attributes that say where a class or module is written, or that Python adds to it while it is used.
+_INCIDENTAL = frozenset(
+    {"__module__", "__doc__", "__firstlineno__", "__annotations__", "__slotnames__", "_abc_impl"}
+    | {"__name__", "__file__", "__path__", "__package__", "__spec__", "__loader__", "__cached__", "__builtins__"}
+    | {"__warningregistry__", "__dict__", "__weakref__"}
+)
+
+
+class Fingerprint(NamedTuple):
+    """The result of `fingerprint`.
+
+    Attributes:
+        digest: The hash; None if the object refers to something whose state cannot be read, such as an open file.
+        modules: Names of the user's modules that it refers to.
+        files: File names of its functions, as in tracebacks; a notebook has one for each cell.
+    """
+
+    digest: str | None
+    modules: list[str]
+    files: list[str]
+
+
+def fingerprint(target: Any) -> Fingerprint:
+    """Hash a class or function with all that it refers to. Equal hashes mean equal code, in any process."""
+    hasher = _Hasher()
+    digest = None
+    try:
+        hasher.add(target)
+        digest = hasher.hash.hexdigest()
+    except Exception as error:  # whatever the objects raise that it refers to
+        _log.info("%r has no fingerprint: %s", target, in_one_line(error))
+    return Fingerprint(digest, sorted(hasher.modules), sorted(hasher.files))
+
+
+class _Hasher:
+    """Walks a graph of objects in a fixed order, and feeds each into one hash."""
+
+    def __init__(self) -> None:
+        self.hash = hashlib.sha256()
+        self.modules: set[str] = set()
+        self.files: set[str] = set()
+        self._seen: dict[int, tuple[int, Any]] = {}  # by id: its number, and the object, so that the id stays its own
+
+    def add(self, value: Any) -> None:
+        """Hash a value. One that was met before counts by its number, which ends cycles."""
+        if type(value) in _SCALARS:
+            self._write(repr(value).encode())
+        elif type(value) is tuple:  # equal constants are one object or two, as the compiler likes
+            self._add_all("tuple", value)
+        elif type(value) in (set, frozenset):
+            self._add_all("set", sorted(value, key=repr))
+        elif id(value) in self._seen:
+            self._add_all("again", [self._seen[id(value)][0]])
+        else:
+            self._seen[id(value)] = len(self._seen), value
+            self._add_all(type(value).__qualname__, self._content(value))
+
+    def _add_all(self, kind: str, values: Iterable[Any]) -> None:
+        self._write(kind.encode())
+        for value in values:
+            self.add(value)
+        self._write(b"end")
+
+    def _write(self, data: bytes) -> None:
+        self.hash.update(len(data).to_bytes(8, "little"))
+        self.hash.update(data)
+
+    def _content(self, value: Any) -> Iterable[Any]:
+        """Return the values that make an object what it is."""
+        if isinstance(value, FunctionType):
+            return self._of_function(value)
+        if isinstance(value, type):
+            return self._of_class(value)
+        if isinstance(value, ModuleType):
+            return self._of_module(value)
+        if isinstance(value, Compiled):
+            return [value.py_func, value.options]
+        if isinstance(value, property):
+            return [value.fget, value.fset]
+        if isinstance(value, cached_property):
+            return [value.func]
+        if is_installed(type(value).__module__) and hasattr(value, "__wrapped__"):  # static, cached, or numba's
+            return [value.__wrapped__, getattr(value, "targetoptions", None)]
+        return _of_data(value)
+
+    def _of_function(self, function: FunctionType) -> Iterator[Any]:
+        module = function.__globals__.get("__name__") or ""
+        yield function.__defaults__
+        yield function.__kwdefaults__
+        yield tuple(cell.cell_contents for cell in function.__closure__ or ())
+        if is_installed(module):
+            yield _installed_name(module, function.__code__.co_qualname)
+            return
+        self.modules.add(module)
+        self.files.add(function.__code__.co_filename)
+        yield vars(function)
+        yield from self._of_code(function.__code__, function.__globals__)
+
+    def _of_code(self, code: CodeType, namespace: Mapping[str, Any]) -> Iterator[Any]:
+        """Yield the instructions of a function, without their lines, and the globals and imports that they name."""
+        yield code.co_varnames, code.co_argcount, code.co_kwonlyargcount, code.co_exceptiontable
+        for instruction in dis.get_instructions(code):
+            argument = instruction.argval
+            if instruction.opcode in dis.hasconst:  # by value: a docstring shifts the numbers of constants
+                argument = code.co_consts[instruction.arg or 0]
+            yield instruction.opname
+            if isinstance(argument, CodeType):
+                yield from self._of_code(argument, namespace)
+                continue
+            yield argument
+            if instruction.opname == "IMPORT_NAME":
+                yield from self._of_import(argument, namespace.get("__package__"))
+            elif instruction.opname in ("LOAD_GLOBAL", "LOAD_NAME"):
+                if argument in namespace:
+                    yield namespace[argument]
+                elif argument in _HIDDEN_LOOKUPS:
+                    raise TypeError(f"{code.co_qualname} calls {argument}")
+
+    def _of_import(self, name: str, package: str | None) -> Iterator[Any]:
+        """Yield the hashes of the local files that a function imports, perhaps from its own package, as it runs."""
+        for imported in filter(None, (name, package)):
+            for source in module_sources(imported):
+                self.modules.add(source.module)
+                yield source.sha256
+
+    def _of_class(self, cls: type) -> Iterable[Any]:
+        if is_installed(cls.__module__) and (cls.__flags__ & _IMMUTABLE_TYPE or _is_importable(cls)):
+            return [_installed_name(cls.__module__, cls.__qualname__)]
+        return [type(cls), cls.__bases__, *_attributes(vars(cls))]
+
+    def _of_module(self, module: ModuleType) -> Iterable[Any]:
+        if is_installed(module.__name__):
+            return [_installed_name(module.__name__, "")]
+        self.modules.add(module.__name__)
+        return _attributes(vars(module))
+
+
+def _of_data(value: Any) -> Iterable[Any]:
+    """Return the state of a container or an instance, as a rule what `pickle` would store."""
+    torch = sys.modules.get("torch")
+    if value is np.random.mtrand._rand or value is vars(random)["_inst"]:  # every process seeds its own
+        return []
+    if type(value) is list:
+        return value
+    if type(value) in (dict, MappingProxyType):
+        return list(value.items())
+    if type(value) is np.ndarray and not value.dtype.hasobject:
+        return [str(value.dtype), value.shape, hashlib.sha256(value.tobytes()).digest()]
+    if torch is not None and isinstance(value, torch.Tensor):  # its pickle holds an address
+        numbers = value.detach().cpu().reshape(-1).contiguous().view(torch.uint8).numpy()
+        return [str(value.dtype), tuple(value.shape), value.requires_grad, numbers]
+    reducer = copyreg.dispatch_table.get(type(value))
+    state = reducer(value) if reducer else value.__reduce_ex__(4)
+    if isinstance(state, str):  # the name of a global, such as a function in C
+        return [state]
+    return [tuple(part) if isinstance(part, Iterator) else part for part in state]
+
+
+def _attributes(namespace: Mapping[str, Any]) -> list[tuple[str, Any]]:
+    return [(name, namespace[name]) for name in sorted(namespace) if name not in _INCIDENTAL]
+
+
+def _installed_name(module: str, name: str) -> tuple[str, str, str]:
+    """Return what stands for installed code. A run checks the code of this package by replaying."""
+    package = module.partition(".")[0]
+    version = "" if package == "bandits" else getattr(sys.modules.get(package), "__version__", "")
+    return module, name, str(version)
+
+
+def _is_importable(cls: type) -> bool:
+    """Whether its name leads to a class. One that a library has made around user code has no such name."""
+    module = sys.modules.get(cls.__module__)
+    return reduce(lambda holder, name: getattr(holder, name, None), cls.__qualname__.split("."), module) is cls

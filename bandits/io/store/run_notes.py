@@ -1,0 +1,87 @@
+"""Notes that belong beside the tables of a run: how its agents were tuned, and which of the user's files have changed.
+
+Files are hashed, never run.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import shlex
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from ...text.wording import count, listed, some
+from .run_folder import TUNING, RunFolder
+
+
+def run_notes(folder: RunFolder) -> list[str]:
+    """Return the lines that a reader of the run's numbers must see; as a rule none."""
+    facts = folder.facts()
+    try:
+        return [*_tuning_notes(folder, facts), *_change_notes(folder, facts)]
+    except (KeyError, TypeError, ValueError, AttributeError):
+        return [f"{folder.place}/run.json has a malformed record of its sources or its tuning: they are not checked."]
+
+
+def _tuning_notes(folder: RunFolder, facts: Mapping[str, Any]) -> list[str]:
+    """Name the data on which settings were chosen, and each agent's choice."""
+    if "tuning" not in facts:
+        return []
+    tuning = facts["tuning"]
+    if tuning["other_instances"]:
+        where = count(tuning["environments"], "tuning instance")
+        data = f"{where}, {count(tuning['replications'], 'replication')} each"
+    else:
+        data = f"{count(tuning['replications'], 'other replication')} of {count(tuning['environments'], 'environment')}"
+    lines = [f"Settings were chosen by mean {tuning['metric']} on {data} ({folder.below(TUNING).place}):"]
+    for choice in tuning["agents"]:
+        if choice["settings"] == 1:
+            lines.append(f"  {choice['chosen']}: 1 setting, not tuned")
+            continue
+        line = f"  {choice['chosen']}: best of {choice['settings']} settings"
+        if choice["at_edge"]:
+            line += f"; {listed(choice['at_edge'], 'and')} at the edge of the sweep"
+        lines.append(line)
+    return lines
+
+
+def _change_notes(folder: RunFolder, facts: Mapping[str, Any]) -> list[str]:
+    """Name the files that have changed since they were played, and the agents and environments that came from them."""
+    sources = facts.get("sources")
+    if sources is None:  # earlier releases recorded plug-ins only
+        plugins = [plugin for call in (facts, *facts.get("resumed", ())) for plugin in call["plugins"]]
+        sources = [file for plugin in plugins for file in (plugin, *plugin.get("imports", ()))]
+    changed = [source for source in sources if _has_changed(source, folder)]
+    if not changed:
+        return []
+    hashes = {source["sha256"] for source in changed}
+    files = list(dict.fromkeys(Path(source["path"]).name for source in changed))
+    names = list(dict.fromkeys(code["name"] for code in facts.get("user_code", ()) if hashes & set(code["sources"])))
+    since = f"the numbers of {some(names, 'and')} were made" if names else "the run began"
+    remedy = "to see the effect, start a new run"
+    if can_be_updated(facts) and "part" not in facts:
+        remedy = f"to update them, run the study again with --out {shlex.quote(folder.place)}"
+    verb = "has" if len(files) == 1 else "have"
+    return [f"{some(files, 'and')} {verb} changed since {since}. These are the earlier results: {remedy}."]
+
+
+def can_be_updated(facts: Mapping[str, Any]) -> bool:
+    """Whether a run is a simulation of fixed size with one seed."""
+    declared = facts["experiment"]
+    return declared.get("kind") != "neural" and "sequential" not in facts and isinstance(declared.get("seed"), int)
+
+
+def _has_changed(source: Mapping[str, Any], folder: RunFolder) -> bool:
+    """Whether a file has another content. One that is not on this machine is not known to have changed."""
+    paths = [source["path"]]
+    if source.get("from_run") and folder.is_local:  # first: the project may have been moved, or copied
+        paths.insert(0, os.path.normpath(folder.path.resolve() / source["from_run"]))
+    for path in map(Path, filter(None, paths)):
+        try:
+            if path.is_file():
+                return bool(hashlib.sha256(path.read_bytes()).hexdigest() != source["sha256"])
+        except OSError:
+            continue
+    return False

@@ -1,0 +1,213 @@
+"""Hyperparameter tuning with held-out evaluation: choose each agent's best setting, then play it on fresh data.
+
+The settings of an agent are its copies in an experiment, as a sweep makes them. They are compared in a run of their
+own, in the folder ``tuning``, which has another seed and perhaps other instances. So the reported run shares no random
+number with the choice, and its intervals are free of selection bias. Each agent gets one setting for all environments
+that it plays.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Hashable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from statistics import fmean
+from typing import Any
+
+from ..analysis.results.log import Log, load_regret
+from ..analysis.statistics.comparison import cost_sign
+from ..errors import BadParameter, NotLogged
+from ..io.store.run_folder import TUNING, RunFolder
+from ..scheduler.processes import stop_workers_here
+from ..simulation.cell import Cell
+from ..simulation.experiment import Experiment
+from ..simulation.specs import Spec, key_of
+from ..simulation.values import inside
+from .run import Run
+from .update import Request, check_updatable, update
+
+_TUNING_SEED_BIT = 2**63  # flipped in the seed; seed + 1 would tune on the reported data of the user's next seed
+_LEAST_FOR_AN_EDGE = 3  # values of a parameter: of two, the better one is always at the edge
+
+
+@dataclass(frozen=True)
+class Tuning:
+    """The data on which settings are chosen.
+
+    Attributes:
+        replications: Replications of each setting on each environment; None for as many as the study has.
+        instances: Values of environments' parameters that replace those of the study, by ``name.parameter``.
+        metric: The log column to compare at the horizon; None for the one that leads the tables, as a rule regret.
+    """
+
+    replications: int | None = None
+    instances: Mapping[str, Sequence[Any]] | None = None
+    metric: str | None = None
+
+    @classmethod
+    def of(cls, on: object) -> Tuning:
+        """Read the argument ``tune`` of `bandits.run`."""
+        if on is True:
+            return cls()
+        if isinstance(on, Mapping) and on:
+            return cls(instances=on)
+        if isinstance(on, int) and on > 0:
+            return cls(replications=on)
+        raise BadParameter(
+            "tune must be True, a number of replications, or tuning instances such as "
+            f"{{'gaussian_side_observations.draw': range(100, 120)}}, got {on!r:.80}"
+        )
+
+    def experiment_for(self, study: Experiment) -> Experiment:
+        """Return the experiment that compares the settings. Agents with a single one need not play in it.
+
+        Raises:
+            BadParameter: There is nothing to choose, or the tuning instances are not held out.
+        """
+        candidates = [spec for settings in settings_by_agent(study) if len(settings) > 1 for spec in settings]
+        if not candidates:
+            raise BadParameter(
+                f"nothing to tune: every agent of '{study.name}' has one setting. Give several with a sweep, such as "
+                "--sweep 'ucb1.c=[0.25,1,4]'"
+            )
+        if self.metric is None and (stopping := [spec for spec in candidates if spec.gives_answers]):
+            raise BadParameter(
+                f"{stopping[0].name} identifies the best arm, so regret does not rank its settings: name a column, as "
+                "in 'bandits tune FILE --metric wrong'"
+            )
+        replications = study.replications if self.replications is None else self.replications
+        return self._on_instances(study).replace(
+            agents=candidates,
+            seed=study.seed ^ _TUNING_SEED_BIT,
+            replications=replications,
+            checkpoints=(study.horizon,),
+            every=None,
+            extras=(),
+            block=1,
+            figures=None,
+        )
+
+    def _on_instances(self, study: Experiment) -> Experiment:
+        """Replace the instances of a study by those for tuning."""
+        swept = study
+        names = set()
+        for target, values in (self.instances or {}).items():
+            names |= {each.strip().partition(".")[0] for each in target.split(",")}
+            if agents := names & {spec.name for spec in study.agents}:
+                raise BadParameter(
+                    f"tuning instances differ in a parameter of an environment, but {min(agents)} is an agent: sweep "
+                    f"{target}, and tune on a number of replications, as in --tune 50"
+                )
+            swept = swept.sweep(target, values)
+        reported = {_identity(spec) for spec in study.environments}
+        for spec in swept.environments:
+            if spec.name in names and _identity(spec) in reported:
+                raise BadParameter(
+                    f"{spec.label} is among the tuning instances and the reported ones: use other values"
+                )
+        return swept
+
+
+def tune_and_run(study: Experiment, tuning: Tuning, out: str | Path | None, request: Request) -> Run:
+    """Choose each agent's best setting, and run the study with these. Both runs keep what is still right.
+
+    Returns:
+        The run of the chosen settings; or the tuning run, if that has failed or was interrupted.
+
+    Raises:
+        UsageError: The study cannot be tuned, or the folder holds something else.
+    """
+    stop_workers_here()
+    trial = tuning.experiment_for(study)
+    for spec in (*study.agents, *study.environments):
+        _ = spec.parameters  # a mistake in an agent that is not tuned shows now, not after the tuning
+    folder = RunFolder.reserve(study.name) if out is None else RunFolder(out)
+    check_updatable(folder)
+    tuned = update(trial, folder.below(TUNING).place, replace(request, say=lambda line: request.say(f"tuning: {line}")))
+    if tuned.failures or tuned.interrupted:
+        return replace(tuned, tunes=folder.place)
+    log = load_regret(tuned.place)
+    metric = _metric(log, tuning.metric)
+    costs = _costs(log, tuned.cells, metric)  # type: ignore[arg-type]  # the cells of a simulation
+    groups = settings_by_agent(study)
+    chosen = [_best(settings, costs, metric) for settings in groups]
+    record = {
+        "metric": metric,
+        "replications": trial.replications,
+        "environments": len(trial.environments),
+        "other_instances": bool(tuning.instances),
+        "agents": [
+            {"chosen": best.label, "settings": len(settings), "at_edge": _at_edge(best, settings)}
+            for best, settings in zip(chosen, groups, strict=True)
+        ],
+    }
+    run = update(study.replace(agents=chosen), folder.place, request, tuning=record)
+    return replace(run, wall_s=run.wall_s + tuned.wall_s)
+
+
+def settings_by_agent(study: Experiment) -> list[list[Spec]]:
+    """Group the agents of a study that differ in their parameters only. Titles and groups tell agents apart."""
+    groups: dict[Hashable, list[Spec]] = {}
+    for spec in study.agents:
+        title = spec.title and spec.title.removesuffix(f"({inside(spec.changed)})")
+        names = tuple(entry.name for entry in spec.entries)  # gossip on UCB1 is not gossip on KL-UCB
+        groups.setdefault((names, title, spec.groups), []).append(spec)
+    return list(groups.values())
+
+
+def _identity(spec: Spec) -> str:
+    return key_of({spec.kind: spec.identity})
+
+
+def _metric(log: Log, asked: str | None) -> str:
+    """Return the column that ranks the settings."""
+    leading = {part.column() for part in log.by_metric()}
+    if asked is None and len(leading) > 1:
+        raise BadParameter(
+            f"the environments are judged by {' and '.join(sorted(leading))}, which have no common mean: tune them in "
+            "separate studies, or name one column with 'bandits tune FILE --metric'"
+        )
+    return asked or leading.pop()
+
+
+def _costs(log: Log, cells: Sequence[Cell], metric: str) -> dict[str, dict[str, float]]:
+    """Return the mean of the metric at the horizon, negated if more is better: by setting, then by environment."""
+    stored = {info.cell: info for info in log.cells}
+    costs: dict[str, dict[str, float]] = {}
+    for cell in cells:
+        values = log.values(stored[cell.key], metric, cell.horizon)[1]
+        mean = float(values.mean()) if values.size else math.nan
+        costs.setdefault(_identity(cell.agent), {})[_identity(cell.environment)] = cost_sign(metric) * mean
+    return costs
+
+
+def _best(settings: Sequence[Spec], costs: Mapping[str, Mapping[str, float]], metric: str) -> Spec:
+    """Return the setting with the least mean cost over the environments; the first of equal ones."""
+    if len(settings) == 1:
+        return settings[0]
+    own = [costs.get(_identity(spec), {}) for spec in settings]
+    environments = set[str]().union(*own)
+    if not environments:  # the run says why it is left out
+        return settings[0]
+    complete = {i: fmean(cost.values()) for i, cost in enumerate(own) if cost.keys() == environments}
+    if not complete:
+        raise BadParameter(
+            f"no setting of {settings[0].name} plays all of its environments, so none can be chosen: do not sweep it "
+            "jointly with an environment, or give each environment its own agents with in_group"
+        )
+    finite = {i: mean for i, mean in complete.items() if math.isfinite(mean)}
+    if not finite:
+        raise NotLogged(f"no setting of {settings[0].name} has a finite mean of {metric}: tune by another column")
+    return settings[min(finite, key=finite.__getitem__)]
+
+
+def _at_edge(best: Spec, settings: Sequence[Spec]) -> list[str]:
+    """Return the numeric parameters whose best value is the least or the largest that was tried."""
+    edges = []
+    for name, value in best.parameters.items():
+        tried: list[Any] = [spec.parameters.get(name) for spec in settings]
+        is_numeric = all(isinstance(each, int | float) for each in tried)
+        if is_numeric and len(set(tried)) >= _LEAST_FOR_AN_EDGE and value in (min(tried), max(tried)):
+            edges.append(name)
+    return edges

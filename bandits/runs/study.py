@@ -1,0 +1,90 @@
+"""`run`: the command ``bandits run`` as one call in Python."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterable, Mapping
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from ..analysis.results.log import Log, load_regret
+from ..errors import BackendLost, BadParameter, PlayError
+from ..io.plugins.sources import is_installed
+from ..io.store.run_folder import RunFolder
+from ..io.store.run_notes import run_notes
+from ..scheduler.progress import bars_on_terminal
+from ..scheduler.settings import Settings
+from ..simulation.experiment import Experiment
+from ..text.terminal import remark
+from .held_out import Tuning, tune_and_run
+from .update import Request, update
+
+
+def run(
+    experiment: Experiment,
+    out: str | Path | None = None,
+    *,
+    tune: bool | int | Mapping[str, Iterable[Any]] = False,
+    settings: Settings | None = None,
+) -> Log:
+    """Run an experiment in a folder, play only the cells that are new or stale there, and return the log.
+
+    A cell is stale if the code of its agent or environment has changed, or a function or constant that it uses, also
+    in a notebook. Replaced results move to the folder ``replaced`` of the run. A line on stderr says what was kept.
+    In a script, call it below ``if __name__ == "__main__":``.
+
+    Args:
+        experiment: The experiment to run.
+        out: Run folder or URI; by default a new one, ``results/<name>-<UTC time>``.
+        tune: Choose each agent's best setting of a sweep first, and report these on fresh replications. True or a
+            number tunes on other replications of the same environments. A dict, such as
+            ``{"gaussian_side_observations.draw": range(100, 120)}``, tunes on other instances.
+        settings: Backend and workers, as `bandits.scheduler.Settings`; by default all cores.
+
+    Returns:
+        The `Log` of the run folder.
+
+    Raises:
+        UsageError: The experiment is invalid, or the folder holds something else; nothing was played.
+        PlayError: A setting failed during the tuning. Other failures give a `bandits.errors.FailureWarning`.
+
+    Example:
+        >>> from bandits import Experiment, agent, environment, run
+        >>> coins = environment("bernoulli", means=[0.9, 0.5])
+        >>> study = Experiment(name="demo", environments=[coins], agents=[agent("ucb1")], horizon=200, replications=10)
+        >>> run(study, "results/study").agent_labels
+        ['ucb1']
+        >>> run(study.replace(agents=[agent("ucb1"), agent("moss")]), "results/study").agent_labels  # plays moss only
+        ['ucb1', 'moss']
+        >>> run(study.sweep("ucb1.c", [0.5, 50.0]), "results/study", tune=True).agent_labels
+        ['ucb1(c=0.5)']
+    """
+    if not isinstance(experiment, Experiment):
+        raise BadParameter(
+            f"run takes an Experiment of agents and environments, got {experiment!r:.60}: declare one, or start a "
+            "neural experiment with bandits.runs.start"
+        )
+    progress = partial(bars_on_terminal, experiment.horizon)
+    request = Request(settings or Settings(), progress, files=_script_of(sys._getframe(1).f_globals))
+    if tune is False:
+        finished = update(experiment, out, request)
+    else:
+        finished = tune_and_run(experiment, Tuning.of(tune), out, request)
+    if finished.lost is not None:
+        raise BackendLost(f"{finished.lost}. Finished parts are kept in {finished.place}: repeat the call")
+    if finished.interrupted:
+        raise KeyboardInterrupt(f"finished parts are kept in {finished.place}")
+    if finished.tunes is not None:
+        raise PlayError(f"no setting was chosen: {finished.failures[0]}. Fix the cause, and repeat the call")
+    for line in run_notes(RunFolder(finished.place)):
+        remark(line)
+    return load_regret(finished.place)
+
+
+def _script_of(caller: Mapping[str, Any]) -> list[Path]:
+    """Return the file of the user's that has called `run`, given its globals; none for a notebook."""
+    file = caller.get("__file__")
+    if not file or is_installed(caller.get("__name__") or ""):
+        return []
+    return [Path(file)]

@@ -1,0 +1,245 @@
+"""Incremental runs: bring a run folder up to date with its study, and play only the cells that are new or stale.
+
+Afterwards the folder holds what a new run would have written. Results that have no place in it are moved to
+``replaced``, and are taken from there if a later state of the study needs them again.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any
+
+from ..errors import RunFolderError
+from ..io.store.parts import missing_ranges
+from ..io.store.run_folder import RunFolder, warn_of_failures
+from ..io.store.run_notes import can_be_updated
+from ..scheduler.declaration import Declaration
+from ..scheduler.isolated_call import IsolatedCall
+from ..scheduler.jobs import Job
+from ..scheduler.processes import stop_workers_here
+from ..scheduler.progress import Progress
+from ..scheduler.settings import Settings
+from ..simulation.experiment import Experiment
+from ..text.terminal import remark
+from ..text.wording import count
+from .code_record import PresentCode
+from .costs import check_room
+from .declarations import Planned, planned
+from .replaced import archives, replace_cells, restore
+from .run import Run, RunWriter, begin, new_facts, say_left_out
+from .staleness import StalenessCheck
+
+# Fields of a declaration that are in the key of every cell. Of several that changed, a message names the first.
+_SHARED_FIELDS = ("horizon", "seed", "extras", "checkpoints", "shuffle_arms", "block")
+
+
+@dataclass(frozen=True)
+class Request:
+    """How to play a study.
+
+    Attributes:
+        settings: Backend and workers.
+        progress: Returns a new progress display.
+        batch: Replications per batch.
+        files: Files that declare the study and are no plug-ins, such as a TOML file.
+        say: Gets the lines that say what is kept, and what is played.
+    """
+
+    settings: Settings
+    progress: Callable[[], Progress]
+    batch: int | None = None
+    files: Sequence[Path] = ()
+    say: Callable[[str], object] = remark
+
+
+@dataclass
+class _Difference:
+    """The difference between a run folder and its study, by keys of cells.
+
+    Attributes:
+        stale: Cells of the study whose stored results other code has played, with the reason.
+        dropped: Cells with stored results that the study no longer has.
+        too_long: Cells with more stored replications than the study has.
+        archived: For cells that lack replications, the archives that have some from the present code.
+    """
+
+    stale: dict[str, str]
+    dropped: set[str]
+    too_long: set[str]
+    archived: dict[str, list[RunFolder]] = field(default_factory=dict)
+
+    @property
+    def leaving(self) -> set[str]:
+        """The cells whose results move to ``replaced``."""
+        return {*self.stale, *self.dropped, *self.too_long}
+
+
+def update(experiment: Declaration, out: str | Path | None, request: Request, **more: Any) -> Run:
+    """Run an experiment in a folder, and keep the results there that are still right.
+
+    A neural experiment, and a part of a run, need a new folder, as for `start`.
+
+    Args:
+        experiment: The experiment.
+        out: Run folder or URI; None for a new one in ``results``.
+        request: How to play it.
+        more: Further entries of run.json.
+
+    Raises:
+        UsageError: The experiment or a setting is invalid, or the folder holds something else; nothing was changed.
+    """
+    stop_workers_here()
+    settings = request.settings
+    progress = request.progress()
+    if out is None or settings.part or not isinstance(experiment, Experiment) or not RunFolder(out).is_run():
+        return begin(experiment, out, settings, progress, request.batch, request.files, **more)
+    folder = RunFolder(out)
+    check_updatable(folder)
+    with folder.locked() as alone:
+        before = folder.facts()
+        with IsolatedCall(settings.task_timeout, progress) as apart:
+            code = PresentCode.of(experiment, apart, request.files)
+            plan = planned(experiment, apart, workers=settings.workers_here)
+            _check_related(folder, before, experiment, plan)
+            jobs = experiment.jobs(plan.cells, settings, None)
+            _mend(folder, jobs, progress, alone=alone)
+            difference = _compare(folder, before, jobs, StalenessCheck(code, apart, progress))
+        check_room([job.cell for job in jobs if job.key in difference.stale or _lacks(folder, job)], settings, out)
+        facts = new_facts(experiment, plan, code, folder.place, before.get("sources", ())) | more
+        successors = _successors(folder, before, facts, plan, difference)
+        archive = _rewrite(folder, before, facts, plan, difference)
+        code.write_copies(folder, facts)
+        request.say(_summary(folder, jobs, difference, successors))
+        if archive is not None:
+            request.say(f"the replaced results are in {archive.place}")
+        say_left_out(plan, progress)
+        kept = [job.key for job in jobs if not _lacks(folder, job)]
+        run = RunWriter(folder, facts, experiment, settings, progress, request.batch).play(plan.cells)
+    warn_of_failures([folder], stacklevel=2)
+    return replace(run, kept=kept)
+
+
+def check_updatable(folder: RunFolder) -> None:
+    """Refuse a folder that holds anything but a whole simulation of fixed size with one seed."""
+    if not folder.is_run():
+        if not folder.is_free():
+            raise folder.not_empty()
+        return
+    facts = folder.facts()
+    if "part" in facts or not can_be_updated(facts):
+        raise folder.not_empty()
+
+
+def _check_related(folder: RunFolder, before: Mapping[str, Any], experiment: Experiment, plan: Planned) -> None:
+    """Refuse a run of another name that shares no cell with the study: its folder was named by mistake."""
+    name = before["experiment"].get("name")
+    if name != experiment.name and folder.logged_cells().isdisjoint(cell.key for cell in plan.cells):
+        raise RunFolderError(
+            f"{folder.place} is not empty: it holds the experiment '{name}', which shares no cell with "
+            f"'{experiment.name}'. Choose another --out"
+        )
+
+
+def _mend(folder: RunFolder, jobs: Sequence[Job], progress: Progress, *, alone: bool) -> None:
+    """Set damaged parts aside, and remove the files that a killed writer has left."""
+    if alone:  # otherwise another writer may still be at work on them
+        folder.remove_unfinished()
+    for job in jobs:
+        for part, why in folder.unfit(job.key):
+            progress.say(f"{part.path} {why}: set aside as {folder.set_aside(part)}, and played again")
+
+
+def _compare(folder: RunFolder, facts: Mapping[str, Any], jobs: Sequence[Job], check: StalenessCheck) -> _Difference:
+    """Find out what must leave a run folder, and what can come back from its archives."""
+    logged = {key: parts for key in folder.logged_cells() if (parts := folder.unopened_parts(key))}
+    begun = [job for job in jobs if job.key in logged]
+    stale = check.stale(folder, facts, begun)
+    too_long = {job.key for job in begun if job.key not in stale and logged[job.key][-1].last >= job.replications}
+    difference = _Difference(stale, logged.keys() - {job.key for job in jobs}, too_long)
+    available = {job.key: [] if job.key in stale else logged.get(job.key, []) for job in jobs}
+    for archive, then in archives(folder):
+        there = archive.logged_cells()
+        offers = {job.key: [*available[job.key], *archive.unopened_parts(job.key)] for job in jobs if job.key in there}
+        useful = [
+            job
+            for job in jobs
+            if job.key in offers
+            and missing_ranges(job.replications, offers[job.key])
+            != missing_ranges(job.replications, available[job.key])
+        ]
+        outdated = check.stale(archive, then, useful)
+        for job in useful:
+            if job.key not in outdated:
+                difference.archived.setdefault(job.key, []).append(archive)
+                available[job.key] = offers[job.key]
+    return difference
+
+
+def _rewrite(
+    folder: RunFolder, before: Mapping[str, Any], facts: dict[str, Any], plan: Planned, difference: _Difference
+) -> RunFolder | None:
+    """Turn the folder into an unfinished run of the study. After each step it is a run that opens, and can go on.
+
+    Returns:
+        The archive of the results that have left; None if there are none.
+    """
+    archive = None
+    archived = dict(difference.archived)
+    if leaving := difference.leaving:
+        archive = replace_cells(folder, before, leaving)
+        archived |= {key: [archive, *archived.get(key, ())] for key in difference.too_long}
+    timings = {each: each.facts()["timing"] for each in {found[0] for found in archived.values()}}
+    facts["timing"] = {key: timings[found[0]][key] for key, found in archived.items() if key in timings[found[0]]}
+    facts["timing"] |= {key: spent for key, spent in before["timing"].items() if key not in leaving}
+    facts["sealed"] = before.get("sealed", False)
+    folder.write_facts(facts | {"cells_outdated": True})  # two files cannot be replaced at once
+    folder.write_cells(plan.table)
+    folder.write_facts(facts)
+    for cell in plan.cells:
+        for source in archived.get(cell.key, ()):
+            restore(source, folder, cell.key, cell.replications)
+    return archive
+
+
+def _successors(
+    folder: RunFolder, before: Mapping[str, Any], facts: Mapping[str, Any], plan: Planned, difference: _Difference
+) -> dict[str, str]:
+    """Return the cells that take the place of a dropped one with the same labels, and what has changed, by key."""
+    if not difference.dropped:
+        return {}
+    columns = ["cell", "environment", "agent"]
+    stored = folder.cells().select(columns).to_pylist()
+    dropped = {(row["environment"], row["agent"]) for row in stored if row["cell"] in difference.dropped}
+    changed = [name for name in _SHARED_FIELDS if before["experiment"].get(name) != facts["experiment"].get(name)]
+    why = f"{changed[0]} changed" if changed else "parameters or versions changed"
+    rows = plan.table.select(columns).to_pylist()
+    return {row["cell"]: why for row in rows if (row["environment"], row["agent"]) in dropped}
+
+
+def _summary(folder: RunFolder, jobs: Sequence[Job], difference: _Difference, successors: Mapping[str, str]) -> str:
+    """Return a line such as "kept 60 cells; 20 stale (mine.py changed); 20 new"."""
+    kept = [job for job in jobs if folder.listed(job.key)]
+    reasons = {**successors, **difference.stale}
+    others = Counter(reasons.get(job.key) for job in jobs if not folder.listed(job.key))
+    new = others.pop(None, 0)
+    details = []
+    if restored := sum(job.key in difference.archived for job in kept):
+        details.append(f"{restored:,} from replaced results")
+    if short := sum(_lacks(folder, job) for job in kept):
+        details.append(f"adding replications to {short:,}")
+    clauses = [f"kept {count(len(kept), 'cell')}"]
+    if details:
+        clauses[0] += f" ({', '.join(details)})"
+    clauses += [f"{n:,} stale ({why})" for why, n in others.items()]
+    if new:
+        clauses.append(f"{new:,} new")
+    if (gone := len(difference.dropped) - len(successors)) > 0:
+        clauses.append(f"{gone:,} no longer in the study")
+    return "; ".join(clauses)
+
+
+def _lacks(folder: RunFolder, job: Job) -> bool:
+    return bool(missing_ranges(job.replications, folder.unopened_parts(job.key)))

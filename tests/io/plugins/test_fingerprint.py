@@ -1,0 +1,120 @@
+"""A fingerprint changes with all that a class can read, and with nothing else."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+
+import pytest
+
+from bandits.io.plugins.fingerprint import fingerprint
+
+CELL = """
+import abc, dataclasses, enum, functools, math, random, re
+import numpy as np
+from bandits import index_policy
+from bandits.kernels import kernel
+
+WIDTH = 2.0
+TABLE = np.array([1.0, 2.0])
+NAMES = {"a", "b", "c"}
+UNUSED = 1
+
+class Mode(enum.Enum):
+    FAST = 11
+
+@dataclasses.dataclass
+class Options:
+    rate: float = 0.5
+
+OPTIONS = Options(0.25)
+
+@functools.lru_cache
+def cached(n): return n + 3
+
+@kernel
+def compiled(x): return x * 4
+
+def scaled(factor): return lambda x: factor * x
+
+double = scaled(5)
+
+def bonus(low=0, high=0): return math.sqrt(WIDTH) + low
+
+@index_policy
+def formula(mean, pulls): return mean + 6 / pulls
+
+class Base(abc.ABC):
+    @property
+    def start(self): return 7
+
+class Agent(Base):
+    parts = (formula, re.compile("x"), functools.partial(bonus, 8))
+    def __init__(self, *, c: float = 9.0): super().__init__()
+    def act(self):
+        return [bonus(low=1) + k for k in TABLE], OPTIONS, cached, compiled, double, Mode.FAST, NAMES, random.random
+"""
+
+
+def digest(text: str) -> str | None:
+    namespace = {"__name__": __name__}
+    exec(text, namespace)
+    return fingerprint(namespace["Agent"]).digest
+
+
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [
+        ("WIDTH = 2.0", "WIDTH = 2.5"),
+        ("[1.0, 2.0]", "[1.0, 3.0]"),
+        ('"b", "c"', '"b", "d"'),
+        ("FAST = 11", "FAST = 12"),
+        ("Options(0.25)", "Options(0.75)"),
+        ("n + 3", "n - 3"),
+        ("x * 4", "x * 40"),
+        ("scaled(5)", "scaled(50)"),
+        ("6 / pulls", "60 / pulls"),
+        ("return 7", "return 70"),
+        ("bonus, 8", "bonus, 80"),
+        ("9.0", "90.0"),
+        ("bonus(low=1)", "bonus(high=1)"),
+        ("math.sqrt", "math.log"),
+    ],
+)
+def test_an_edit_of_anything_that_the_class_reaches_changes_it(old, new):
+    assert digest(CELL.replace(old, new)) not in (digest(CELL), None)
+
+
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [
+        ("UNUSED = 1", "UNUSED = 2\n\n# a comment\nclass Other: pass"),
+        ("def act(self):", 'def act(self):\n        "A docstring."'),
+    ],
+)
+def test_other_edits_of_the_file_leave_it(old, new):
+    assert digest(CELL.replace(old, new)) == digest(CELL) is not None
+
+
+@pytest.mark.parametrize("value", ["LOCK", "globals()['WIDTH']", "eval('WIDTH')"])
+def test_code_that_cannot_be_followed_has_none(value):
+    assert digest(f"import threading\nLOCK = threading.Lock()\nclass Agent:\n def act(self): return {value}") is None
+
+
+def test_a_module_that_a_method_imports_as_it_runs_counts(tmp_path, monkeypatch):
+    monkeypatch.syspath_prepend(tmp_path)
+    text = "class Agent:\n def act(self):\n  import imported_late"
+    (tmp_path / "imported_late.py").write_text("import imported_later")
+    digests = set()
+    for width in (1, 2):
+        (tmp_path / "imported_later.py").write_text(f"WIDTH = {width}")
+        digests.add(digest(text))
+    assert len(digests - {None}) == 2
+
+
+@pytest.mark.slow
+def test_it_is_the_same_in_another_process():
+    text = CELL + "from scipy import stats\nAgent.arm = stats.norm(0, 1)\n"
+    text += "from bandits.io.plugins.fingerprint import fingerprint\nprint(fingerprint(Agent).digest)"
+    printed = {subprocess.run([sys.executable, "-c", text], capture_output=True, check=True).stdout for _ in range(2)}
+    assert [len(line.strip()) for line in printed] == [64]

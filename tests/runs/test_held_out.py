@@ -1,0 +1,116 @@
+"""Tuning chooses each agent's best setting on data of its own, and the run reports on fresh data."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from bandits import Experiment, agent, environment, load, run
+from bandits.errors import BadParameter
+from bandits.io.store.run_folder import RunFolder
+from bandits.runs import provenance
+from bandits.runs.held_out import settings_by_agent
+from bandits.runs.in_process import play_here
+from bandits.scheduler.settings import Settings
+
+HERE = Settings("serial")
+QUIET = ("--quiet", "--backend", "serial")
+ARMS = environment("bernoulli", n_arms=2, best=0.7, gap=0.4)
+BASE = Experiment(
+    name="study", environments=[ARMS], agents=[agent("ucb1"), agent("uniform")], horizon=200, replications=8
+)
+STUDY = BASE.sweep("ucb1.c", [500.0, 0.5, 50.0])
+OPTIONS = ("run", "--environment", ARMS.label, "--agents", "ucb1,uniform", "--horizon", 200, "--replications", 8)
+
+
+@pytest.fixture(autouse=True)
+def in_an_empty_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(provenance, "engine_digest", lambda: provenance._engine_at_start)
+
+
+def test_the_reported_run_is_that_of_the_best_settings_and_has_another_seed():
+    log = run(STUDY, "out", tune=5, settings=HERE)
+    assert log.to_pandas().equals(play_here(BASE.override("ucb1.c", 0.5)).to_pandas())
+    tuning = load("out/tuning")
+    assert tuning.summary().sort_values("regret")["agent"].iloc[0] == "ucb1(c=0.5)"
+    assert {(info.seed, info.replications) for info in tuning.cells} == {(str(2**63), 5)}
+
+
+def test_the_output_names_each_choice_and_the_number_of_settings(bandits):
+    reply = bandits(*OPTIONS, "--sweep", "ucb1.c=[500,0.5,50]", "--tune", 5, "--out", "out", *QUIET)
+    assert "by mean regret on 5 other replications of 1 environment" in reply.out
+    assert "ucb1(c=0.5): best of 3 settings; c at the edge of the sweep" in reply.out
+    assert "uniform: 1 setting, not tuned" in reply.out
+
+
+def test_a_second_run_plays_only_the_new_setting(capsys):
+    run(STUDY, "out", tune=True, settings=HERE)
+    capsys.readouterr()
+    run(BASE.sweep("ucb1.c", [500.0, 0.5, 50.0, 5000.0]), "out", tune=True, settings=HERE)
+    assert capsys.readouterr().err.splitlines()[:2] == ["tuning: kept 3 cells; 1 new", "kept 2 cells"]
+
+
+def test_a_later_run_without_tuning_claims_none():
+    run(STUDY, "out", tune=2, settings=HERE)
+    run(BASE, "out", settings=HERE)
+    assert "tuning" not in RunFolder("out").facts()
+
+
+def test_tuning_instances_replace_the_reported_ones(bandits):
+    sweeps = ("--sweep", "ucb1.c=[0.5,50]", "--sweep", "bernoulli.n_arms=2..3")
+    assert bandits(*OPTIONS, *sweeps, "--tune", "bernoulli.n_arms=4..6", "--out", "out", *QUIET).code == 0
+    arms = [{info.environment_parameters["n_arms"] for info in load(run).cells} for run in ("out", "out/tuning")]
+    assert arms == [{2, 3}, {4, 5, 6}]
+
+
+@pytest.mark.parametrize(
+    ("study", "tune", "said"),
+    [
+        (BASE, True, "nothing to tune"),
+        (STUDY, {"bernoulli.gap": [0.3, 0.4]}, "among the tuning instances and the reported ones"),
+        (STUDY, {"ucb1.c": [1.0]}, "ucb1 is an agent"),
+        (STUDY, 0, "tune must be"),
+        (BASE.replace(agents=[agent("track_and_stop")]).sweep("track_and_stop.delta", [0.1, 0.2]), 2, "best arm"),
+    ],
+)
+def test_what_cannot_be_tuned_is_refused_before_anything_is_written(study, tune, said):
+    with pytest.raises(BadParameter, match=said):
+        run(study, "out", tune=tune, settings=HERE)
+    assert not Path("out").exists()
+
+
+def test_settings_that_play_different_environments_are_not_compared():
+    with pytest.raises(BadParameter, match="no setting of ucb1 plays all"):
+        run(BASE.sweep("bernoulli.gap, ucb1.c", [(0.1, 1.0), (0.2, 2.0)]), "out", tune=2, settings=HERE)
+
+
+def test_titles_and_groups_tell_agents_apart():
+    agents = [agent("ucb1").named("A"), agent("ucb1", tie="random").named("B"), agent("ucb1").in_group("g")]
+    groups = settings_by_agent(BASE.replace(agents=agents).sweep("ucb1.c", [1, 2]))
+    assert [[spec.label for spec in group] for group in groups][:2] == [["A(c=1)", "A(c=2)"], ["B(c=1)", "B(c=2)"]]
+    assert len(groups) == 3
+
+
+def test_tune_spreads_its_budget_and_maximises_a_reward(bandits):
+    Path("s.toml").write_text(f'horizon = 200\nenvironments = ["{ARMS.label}"]\nagents = ["ucb1"]')
+    reply = bandits(
+        "tune", "s.toml", "--sweep", "ucb1.c=[50,0.5]", "--budget", 20, "--metric", "reward", "--json", *QUIET
+    )
+    tuning = reply.json["tuning"]
+    assert (tuning["replications"], tuning["agents"][0]["chosen"]) == (10, "ucb1(c=0.5)")
+
+
+def test_no_setting_is_chosen_while_one_fails(bandits, plugin):
+    file = plugin(
+        "import numpy as np\nfrom bandits import register_agent\n@register_agent('mine')\nclass Mine:\n"
+        "    def __init__(self, problem, streams, *, arm: int = 0): self.action = np.full(streams.size, arm)\n"
+        "    def act(self, t, context=None): return self.action\n"
+        "    def update(self, t, action, feedback): pass\n"
+    )
+    options = (*OPTIONS, "--plugin", file, "--agents", "mine", "--tune", 2, "--out", "out", *QUIET)
+    reply = bandits(*options, "--sweep", "mine.arm=[0,7]")
+    assert (reply.code, "no setting is chosen" in reply.err) == (1, True)
+    assert "its tuning has not ended" in bandits("show", "out").err
+    assert bandits(*options, "--sweep", "mine.arm=[0,1]").code == 0

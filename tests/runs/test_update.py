@@ -1,0 +1,285 @@
+"""A run folder keeps up with its study: it ends as a new run would, plays no more than it must, and loses nothing."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+from itertools import count
+from pathlib import Path
+
+import pytest
+
+from bandits import Experiment, agent, environment, load, run, simulate
+from bandits.errors import RunFolderError
+from bandits.io.store.folders import Folder
+from bandits.io.store.run_folder import RunFolder
+from bandits.io.store.run_notes import run_notes
+from bandits.runs import provenance, resume, verify
+from bandits.runs.in_process import play_here
+from bandits.scheduler.settings import Settings
+
+HERE = Settings("serial")
+QUIET = ("--quiet", "--backend", "serial")
+COINS = environment("bernoulli", means=[0.6, 0.5])
+STUDY = Experiment(
+    name="study", environments=[COINS], agents=[agent("ucb1"), agent("uniform")], horizon=30, replications=6
+)
+MINE = """
+import numpy as np
+from bandits import register_agent
+from choice import ARM
+
+@register_agent("mine")
+class Mine:
+    def __init__(self, problem, streams): self.size = streams.size
+    def act(self, t, context=None): return np.full(self.size, ARM)
+    def update(self, t, action, feedback): pass
+"""
+DECLARATION = """
+from bandits import Experiment, agent, environment
+STUDY = Experiment(name="study", environments=[environment("bernoulli", means=[0.75, 0.25])],
+                   agents=[agent("mine"), agent("ucb1")], horizon=20, replications=4)
+"""
+
+
+@pytest.fixture(autouse=True)
+def in_an_empty_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(provenance, "engine_digest", lambda: provenance._engine_at_start)
+
+
+@pytest.fixture
+def study(plugin) -> Path:
+    """A file with an agent and its study, which imports a constant from a module beside it."""
+    plugin("ARM = 0\n", "choice.py")
+    return plugin(MINE + DECLARATION, "study.py")
+
+
+def edit(file: Path | str, old: str, new: str) -> None:
+    Path(file).write_text(Path(file).read_text().replace(old, new))
+
+
+def files(folder: str) -> dict[Path, int]:
+    """The parts of a log with their inodes: one that is written again has another."""
+    return {path: path.stat().st_ino for path in Path(folder).glob("log/*/*.parquet")}
+
+
+def regret(folder: str, name: str = "mine") -> float:
+    return float(load(folder).select(agents=[name]).summary()["regret"].iloc[0])
+
+
+def is_as_a_new_run(folder: str, experiment: Experiment) -> bool:
+    return bool(load(folder).to_pandas().equals(play_here(experiment).to_pandas()))
+
+
+@pytest.mark.parametrize(
+    ("changes", "said"),
+    [
+        ({}, "kept 2 cells"),
+        ({"agents": [agent("moss"), *STUDY.agents]}, "kept 2 cells; 1 new"),
+        ({"environments": [COINS, environment("bernoulli", means=[0.1, 0.5])]}, "kept 2 cells; 2 new"),
+        ({"replications": 9}, "kept 2 cells (adding replications to 2)"),
+        ({"environments": [COINS.named("coins")]}, "kept 2 cells"),
+    ],
+)
+def test_a_study_that_grows_keeps_its_files(changes, said, capsys):
+    run(STUDY, "out", settings=HERE)
+    before = files("out")
+    run(STUDY.replace(**changes), "out", settings=HERE)
+    assert capsys.readouterr().err == f"{said}\n"
+    assert before.items() <= files("out").items()
+    assert is_as_a_new_run("out", STUDY.replace(**changes))
+
+
+@pytest.mark.parametrize(
+    ("changes", "said"),
+    [
+        ({"horizon": 40}, "kept 0 cells; 2 stale (horizon changed)"),
+        ({"seed": 1}, "kept 0 cells; 2 stale (seed changed)"),
+        ({"agents": [agent("ucb1")]}, "kept 1 cell; 1 no longer in the study"),
+        ({"replications": 4}, "kept 2 cells"),
+    ],
+)
+def test_replaced_results_open_and_come_back_without_being_played(changes, said, capsys):
+    run(STUDY, "out", settings=HERE)
+    run(STUDY.replace(**changes), "out", settings=HERE)
+    assert capsys.readouterr().err.splitlines() == [said, "the replaced results are in out/replaced/1"]
+    assert is_as_a_new_run("out", STUDY.replace(**changes))
+    assert (
+        regret("out/replaced/1", "uniform")
+        == simulate(COINS, agent("uniform"), horizon=30, replications=6).summary()["regret"].item()
+    )
+    run(STUDY, "out", settings=HERE)
+    assert RunFolder("out").facts()["backend"] == "none"
+    assert is_as_a_new_run("out", STUDY)
+    assert all(finding.ok for finding in verify("out", 1))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("going_on", ["update", "resume"])
+def test_a_kill_at_any_write_leaves_a_folder_that_opens_and_loses_nothing(going_on, monkeypatch):
+    class Killed(BaseException):
+        pass
+
+    later = STUDY.replace(agents=[agent("ucb1"), agent("moss")], replications=4)
+    for allowed in count():
+        out = f"out{allowed}"
+        run(STUDY, out, settings=HERE)
+        written = {path.read_bytes() for path in files(out)}
+        steps = count()
+        with monkeypatch.context() as patch:
+            for name, real in {"write": Folder.write, "move": Folder.move}.items():
+
+                def step(*arguments, real=real, steps=steps, allowed=allowed):
+                    if next(steps) >= allowed:
+                        raise Killed
+                    real(*arguments)
+
+                patch.setattr(Folder, name, step)
+            try:
+                run(later, out, settings=HERE)
+                break
+            except Killed:
+                pass
+        load(out).to_pandas()
+        assert written <= {path.read_bytes() for path in Path(out).rglob("*.parquet")}
+        if going_on == "resume":
+            resume(out, HERE)
+            assert is_as_a_new_run(out, STUDY) or is_as_a_new_run(out, later)
+        else:
+            run(later, out, settings=HERE)
+            assert is_as_a_new_run(out, later)
+    assert allowed > 8
+
+
+def test_a_changed_package_keeps_the_cells_that_it_reproduces_and_no_others(monkeypatch, capsys):
+    run(STUDY, "out", settings=HERE)
+    monkeypatch.setattr(provenance, "_engine_at_start", "edited")
+    monkeypatch.setattr("bandits.runs.staleness.plays_alike", lambda folder, job, *rest: "ucb1" in job.label)
+    run(STUDY, "out", settings=HERE)
+    assert "kept 1 cell; 1 stale (other results since bandits or a library changed)" in capsys.readouterr().err
+
+
+def test_the_folder_of_an_unrelated_experiment_is_refused():
+    run(STUDY, "out", settings=HERE)
+    with pytest.raises(RunFolderError, match="holds the experiment 'study'"):
+        run(STUDY.replace(name="other", horizon=10), "out", settings=HERE)
+    assert is_as_a_new_run("out", STUDY)
+
+
+def test_a_mistake_in_the_study_leaves_the_folder_as_it_was(bandits):
+    run(STUDY, "out", settings=HERE)
+    before = Path("out/run.json").read_bytes()
+    reply = bandits("run", "--environment", COINS.label, "--agents", "ucb1(d=1)", "--horizon", 9, "--out", "out")
+    assert (reply.code, Path("out/run.json").read_bytes()) == (2, before)
+
+
+def test_a_toml_file_is_recorded_and_followed(bandits):
+    Path("s.toml").write_text('horizon = 20\nenvironments = ["bernoulli(means=[0.3, 0.6])"]\nagents = ["ucb1"]')
+    bandits("run", "s.toml", "--out", "out", *QUIET)
+    edit("s.toml", '"ucb1"', '"ucb1", "moss"')
+    assert "s.toml has changed since the run began" in bandits("resume", "out", *QUIET).out
+    reply = bandits("run", "s.toml", "--out", "out", *QUIET, "--json")
+    assert (reply.err, len(reply.json["kept"])) == ("kept 1 cell; 1 new\n", 1)
+
+
+def test_a_report_of_earlier_results_is_named(bandits):
+    options = ("run", "--environment", COINS.label, "--horizon", 9, "--out", "out", *QUIET, "--agents")
+    bandits(*options, "ucb1")
+    Path("out/report.html").touch()
+    assert "report.html" not in bandits(*options, "ucb1").err
+    assert "older than these results: out/report.html" in bandits(*options, "ucb1,moss").err
+
+
+def test_one_more_baseline_in_the_agents_own_file_leaves_the_agent(bandits, study):
+    bandits("run", study, "--out", "out", *QUIET)
+    edit(study, 'agent("ucb1")', 'agent("ucb1"), agent("moss")')
+    assert bandits("run", study, "--out", "out", *QUIET).err == "kept 2 cells; 1 new\n"
+    assert not run_notes(RunFolder("out"))
+
+
+def test_an_edit_of_a_helper_is_noted_until_the_agent_has_played_again(bandits, study):
+    bandits("run", study, "--out", "out", *QUIET)
+    edit("choice.py", "0", "+1")
+    assert "choice.py has changed since the numbers of mine were made" in bandits("resume", "out", *QUIET).out
+    assert "kept 1 cell; 1 stale (choice.py changed)" in bandits("run", study, "--out", "out", *QUIET).err
+    assert (regret("out"), regret("out/replaced/1")) == (10, 0)
+    assert not run_notes(RunFolder("out"))
+    assert [path.read_text() for path in Path("out/replaced/1").rglob("choice.py")] == ["ARM = 0\n"]
+
+
+def test_a_file_that_the_agent_reads_as_it_plays_makes_it_stale(bandits, study):
+    edit(study, "self.size, ARM", "self.size, int(np.loadtxt('arm.txt'))")
+    for arm in "01":
+        Path("arm.txt").write_text(arm)
+        reply = bandits("run", study, "--out", "out", *QUIET)
+    assert "kept 1 cell; 1 stale (other results in a replay" in reply.err
+    assert regret("out") == 10
+
+
+def test_an_agent_that_was_mended_and_resumed_is_up_to_date(bandits, study):
+    edit("choice.py", "0", "99")
+    assert bandits("run", study, "--out", "out", *QUIET).code == 1
+    edit("choice.py", "99", "1")
+    assert bandits("resume", "out", *QUIET).code == 0
+    assert not run_notes(RunFolder("out"))
+    assert bandits("run", study, "--out", "out", *QUIET).err == "kept 2 cells\n"
+
+
+def test_a_cell_that_two_states_of_the_code_have_played_is_stale(bandits, study):
+    bandits("run", study, "--out", "out", *QUIET)
+    edit(study, "self.size, ARM", "self.size, ARM * 1")
+    assert bandits("resume", "out", "--replications", 6, *QUIET).code == 0
+    assert "1 stale (study.py changed)" in bandits("run", study, "--replications", 6, "--out", "out", *QUIET).err
+
+
+def test_a_run_without_a_record_keeps_its_built_in_agents_only(bandits, study):
+    bandits("run", study, "--out", "out", *QUIET)
+    facts = json.loads(Path("out/run.json").read_text())
+    earlier = {name: value for name, value in facts.items() if name not in ("crc32", "sources", "user_code", "engine")}
+    Path("out/run.json").write_text(json.dumps(earlier))
+    reply = bandits("run", study, "--out", "out", *QUIET)
+    assert "kept 1 cell; 1 stale (no record of the code of mine)" in reply.err
+
+
+def test_a_class_in_a_notebook_is_stale_when_a_global_changes(capsys):
+    notebook = {"__name__": "__main__", "ARM": 0}
+    exec(MINE.replace("from choice import ARM", ""), notebook)
+    study = STUDY.replace(environments=[environment("bernoulli", means=[0.75, 0.25])], agents=[agent("mine")])
+    regrets = []
+    for notebook["ARM"] in (0, 0, 1):
+        regrets += run(study, "out", settings=HERE).summary()["regret"].tolist()
+    assert regrets == [0, 0, 15]
+    assert capsys.readouterr().err.splitlines()[:2] == ["kept 1 cell", "kept 0 cells; 1 stale (mine changed)"]
+
+
+def test_the_folder_has_the_sources_and_their_commit(bandits, study):
+    def git(*words: str) -> str:
+        command = ["git", "-c", "user.name=A", "-c", "user.email=a@example.org", *words]
+        return subprocess.run(command, capture_output=True, text=True, check=True).stdout.strip()
+
+    git("init")
+    git("add", "study.py", "choice.py")
+    git("commit", "-m", "Add the study")
+    bandits("run", study, "--out", "out", *QUIET)
+    sources = RunFolder("out").facts()["sources"]
+    assert {source["commit"] for source in sources} == {git("rev-parse", "HEAD")}
+    assert [Path("out", source["copy"]).read_text() for source in sources] == [study.read_text(), "ARM = 0\n"]
+
+
+def test_a_project_that_was_moved_is_compared_with_its_own_files(bandits):
+    Path("old").mkdir()
+    Path("old/s.toml").write_text('horizon = 20\nenvironments = ["bernoulli(means=[0.3, 0.6])"]\nagents = ["ucb1"]')
+    bandits("run", "old/s.toml", "--out", "old/out", *QUIET)
+    Path("old").rename("new")
+    assert not run_notes(RunFolder("new/out"))
+    edit("new/s.toml", "20", "30")
+    assert "s.toml has changed" in run_notes(RunFolder("new/out"))[0]
+
+
+def test_runs_of_two_states_of_a_file_merge_if_their_agents_are_the_same(bandits, study):
+    bandits("run", study, "--out", "first", *QUIET)
+    edit(study, 'agent("ucb1")', 'agent("moss")')
+    bandits("run", study, "--out", "second", *QUIET)
+    assert bandits("merge", "first", "second", "--out", "both").code == 0
+    assert load("both").agent_labels == ["mine", "ucb1", "moss"]
