@@ -10,13 +10,12 @@ The keys are the fields of `Experiment`, and ``sweep``. Every error names its li
 
 from __future__ import annotations
 
+import datetime
 import re
 import tomllib
-from bisect import bisect_left
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import fields
-from itertools import product
 from pathlib import Path
 from typing import Any
 
@@ -25,15 +24,16 @@ from .experiment import Experiment
 from .hints import coerced
 from .specs import Spec, SpecKind, from_text
 from .sweeps import check_count
+from .toml_lines import KeyPath, find_line
 
 REPLICATIONS = 100  # unless given, as in `simulate`
 
-Keys = tuple[str | int, ...]  # the way to a value: keys of tables, and positions in lists
-
-_FIELDS = [field.name for field in fields(Experiment) if field.name != "figures"]  # that is code
-_KINDS: dict[str, SpecKind] = {"environments": "environment", "agents": "agent"}
+_FIELDS = [field.name for field in fields(Experiment) if field.name != "figures"]  # figures are code
+_SPEC_KINDS: dict[str, SpecKind] = {"environments": "environment", "agents": "agent"}
+# The keys that every study needs, each with an example for messages
 _REQUIRED = {"environments": '["bernoulli(means=[0.3, 0.6])"]', "agents": '["ucb1", "imed"]', "horizon": "1000"}
-_TYPES = {"name": str, "summary": str, "shuffle_arms": bool, "extras": Sequence[str]}  # `Experiment` checks the numbers
+# The types of the fields that are no numbers; `Experiment` checks the numbers
+_TYPES = {"name": str, "summary": str, "shuffle_arms": bool, "extras": Sequence[str]}
 
 
 def read_study(path: Path) -> Experiment:
@@ -43,176 +43,203 @@ def read_study(path: Path) -> Experiment:
         UsageError: The file cannot be read, or has a mistake.
     """
     try:
-        return _Study(path, path.read_text(encoding="utf-8-sig")).experiment()
+        text = path.read_text(encoding="utf-8-sig")
+        data = tomllib.loads(text)
     except OSError as error:
         raise UsageError(f"cannot read {path}: {error.strerror}") from error
     except UnicodeDecodeError as error:
         raise UsageError(f"{path} is not text in UTF-8: save it in that encoding") from error
-    except (tomllib.TOMLDecodeError, RecursionError) as error:
+    except (ValueError, RecursionError) as error:  # also a number with thousands of digits
         raise UsageError(f"{path} is not valid TOML: {error}") from error
+    return _StudyFile(path, text, data).build_experiment()
 
 
 def read_spec(kind: SpecKind, value: Any) -> Spec:
     """Read an agent or environment from text such as ``ucb1(c=1)``, or from a table of name, title and parameters."""
-    if isinstance(value, str):
-        if spec := from_text(kind, value.strip()):
-            return spec
-    elif _is_spec(value):
-        given: dict[str, Any] = value | {key: read_spec("agent", v) for key, v in value.items() if _is_spec(v)}
-        name = given.pop("name")
-        title = given.pop("title", None)
-        spec = Spec(kind, name, given)
-        return spec if title is None else spec.named(title)
-    name, inside = ("ucb1", "c=1") if kind == "agent" else ("bernoulli", "means=[0.3, 0.6]")
-    expected = f'a name, such as name = "{name}"' if isinstance(value, dict) else f"the form {name}({inside})"
+    if _is_spec_table(value):
+        return _read_spec_table(kind, value)
+    if isinstance(value, str) and (spec := from_text(kind, value.strip())):
+        return spec
+    example = "ucb1(c=1)" if kind == "agent" else "bernoulli(means=[0.3, 0.6])"
+    if isinstance(value, dict):
+        expected = f'a name, such as name = "{example.partition("(")[0]}"'
+    else:
+        expected = f"the form {example}"
     raise BadParameter(f"an {kind} needs {expected}, got {value!r:.200}")
 
 
-def _is_spec(value: Any) -> bool:
+def _is_spec_table(value: Any) -> bool:
     return isinstance(value, dict) and isinstance(value.get("name"), str)
 
 
-class _Study:
-    """The text of a study file, and its data."""
+def _read_spec_table(kind: SpecKind, table: Mapping[str, Any]) -> Spec:
+    parameters = {}
+    for key, value in table.items():
+        if key not in ("name", "title"):
+            parameters[key] = _read_spec_table("agent", value) if _is_spec_table(value) else value
+    spec = Spec(kind, table["name"], parameters)
+    return spec.named(table["title"]) if "title" in table else spec
 
-    def __init__(self, path: Path, text: str) -> None:
+
+class _StudyFile:
+    """Builds the experiment of a parsed study file one key at a time, so that each error belongs to one line."""
+
+    def __init__(self, path: Path, text: str, data: dict[str, Any]) -> None:
         self._path = path
-        self._lines = text.split("\n")
-        self._data = tomllib.loads(text)
-        self._sweeps = list(_leaves(self._table("sweep")))
+        self._text = text
+        self._data = data
+        self._sweeps = dict(_flatten(self._get_table("sweep")))
 
-    def experiment(self) -> Experiment:
-        """Begin with what is required and add key by key, so that each error belongs to one of them."""
-        given = self._fields(self._data, (), [*_FIELDS, "sweep"])
+    def build_experiment(self) -> Experiment:
+        """Return the experiment, with its sweeps expanded."""
+        self._reject_dates(self._data, ())
+        given = self._read_fields(self._data, (), allowed=[*_FIELDS, "sweep"])
         for key, example in _REQUIRED.items():
             if key not in given:
                 raise BadParameter(f"{self._path} has no {key}: add a line such as {key} = {example} at its top")
-        name = re.sub(r"[^A-Za-z0-9_]+", "_", self._path.stem)
-        first = {key: given[key][:1] for key in _KINDS}
-        study = Experiment(name=name, horizon=1, replications=REPLICATIONS, **first)
         if "smoke" in given:
-            given["smoke"] = self._fields(self._table("smoke"), ("smoke",), _FIELDS)
-        for key in (key for key in _FIELDS if key in given):
-            with self._at(key):
-                study = study.replace(**{key: given[key]})
-                if key in ("checkpoints", "every"):
-                    _ = study.recorded_rounds  # checks them against the horizon
-        for key in study.smoke:
-            with self._at("smoke", key):
-                study.shortened(**{key: study.smoke[key]})
-        self._count_sweeps()
-        for keys, values in self._sweeps:
-            with self._at("sweep", *keys):
-                study = study.sweep(".".join(keys), values)
-                for spec in (*study.environments, *study.agents):
-                    self._checked(spec)
-        return study
+            given["smoke"] = self._read_fields(self._get_table("smoke"), ("smoke",), allowed=_FIELDS)
+        study = self._apply_fields(given)
+        self._check_smoke(study)
+        self._check_sweep_sizes()
+        return self._apply_sweeps(study)
 
-    def _count_sweeps(self) -> None:
-        """Refuse sweeps that multiply to too many copies of one agent or environment, before any is expanded."""
-        copies: dict[str, int] = {}
-        for keys, values in self._sweeps:
-            target = ".".join(keys)
-            if isinstance(values, list) and "," not in target:  # a joint sweep may repeat values, and counts itself
-                name = target.partition(".")[0]
-                copies[name] = copies.get(name, 1) * len(values)
-                with self._at("sweep", *keys):
-                    check_count(target, copies[name])
+    def _reject_dates(self, value: Any, path: KeyPath) -> None:
+        """Refuse TOML's dates and times, which no parameter takes."""
+        if isinstance(value, dict):
+            for key, item in value.items():
+                self._reject_dates(item, (*path, key))
+        elif isinstance(value, list):
+            for position, item in enumerate(value):
+                self._reject_dates(item, (*path, position))
+        elif isinstance(value, datetime.date | datetime.time):
+            with self._locate_errors(*path):
+                raise BadParameter(f"{value} is a date or time, expected a number, text or list. Text needs quotes.")
 
-    def _table(self, key: str) -> dict[str, Any]:
+    def _get_table(self, key: str) -> dict[str, Any]:
         table = self._data.get(key, {})
-        with self._at(key):
+        with self._locate_errors(key):
             if not isinstance(table, dict):
                 raise BadParameter(f"{key} must be a table, with its entries below a line [{key}], got {table!r}")
         return table
 
-    def _fields(self, table: Mapping[str, Any], keys: Keys, known: Sequence[str]) -> dict[str, Any]:
+    def _read_fields(self, table: Mapping[str, Any], path: KeyPath, allowed: Sequence[str]) -> dict[str, Any]:
         """Convert the values of a table to fields of `Experiment`."""
         given = {}
         for key, value in table.items():
-            with self._at(*keys, key):
-                if key not in known:
-                    raise BadParameter(f"unknown key '{key}'.{did_you_mean(key, known)} Use: {', '.join(known)}")
-                if key in _KINDS and value == []:
-                    raise BadParameter(f"{key} is empty: give at least one, as in {key} = {_REQUIRED[key]}")
-                if key == "tied" and not _are_rows(value):
-                    raise BadParameter(f"tied must be lists of tables, got {value!r}: a joint sweep sets it for you")
-                given[key] = coerced(value, _TYPES[key], key) if key in _TYPES else value
-            if key in _KINDS:
-                given[key] = self._specs(_KINDS[key], value, (*keys, key))
+            with self._locate_errors(*path, key):
+                given[key] = _check_field(key, value, allowed)
+            if key in _SPEC_KINDS:
+                given[key] = self._read_specs(_SPEC_KINDS[key], value, (*path, key))
         return given
 
-    def _specs(self, kind: SpecKind, value: Any, keys: Keys) -> list[Spec]:
+    def _read_specs(self, kind: SpecKind, value: Any, path: KeyPath) -> list[Spec]:
         """Read a list of agents or environments; a single one needs no list."""
         if not isinstance(value, list):
-            return [self._spec(kind, value, keys)]
-        return [self._spec(kind, item, (*keys, i)) for i, item in enumerate(value)]
+            return [self._read_spec(kind, value, path)]
+        return [self._read_spec(kind, item, (*path, position)) for position, item in enumerate(value)]
 
-    def _spec(self, kind: SpecKind, value: Any, keys: Keys) -> Spec:
-        """An agent or environment, checked. In a table, an error belongs to the parameter that it names first."""
+    def _read_spec(self, kind: SpecKind, value: Any, path: KeyPath) -> Spec:
+        """Read and check one agent or environment. In a table, an error names the line of its parameter."""
         try:
-            return self._checked(read_spec(kind, value))
+            spec = read_spec(kind, value)
+            self._check_parameters(spec)
         except UsageError as error:
             table = value if isinstance(value, dict) else {}
-            named = [word for word in re.findall(r"\w+", str(error).split("'", 2)[-1]) if word in table][:1]
-            misplaced = set(named) & {*_FIELDS[1:]}
-            remedy = " If it is a key of the experiment, move it above all tables." if misplaced else ""
-            with self._at(*keys, *(named or table.keys() & {"name"})):
+            parameter = error.parameter if isinstance(error, BadParameter) else None
+            remedy = ""
+            if parameter in table:
+                path = (*path, parameter)
+                if parameter in _FIELDS:  # TOML gives every key below a table's heading to that table
+                    remedy = " If it is a key of the experiment, move it above all tables."
+            elif "name" in table:
+                path = (*path, "name")
+            with self._locate_errors(*path):
                 raise type(error)(f"{error}{remedy}") from error
+        return spec
 
-    def _checked(self, spec: Spec) -> Spec:
-        """Check its name and parameters. It may lack one that a sweep is going to give it."""
+    def _check_parameters(self, spec: Spec) -> None:
+        """Check the name and the parameters of a spec. It may lack one that a sweep is going to give it."""
         try:
             _ = spec.parameters
         except BadParameter as error:
-            lacking = re.search(r"needs the parameter '(\w+)'", str(error))
-            swept = {target.strip() for keys, _ in self._sweeps for target in ".".join(keys).split(",")}
-            if lacking is None or f"{spec.name}.{lacking[1]}" not in swept:
+            if not (error.missing and self._is_swept(f"{spec.name}.{error.parameter}")):
                 raise
-        return spec
+
+    def _is_swept(self, target: str) -> bool:
+        """Whether a sweep has this target, alone or among those of a joint sweep."""
+        return any(target in map(str.strip, ".".join(path).split(",")) for path in self._sweeps)
+
+    def _apply_fields(self, given: Mapping[str, Any]) -> Experiment:
+        """Start from the smallest valid experiment, and set one field after another."""
+        study = Experiment(
+            name=re.sub(r"[^A-Za-z0-9_]+", "_", self._path.stem),
+            environments=given["environments"][:1],
+            agents=given["agents"][:1],
+            horizon=1,
+            replications=REPLICATIONS,
+        )
+        for key in _FIELDS:
+            if key not in given:
+                continue
+            with self._locate_errors(key):
+                study = study.replace(**{key: given[key]})
+                if key in ("checkpoints", "every"):
+                    _ = study.recorded_rounds  # checks them against the horizon
+        return study
+
+    def _check_smoke(self, study: Experiment) -> None:
+        for key, value in study.smoke.items():
+            with self._locate_errors("smoke", key):
+                study.shortened(**{key: value})
+
+    def _check_sweep_sizes(self) -> None:
+        """Refuse sweeps that multiply to too many copies of one agent or environment, before any is expanded."""
+        copies: dict[str, int] = {}
+        for path, values in self._sweeps.items():
+            target = ".".join(path)
+            if isinstance(values, list) and "," not in target:  # a joint sweep may repeat values, and counts itself
+                name = target.partition(".")[0]
+                copies[name] = copies.get(name, 1) * len(values)
+                with self._locate_errors("sweep", *path):
+                    check_count(target, copies[name])
+
+    def _apply_sweeps(self, study: Experiment) -> Experiment:
+        for path, values in self._sweeps.items():
+            with self._locate_errors("sweep", *path):
+                study = study.sweep(".".join(path), values)
+                for spec in (*study.environments, *study.agents):
+                    self._check_parameters(spec)
+        return study
 
     @contextmanager
-    def _at(self, *keys: str | int) -> Iterator[None]:
+    def _locate_errors(self, *path: str | int) -> Iterator[None]:
         """Put the file and the line of a value before the errors that are raised inside."""
         try:
             yield
         except UsageError as error:
-            raise type(error)(f"{self._path}, line {_line_of(keys, self._lines)}: {error}") from error
+            raise type(error)(f"{self._path}, line {find_line(path, self._text)}: {error}") from error
 
 
-def _leaves(table: Mapping[str, Any], keys: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], Any]]:
-    """Values with their keys: TOML reads ``ucb1.c = ...`` without quotes as a table in a table."""
+def _check_field(key: str, value: Any, allowed: Sequence[str]) -> Any:
+    """Check a key of the experiment and the type of its value, and return the value."""
+    if key not in allowed:
+        raise BadParameter(f"unknown key '{key}'.{did_you_mean(key, allowed)} Use: {', '.join(allowed)}")
+    if key in _SPEC_KINDS and value == []:
+        raise BadParameter(f"{key} is empty: give at least one, as in {key} = {_REQUIRED[key]}")
+    if key == "tied" and not (isinstance(value, list) and all(map(_is_list_of_tables, value))):
+        raise BadParameter(f"tied must be lists of tables, got {value!r}: a joint sweep sets it for you")
+    return coerced(value, _TYPES[key], key) if key in _TYPES else value
+
+
+def _is_list_of_tables(value: Any) -> bool:
+    return isinstance(value, list) and bool(value) and all(isinstance(item, dict) for item in value)
+
+
+def _flatten(table: Mapping[str, Any], path: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], Any]]:
+    """Yield each value with its keys: TOML reads ``ucb1.c = ...`` without quotes as a table in a table."""
     for key, value in table.items():
         if isinstance(value, dict):
-            yield from _leaves(value, (*keys, key))
+            yield from _flatten(value, (*path, key))
         else:
-            yield (*keys, key), value
-
-
-def _are_rows(tied: Any) -> bool:
-    lists = isinstance(tied, list) and all(rows and isinstance(rows, list) for rows in tied)
-    return lists and all(isinstance(row, dict) for rows in tied for row in rows)
-
-
-def _line_of(keys: Keys, lines: Sequence[str]) -> int:
-    """The line on which a value begins. tomllib keeps no positions: find the shortest start of the file that has it."""
-
-    def has_it(length: int) -> bool:
-        value: Any = _start("\n".join(lines[:length]))
-        try:
-            for key in keys:
-                value = value[key]
-        except LookupError:
-            return False
-        return True
-
-    return bisect_left(range(len(lines)), True, key=has_it)
-
-
-def _start(text: str) -> dict[str, Any]:
-    """The data of the first lines of a valid file: close the string, the lists and the tables that are open there."""
-    for depth in range(7):
-        for quotes, *brackets in product(("", '"""', "'''"), *["]}"] * depth):
-            with suppress(tomllib.TOMLDecodeError):
-                return tomllib.loads(f"{text}\n{quotes}{''.join(brackets)}")
-    return {}
+            yield (*path, key), value
