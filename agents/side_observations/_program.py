@@ -5,9 +5,10 @@ from __future__ import annotations
 import numpy as np
 
 from bandits import checks
-from bandits.numerics.kernels import count_pulls
+from bandits.numerics.kernels import HUGE, count_pulls
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
+from bandits.theory.covering import power_of_2
 from bandits.theory.information_lp import Kind, WarmSimplex
 
 from ._pooled import PooledPolicy
@@ -21,8 +22,8 @@ class ProgramPolicy(PooledPolicy):
     """Pooled estimates, and the allocation that the lower-bound LP prescribes for them.
 
     Args:
-        gap_floor: Floor on the estimated gaps in the linear program, relative to
-            ``max(1, largest mean - smallest mean)``.
+        gap_floor: Floor on the estimated gaps in the linear program, relative to the range of the means or, if that
+            is larger, to the noise level.
 
     Attributes:
         pulls: How often each arm was played, int64 (K, B).
@@ -39,19 +40,35 @@ class ProgramPolicy(PooledPolicy):
         shape = self.mean.shape
         self.pulls = np.zeros(shape, dtype=np.int64)
         self.allocation = np.zeros(shape)
+        self._unit = self._choose_unit()
         self.solver = self._new_solver(gap_floor)
         self._some_unseen = bool(self.side.visible.any() and not self.side.visible.all())
+
+    def _choose_unit(self) -> float:
+        """Return the unit of the LP's means: the largest noise level of a best observer, as a power of 2.
+
+        The solver's floor on the gaps is absolute for small means, so up to version 2 it depended on the user's unit.
+        """
+        precision = self.side.best_precision
+        noisy = precision[(precision > 0.0) & (precision < HUGE)]
+        if self._version < 3 or not noisy.size:
+            return 1.0
+        return float(power_of_2(1.0 / np.sqrt(noisy.min())))
 
     def _new_solver(self, gap_floor: float) -> WarmSimplex | SparseSolver:
         """Return the solver of the programs: a dense one, which is fast enough to be exact in every round."""
         warn_of_dense_cost(self.n_arms, "solving the LP in each replication", shared=8, per_replication=3)
-        return WarmSimplex(self.side.precision, self._action.size, gap_floor=gap_floor, kind=self.program)
+        precision = self.side.precision * self._unit**2
+        return WarmSimplex(precision, self._action.size, gap_floor=gap_floor, kind=self.program)
 
     def solve(self, lanes: IntArray) -> None:
         """Bring the allocation of the listed lanes up to date, except for those in their opening."""
         if self._opening_goes_on:
             lanes = lanes[~self._in_opening[lanes]]
-        self.solver.solve(self._estimates(), lanes, self.allocation)
+        estimates = self._estimates()
+        if self._unit != 1.0:
+            estimates = estimates / self._unit
+        self.solver.solve(estimates, lanes, self.allocation)
 
     def _estimates(self) -> FloatArray:
         """Return the means for the LP, which needs a number for every arm: an unobservable one counts as the worst."""

@@ -20,7 +20,7 @@ the largest deficit, were measured to stall in a tenth of the replications, with
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -37,25 +37,36 @@ __all__ = ["TrackingPolicy"]
 _NOTHING = 1e-12  # plays per unit of f(t) that count as none
 
 
+class Observers(NamedTuple):
+    """The fixed facts about the feedback graph that the kernels need.
+
+    Attributes:
+        best: The best observer of each arm, (K, B).
+        priority: Random tie-breaker of each arm, (K, B).
+        per_look: 1 over the precision of each arm's best observer, (K,). It is infinite for an arm that no arm
+            observes, whose looks are then no number and never the least.
+        mute: Arms that observe nothing, (K,).
+    """
+
+    best: IntArray
+    priority: FloatArray
+    per_look: FloatArray
+    mute: BoolArray
+
+
 @kernel
 def force(
     certain: BoolArray,
     a: float,
     b: float,
     information: FloatArray,
-    per_look: FloatArray,
-    best_observer: IntArray,
-    priority: FloatArray,
+    observers: Observers,
     explored: IntArray,
     exploring: IntArray,
     action: IntArray,
 ) -> IntArray:
-    """Forced exploration: uncertain lanes play the best observer of an under-observed arm. List the other ones.
-
-    per_look (K,) is 1 over the precision of an arm's best observer: infinite for an arm that nobody sees, whose looks
-    are then no number and never the least.
-    """
-    n_arms = per_look.size
+    """Forced exploration: uncertain lanes play the best observer of an under-observed arm. List the other ones."""
+    n_arms = observers.per_look.size
     lanes = np.empty(action.size, np.int64)
     asked = np.empty(action.size)
     n = left = 0
@@ -71,11 +82,11 @@ def force(
         weakest = 0
         least = np.inf
         for j in range(n_arms):
-            looks = information[j, lane] * per_look[j]
-            if comes_before(looks, least, priority, j, weakest, lane):
+            looks = information[j, lane] * observers.per_look[j]
+            if comes_before(looks, least, observers.priority, j, weakest, lane):
                 weakest, least = j, looks
         if least < asked[s]:
-            action[lane] = best_observer[weakest, lane]
+            action[lane] = observers.best[weakest, lane]
         else:
             lanes[left] = lane
             left += 1
@@ -90,17 +101,15 @@ def track(
     pulls: IntArray,
     mean: FloatArray,
     width: FloatArray,
-    mute: BoolArray,
-    best_observer: IntArray,
-    priority: FloatArray,
+    observers: Observers,
     action: IntArray,
 ) -> None:
-    """Play the least pulled arm among those behind their allocation, and the leader unless it is mute."""
+    """Play the least pulled arm among those behind their allocation, and the leader unless it is observers.mute."""
     n_arms = mean.shape[0]
     for s in range(lanes.size):
         b = lanes[s]
         lead = action[b]
-        arm = -1 if mute[lead] else lead
+        arm = -1 if observers.mute[lead] else lead
         for i in range(n_arms):
             wanted = allocation[i, b]
             behind = i != lead and wanted > _NOTHING and pulls[i, b] < wanted * budget
@@ -109,7 +118,7 @@ def track(
             if arm < 0 or pulls[i, b] < pulls[arm, b]:
                 arm = i
             elif arm != lead and pulls[i, b] == pulls[arm, b]:
-                arm = i if priority[i, b] > priority[arm, b] else arm
+                arm = i if observers.priority[i, b] > observers.priority[arm, b] else arm
         if arm < 0:
             rival = -1
             least = np.inf
@@ -119,7 +128,7 @@ def track(
                 if j != lead and (rival < 0 or clearness < least):
                     rival, least = j, clearness
             less_known = rival if width[rival, b] > width[lead, b] else lead
-            arm = best_observer[less_known, b]
+            arm = observers.best[less_known, b]
         action[b] = arm
 
 
@@ -147,9 +156,10 @@ class TrackingPolicy(ProgramPolicy):
         size = streams.size
         self.explored = np.zeros(size, dtype=np.int64)
         self._exploring = np.zeros(size, dtype=np.int64)
-        self._mute = self.side.graph.degrees == 0  # arms that show nothing
         with np.errstate(divide="ignore"):
-            self._per_look = 1.0 / self.side.best_precision
+            per_look = 1.0 / self.side.best_precision
+        mute = self.side.graph.degrees == 0
+        self._observers = Observers(best=self._best_observer, priority=self._priority, per_look=per_look, mute=mute)
         self._all = np.arange(size)
         self._certain = np.empty(size, dtype=np.bool_)
 
@@ -168,13 +178,18 @@ class TrackingPolicy(ProgramPolicy):
         self.certify(budget, action, self._certain)
         if self._opening_goes_on:
             self._certain |= self._in_opening  # so that these rounds do not count as exploration
-        seen = self.information, self._per_look, self._best_observer, self._priority, self.explored, self._exploring
-        lanes = force(self._certain, self.a, self.b, *seen, action)
+        observers = self._observers
+        lanes = force(
+            self._certain, self.a, self.b, self.information, observers, self.explored, self._exploring, action
+        )
         if lanes.size or self.always_solve:
             self.solve(self._all if self.always_solve else lanes)
-            state = self.pulls, self.mean, self.width, self._mute, self._best_observer, self._priority
-            track(lanes, budget, self.allocation, *state, action)
+            self._track(t, lanes, budget, action)
         return action
+
+    def _track(self, t: int, lanes: IntArray, budget: float, action: IntArray) -> None:
+        """Replace the leader in ``action`` by the arm to explore, in the listed lanes."""
+        track(lanes, budget, self.allocation, self.pulls, self.mean, self.width, self._observers, action)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         self.explored += self._exploring

@@ -38,7 +38,7 @@ from .wgs import seen_enough
 __all__ = ["Atsidakou"]
 
 
-@register_agent("atsidakou", source="Atsidakou et al. (2022), as recalled, not checked against the text", version=2)
+@register_agent("atsidakou", source="Atsidakou et al. (2022), as recalled, not checked against the text", version=3)
 class Atsidakou(TrackingPolicy):
     """LP-based algorithm of Atsidakou et al., as recalled: within ``4 alpha`` times the lower bound.
 
@@ -47,6 +47,7 @@ class Atsidakou(TrackingPolicy):
         gamma: Exponent of forced exploration, in (0, 1).
     """
 
+    _version = 3
     program = "lp"
 
     def __init__(self, problem: Problem, streams: Streams, *, alpha: float = 4.01, gamma: float = 0.5) -> None:
@@ -55,13 +56,21 @@ class Atsidakou(TrackingPolicy):
         super().__init__(problem, streams, a=0.5, b=gamma)
         self.alpha = alpha
         visible = self.side.visible
-        self._per_look[visible] = self._per_look[visible].max(initial=0.0)  # s^2, the same unit for every arm
+        per_look = self._observers.per_look
+        per_look[visible] = per_look[visible].max(initial=0.0)  # s^2, the same unit for every arm
 
     def budget(self, t: int) -> float:
         return 4.0 * self.alpha * log(float(t))
 
     def certify(self, budget: float, leader: IntArray, certain: BoolArray) -> None:
         seen_enough(budget, self.mean, self.width, leader, certain)
+
+
+@former_version(2)
+class _Version2(Atsidakou):
+    """For stored runs and policies: the floor on the gaps depends on the unit of the rewards."""
+
+    _version = 2
 
 
 @former_version(1)

@@ -9,16 +9,20 @@ Once every arm has been observed, with the exploration level
        gap[j]^2 / 2 * information[j] information[i] / (information[j] + information[i]) >= f(t)    for all j;
 
 2. otherwise an arm with too few observations, whatever the estimates, is observed (forced exploration);
-3. otherwise the linear program of the lower bound is solved at the estimates, and of the leader and the arms with
-   fewer than ``allocation f(t)`` pulls the one with the fewest pulls is played.
+3. otherwise the linear program of the lower bound is solved at the estimates, and the candidate with the fewest pulls
+   is played. Candidates are the leader, and the arms with fewer than ``allocation (f(t) + 1 / sqrt(t))`` pulls.
 
-With c >= 3 and a best arm that is unique and observes itself, ``limsup regret / log T`` is at most the constant of the
-lower bound, and ``pulls / log T`` tends to its allocation where that is unique. If the leader does not observe itself,
-the exact Graves-Lai program replaces the linear one. Steps 2 and 3 are in `agents/side_observations/_tracking.py`.
+The program takes all that the leader observes to be free, however noisy. An edge is faint if it has less than
+``1 / f(t)^2`` of the precision p of the arm's best observer. Where a test fails, and the leader's edge to the less
+known of its two arms is faint, that arm's best observer gets an allocation of at least ``2 / (p gap^2)``. If the leader
+does not observe itself, the exact Graves-Lai program replaces the linear one. Steps 2 and 3 are in
+`agents/side_observations/_tracking.py`.
 
-Provenance: the algorithm and its guarantee, with the exact constant, are this project's own derivation, which has not
-been reviewed. From [1] come the setting and the lower bound. The algorithm of [1], as recalled, is `atsidakou`; its
-guarantee is a multiple of the bound.
+If the best arm is unique and observes itself, and the program has one solution, ``limsup regret / log T`` is at most
+the constant of the lower bound, for every c >= 0. docs/results/lp-tracking-proof.md has the proof.
+
+Provenance: the algorithm and its proof are this project's own, and have not been reviewed. From [1] come the setting
+and the lower bound. The algorithm of [1], as recalled, is `atsidakou`; its guarantee is a multiple of the bound.
 
 References:
     [1] Atsidakou, Papadigenopoulos, Caramanis, Sanghavi and Shakkottai, "Asymptotically-Optimal Gaussian Bandits with
@@ -29,6 +33,7 @@ References:
 
 from __future__ import annotations
 
+import math
 from typing import Any
 
 import numpy as np
@@ -40,7 +45,7 @@ from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 from bandits.registry import former_version, register_agent
 
 from ..stochastic.kl_ucb import common_budget
-from ._tracking import TrackingPolicy
+from ._tracking import Observers, TrackingPolicy, track
 
 __all__ = ["LPTracking"]
 
@@ -62,14 +67,45 @@ def separated(budget: float, mean: FloatArray, width: FloatArray, leader: IntArr
             certain[b] &= (gap * gap >= 2.0 * budget * variance) | (leader[b] == j)
 
 
-@register_agent("lp_tracking", source="this project (derived)", version=2)
+@kernel
+def allocate_to_faint_arms(
+    lanes: IntArray,
+    budget: float,
+    mean: FloatArray,
+    width: FloatArray,
+    precision: FloatArray,
+    observers: Observers,
+    leader: IntArray,
+    targets: FloatArray,
+) -> None:
+    """Where a test fails for an arm that the leader sees faintly, raise the target of that arm's best observer.
+
+    ``precision`` is (K, K), row played and column seen. ``targets`` are plays per unit of the budget, (K, B).
+    """
+    for b in lanes:
+        lead = leader[b]
+        for j in range(mean.shape[0]):
+            gap = mean[lead, b] - mean[j, b]
+            variance = width[j, b] * width[j, b] + width[lead, b] * width[lead, b]
+            if j == lead or gap * gap >= 2.0 * budget * variance:
+                continue
+            less_known = j if width[j, b] > width[lead, b] else lead
+            share = precision[lead, less_known] * observers.per_look[less_known]
+            if share > 0.0 and share * budget * budget < 1.0:
+                observer = observers.best[less_known, b]
+                targets[observer, b] = max(targets[observer, b], 2.0 * observers.per_look[less_known] / (gap * gap))
+
+
+@register_agent("lp_tracking", source="this project", version=3)
 class LPTracking(TrackingPolicy):
-    """LP tracking: follows the lower-bound linear program; asymptotically optimal with c >= 3.
+    """LP tracking: follows the lower-bound linear program; asymptotically optimal.
 
     Args:
-        c: Weight of ``log(log(t))`` in the exploration level f(t); 0 in practice, 3 in proofs.
+        c: Weight of ``log(log(t))`` in the exploration level f(t). A larger one explores more.
         always_solve: Solve the linear program in every round, even where it is not used, to measure its cost.
     """
+
+    _version = 3
 
     def __init__(
         self, problem: Problem, streams: Streams, *, c: float = 0.0, always_solve: bool = False, **shared: Any
@@ -80,15 +116,31 @@ class LPTracking(TrackingPolicy):
         self.always_solve = always_solve
 
     def budget(self, t: int) -> float:
-        """Evidence asked for in round t, and pulls per unit of the allocation."""
+        """Return the exploration level f(t)."""
         return common_budget(t, self.c)
 
     def certify(self, budget: float, leader: IntArray, certain: BoolArray) -> None:
         separated(budget, self.mean, self.width, leader, certain)
 
+    def _track(self, t: int, lanes: IntArray, budget: float, action: IntArray) -> None:
+        targets = self.allocation.copy()
+        precision = self.side.precision
+        allocate_to_faint_arms(lanes, budget, self.mean, self.width, precision, self._observers, action, targets)
+        # The program neglects the leader's own variance. With this margin, meeting the targets passes the test.
+        margin = 1.0 / math.sqrt(t)
+        track(lanes, budget + margin, targets, self.pulls, self.mean, self.width, self._observers, action)
 
-@former_version(1)
-class _Version1(LPTracking):
-    """For stored runs and policies: the opening rounds depend on the numbering of the arms."""
+
+@former_version(2)
+class _Version2(LPTracking):
+    """For stored runs and policies: it counts on faint edges, and its targets have no margin."""
+
+    _version = 2
+    _track = TrackingPolicy._track
+
+
+@former_version(1, of=LPTracking)
+class _Version1(_Version2):
+    """For stored runs and policies: also, the opening rounds depend on the numbering of the arms."""
 
     _version = 1

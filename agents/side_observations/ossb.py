@@ -69,7 +69,7 @@ def explore(
             action[b] = fewest if forced else behind
 
 
-@register_agent("ossb", source="Combes, Magureanu and Proutiere (2017), Alg. 1", version=2)
+@register_agent("ossb", source="Combes, Magureanu and Proutiere (2017), Alg. 1", version=3)
 class OSSB(ProgramPolicy):
     """OSSB (optimal sampling for structured bandits): tracks the lower-bound linear program.
 
@@ -82,6 +82,7 @@ class OSSB(ProgramPolicy):
         explored: Rounds of exploration s, int64 (B,).
     """
 
+    _version = 3
     remembers = ("_exploring",)
 
     def __init__(
@@ -111,6 +112,13 @@ class OSSB(ProgramPolicy):
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         self.explored += self._exploring
         super().update(t, action, feedback)
+
+
+@former_version(2)
+class _Version2(OSSB):
+    """For stored runs and policies: the floor on the gaps depends on the unit of the rewards."""
+
+    _version = 2
 
 
 @former_version(1)

@@ -53,13 +53,15 @@ def seen_enough(budget: float, mean: FloatArray, width: FloatArray, leader: IntA
         certain[b] &= least_gap[b] * least_gap[b] >= 2.0 * budget * width_b * width_b
 
 
-@register_agent("wgs", source="Wu, Gyorgy and Szepesvari (2015), Alg. 1", version=2)
+@register_agent("wgs", source="Wu, Gyorgy and Szepesvari (2015), Alg. 1", version=3)
 class WGS(TrackingPolicy):
     """Wu-Gyorgy-Szepesvari: tracks the lower-bound linear program, at ``4 alpha`` times its rate.
 
     Args:
         alpha: Exploration constant; the proof needs more than 2.
     """
+
+    _version = 3
 
     def __init__(self, problem: Problem, streams: Streams, *, alpha: float = 2.01, **shared: Any) -> None:
         checks.positive("alpha", alpha, "the proof needs more than 2")
@@ -71,6 +73,13 @@ class WGS(TrackingPolicy):
 
     def certify(self, budget: float, leader: IntArray, certain: BoolArray) -> None:
         seen_enough(budget, self.mean, self.width, leader, certain)
+
+
+@former_version(2)
+class _Version2(WGS):
+    """For stored runs and policies: the floor on the gaps depends on the unit of the rewards."""
+
+    _version = 2
 
 
 @former_version(1)

@@ -47,7 +47,7 @@ class Record:
     def least(self, arms, value) -> int:
         return min(arms, key=lambda i: (value(i), -self.priority[i]))
 
-    def track(self, budget: float, certain: bool, a: float = 0.5, b: float = 0.5) -> int:
+    def track(self, budget: float, certain: bool, a: float = 0.5, b: float = 0.5, margin=0.0, least=0.0) -> int:
         mean, information = self.estimate()
         leader, arms = int(np.argmax(mean)), range(self.n_arms)
         if certain:
@@ -56,7 +56,7 @@ class Record:
         looks = information / self.precision.max(axis=0)
         if looks.min() < a * self.explored**b / self.n_arms:
             return self.best_observer(self.least(arms, looks.item))
-        wanted = lower_bound(mean, self.sigma, kind="graves_lai").allocation * budget
+        wanted = np.maximum(lower_bound(mean, self.sigma, kind="graves_lai").allocation, least) * (budget + margin)
         short = [i for i in arms if i != leader and wanted[i] > 1e-12 * budget and self.pulls[i] < wanted[i]]
         candidates = [leader, *short] if self.precision[leader].any() else short
         if candidates:
@@ -68,8 +68,15 @@ class Record:
         mean, information = self.estimate()
         leader = int(np.argmax(mean))
         budget = math.log(t) + c * math.log(max(math.log(t), 1.0))
-        rivals = [j for j in range(self.n_arms) if j != leader]
-        return self.track(budget, all(evidence(mean, information, leader, j) >= budget for j in rivals))
+        failed = [j for j in range(self.n_arms) if j != leader and evidence(mean, information, leader, j) < budget]
+        least = np.zeros(self.n_arms)
+        for j in failed:
+            arm = j if information[j] < information[leader] else leader
+            observer = self.best_observer(arm)
+            best = self.precision[observer, arm]
+            if 0 < self.precision[leader, arm] < best / budget**2:
+                least[observer] = max(least[observer], 2 / best / (mean[leader] - mean[j]) ** 2)
+        return self.track(budget, not failed, margin=t**-0.5, least=least)
 
     def wgs(self, t: int) -> int:
         mean, information = self.estimate()
@@ -126,7 +133,9 @@ RULES = {
 }
 
 
-@pytest.mark.parametrize(("instance", "rounds"), [("E1", 100), ("E5", 150), ("E10", 100), ("E11", 40), ("E7c", 100)])
+@pytest.mark.parametrize(
+    ("instance", "rounds"), [("E1", 100), ("E5", 150), ("E6", 60), ("E10", 100), ("E11", 40), ("E7c", 100)]
+)
 @pytest.mark.parametrize("rule", RULES)
 def test_it_plays_what_the_rule_says_of_the_whole_record(rule, instance, rounds):
     """Fewer rounds where a program takes ten times as long, since the best arm does not see itself."""
@@ -396,3 +405,20 @@ def test_programs_are_counted_and_seldom_solved_afresh():
     solver = player.solver
     assert player.explored.sum() > 0.5 * solver.solves > 1000
     assert solver.restarts + solver.rescued < 1e-3 * solver.solves
+
+
+def test_faint_edges_do_not_stall_lp_tracking():
+    """Version 2 took the edges for free information, and kept a wrong leader in about one run of fifteen."""
+    faint = environment("gaussian_side_observations", means=[1.0, 0.5, 0.5], sigma=np.where(np.eye(3), 1.0, 1000.0))
+    regret = simulate(faint, agent("lp_tracking"), horizon=3000, replications=128, checkpoints=1).to_pandas().regret
+    assert regret.max() < 400
+
+
+@pytest.mark.parametrize("name", ["lp_tracking", "atsidakou", "wgs", "ossb"])
+def test_the_regret_of_an_lp_agent_scales_with_the_unit_of_the_rewards(name):
+    regrets = []
+    for unit in (1.0, 2.0**-20):
+        means = unit * np.array([0.1, 0.55, 0.3, 0.75, 0.6, 0.2])
+        cycle = environment("gaussian_side_observations", means=means, graph="cycle", sigma=unit)
+        regrets.append(simulate(cycle, agent(name), horizon=600, replications=8).to_pandas().regret / unit)
+    assert regrets[0].tolist() == regrets[1].tolist()
