@@ -17,11 +17,16 @@ from pathlib import Path
 from typing import Any
 
 import make_reference
+from latex2mathml.converter import convert
 
 DOCS = Path(__file__).resolve().parent
 ROOT = DOCS.parent
 BUILD = ROOT / "build"
 LINK = re.compile(r"\]\((?!\w+:|#)([^)#\s]+)")  # to a file: not to an address, nor within the page
+# Code, which stays as it is, or a formula in GitHub's syntax. A price such as $5 is none: no formula ends in a space.
+CODE_OR_FORMULA = re.compile(
+    r"^```.*?^```|`[^`\n]*`|^\$\$\n(?P<block>.*?)\n\$\$$|\$(?P<inline>[^\s$][^$\n]*?)(?<! )\$(?!\d)", re.M | re.S
+)
 UNSEARCHED = "---\nsearch:\n  exclude: true\n---\n\n"  # at the top of a page
 
 SETTINGS: dict[str, Any] = {  # of Zensical: https://zensical.org/docs/setup/basics/
@@ -74,7 +79,8 @@ def write_pages() -> None:
         if page.suffix != ".md":
             shutil.copy(file, page)
             continue
-        page.write_text(text_of(file))
+        text = text_of(file)
+        page.write_text(typeset_formulas(text) if file.suffix == ".md" else text)
         new = {target for target in linked(file) if target.is_file()} - reached
         reached |= new
         waiting += new
@@ -131,6 +137,17 @@ def text_of(file: Path) -> str:
 
     text = re.sub(r"`[^`\n]*`", lambda code: code[0].replace(r"\|", "|"), markdown(file))  # GitHub needs the "\"
     return LINK.sub(moved, text)
+
+
+def typeset_formulas(text: str) -> str:
+    """Replace LaTeX formulas by MathML, which browsers typeset without a script or a font from elsewhere."""
+
+    def typeset(found: re.Match[str]) -> str:
+        if found["block"]:
+            return f"<div>{convert(found['block'], display='block')}</div>"
+        return convert(found["inline"]) if found["inline"] else found[0]
+
+    return CODE_OR_FORMULA.sub(typeset, text)
 
 
 def navigation(page: Path) -> list[Any]:

@@ -130,6 +130,13 @@ def test_the_site_has_the_full_reference_with_pages_that_show_the_code():
     assert "def write_index(" in make_site.text_of(code)
 
 
+def test_formulas_are_typeset_and_code_and_prices_are_not():
+    assert make_site.typeset_formulas("a gap $d_i$").startswith("a gap <math ")
+    assert 'display="block"><mrow><msub>' in make_site.typeset_formulas("$$\nd_i\n$$\n")
+    for text in ("`$a$`", "```sh\necho $a$b\n```", "from $5 to $10", "$5 or 10 $"):
+        assert make_site.typeset_formulas(text) == text
+
+
 def test_a_notebook_is_a_page_with_its_code_and_outputs(tmp_path):
     printed, figure = {"text": ["1\n", "2"]}, {"data": {"image/png": "iVBO", "text/plain": "<Figure>"}}
     cells = [
