@@ -120,7 +120,7 @@ class Ranking(Lists):
         In the cascade model, an article is explored most cheaply at the last position, which few users reach. In the
         position-based model, it is explored at the position with the least regret per unit of information.
 
-        Provenance: derived here from the program of Graves and Lai.
+        Provenance: our reading of the program of Graves and Lai, without a written proof: the bound is conjectured.
         """
         if self._clicks == "several" or (self.means != self.means[:, :1]).any():
             return None

@@ -164,7 +164,8 @@ def diffuse(image: Tensor, target: Tensor, noise: Noise, t: float, *, gamma: flo
     """Draw the image at time t of the controlled forward SDE (Theorem 3.4), which needs no network.
 
     ``dY = -(Y - gamma y_1) / (1 - t) dt + sqrt(2 (1 - gamma) t / (1 - t)) dW`` has the closed form
-    ``Y_t ~ N((1 - t) y_0 + gamma t y_1, (1 - gamma) t^2 I)`` (derived here). At t = 1 nothing is left of the image.
+    ``Y_t ~ N((1 - t) y_0 + gamma t y_1, (1 - gamma) t^2 I)``: the increments of ``Y / (1 - t)`` do not depend on Y,
+    so they can be integrated. At t = 1 nothing is left of the image.
     """
     checks.within("gamma", gamma, "[0, 1]")
     checks.within("t", t, "[0, 1]")

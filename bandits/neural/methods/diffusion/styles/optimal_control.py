@@ -2,7 +2,7 @@
 
 A cost at the end, ``weight / 2 |A x_1 - y|^2``, is weighed against the effort ``1/2 int |u|^2 dt``. A descriptor has
 fewer features than an image has numbers, so A has more columns than rows. The paper writes the limit of a large weight
-with ``(A^T A)^-1``, which there is none of then; the limit that exists has the pseudo-inverse (derived here).
+with ``(A^T A)^-1``, which does not exist then. We use the pseudo-inverse, the limit of ``(A^T A + I / weight)^-1 A^T``.
 """
 
 from __future__ import annotations
