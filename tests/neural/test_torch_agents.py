@@ -150,8 +150,26 @@ def test_scores_and_loss_get_the_module_with_its_parts_and_parameters():
     torch.testing.assert_close(it.nets.weights, {name: weight / 2 for name, weight in before.items()})
 
 
-def test_a_module_that_vmap_cannot_run_is_told_to_loop_and_is_then_seeded():
+@pytest.mark.parametrize(("steps", "train_every", "expected"), [(1, 1, 6), (3, 1, 18), (2, 3, 4)])
+def test_it_takes_so_many_steps_after_every_so_many_rewards(steps, train_every, expected):
+    class Counting(Perceptron):
+        def loss(self, net, context, action, reward):
+            return -net[0].bias.sum()
+
+        def make_optimiser(self, parameters):
+            return torch.optim.SGD(parameters, lr=1.0)  # each step adds 1 to the bias
+
+    it = Counting(PROBLEM, Streams(0, 2), steps=steps, train_every=train_every)
+    before = it.nets.weights["0.bias"].detach().clone()
+    for t, (context, reward, _) in enumerate(rounds_of(2, 6), start=1):
+        it.update(t, it.act(t, context), Feedback(reward, np.zeros(2)))
+    torch.testing.assert_close(it.nets.weights["0.bias"], before + expected)
+
+
+def test_dropout_in_the_loop_depends_on_the_replication_and_not_on_its_batch():
     class Sequence(ModuleAgent):
+        vectorised = False
+
         def network(self):
             return Recurrent()
 
@@ -161,9 +179,6 @@ def test_a_module_that_vmap_cannot_run_is_told_to_loop_and_is_then_seeded():
             it.update(t, it.act(t, context[:, streams.first :]), Feedback(reward[streams.first :], np.zeros(3)))
         return it.nets.weights["lstm.weight_hh_l0"]
 
-    with pytest.raises(PlayError, match=r"Sequence cannot run under torch.func.vmap .*set vectorised = False"):
-        weights_after_play(Streams(0, 3))
-    Sequence.vectorised = False
     before = torch.get_rng_state()
     torch.testing.assert_close(weights_after_play(Streams(0, 3))[1:], weights_after_play(Streams(0, 2, first=1)))
     assert torch.equal(torch.get_rng_state(), before)

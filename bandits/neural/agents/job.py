@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import math
 import time
+import warnings
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
@@ -87,7 +88,8 @@ class TorchJob(SimulationJob):
 
     def prepare(self) -> None:
         """Play one round, which imports torch, loads models and compiles the environment's kernels."""
-        self._play(0, MIN_LANES, (1,))
+        with collected_warnings():  # the run itself gives them
+            self._play(0, MIN_LANES, (1,))
 
     def estimate(self, patience: float = 0.0) -> Estimate:
         """Time some rounds of a batch; with ``patience``, for about so many seconds. A single batch needs no timing."""
@@ -100,11 +102,20 @@ class TorchJob(SimulationJob):
         timed = replace(self, batch=min(self._batch, self.replications))
         rounds = min(_PILOT_ROUNDS, self.cell.horizon)
         halves = tuple(sorted({(rounds + 1) // 2, rounds}))
-        seconds, _, _ = timed._paced(timed._batch, halves, self.cell.horizon, time.perf_counter)
+        with collected_warnings():
+            seconds, _, _ = timed._paced(timed._batch, halves, self.cell.horizon, time.perf_counter)
         rough = replace(guess, seconds=seconds / timed._batch, measured=True)
         if not patience:
             return rough
         return timed._refined(replace(rough, once=time.process_time() - start), patience)
+
+    def rows(self, first: int, count: int, progress: Progress = lambda share: None) -> pa.Table:
+        """Play replications, and give each warning once, however many batches give it."""
+        with collected_warnings() as warned:
+            rows = super().rows(first, count, progress)
+        for line in warned:
+            warnings.warn(line, stacklevel=1)
+        return rows
 
     def run(self, first: int, count: int, progress: Progress = lambda share: None) -> Output:
         """Play replications ``first .. first + count - 1``. Return their rows, with the device, torch and batches."""

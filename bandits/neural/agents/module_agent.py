@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, ClassVar
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
 from ... import checks
-from ...errors import PlayError, UnsupportedProblem, in_one_line
+from ...errors import UnsupportedProblem
 from ...numerics.streams import Streams
 from ...protocol import BoolArray, Feedback, IntArray, Problem
 from ..errors import NumericalError, ShapeError
@@ -22,7 +22,8 @@ if TYPE_CHECKING:
 class ModuleAgent(TorchAgent):
     """Base of neural contextual bandits. A subclass defines `network`, and may replace `loss`, `scores` and `explore`.
 
-    The first three are written for one replication, in plain torch; `torch.func.vmap` runs them for all at once.
+    The first three are written for one replication, in plain torch, and so are `make_optimiser`, `parameter_groups` and
+    `make_scheduler`. The engine batches the replications where that changes nothing but rounding, and else loops.
 
     Args:
         problem: The problem to play, which must have contexts.
@@ -35,8 +36,7 @@ class ModuleAgent(TorchAgent):
         capacity: Rounds that the replay buffer holds.
 
     Attributes:
-        vectorised: Set in the class: False loops over the replications, for code that vmap cannot run, such as LSTMs,
-            dropout or ``.item()``. Torch's own generator is then seeded for each replication and round.
+        max_grad_norm: Set in the class: clip the gradient of each replication to this Euclidean norm.
         nets: The `Networks`; ``nets[0]`` is a copy of the first as an ordinary module.
         memory: The replay buffer, with the fields ``context``, ``action`` and ``reward``.
 
@@ -51,7 +51,7 @@ class ModuleAgent(TorchAgent):
         ...         return nn.Linear(self.n_features, self.n_arms)
     """
 
-    vectorised: ClassVar[bool] = True
+    max_grad_norm: float | None = None
     leaves_out_arms = True
     drawn_from: str | None = "probabilities"
 
@@ -89,9 +89,15 @@ class ModuleAgent(TorchAgent):
         self.train_every = train_every
         self.probabilities = np.zeros((self.n_arms, self.size))
         self._absent = problem.absent
-        self.nets = self.networks("network", self.network, shared=self.shared())
-        self.descent = self.optimiser(self.nets, make=self.make_optimiser)
-        context = self.tensor(self._context)[0]
+        self.nets = self.networks("network", self._build_network, shared=self.shared())
+        self.descent = self.optimiser(
+            self.nets,
+            make=self.make_optimiser,
+            groups=self.parameter_groups,
+            schedule=self.make_scheduler,
+            max_grad_norm=self.max_grad_norm,
+        )
+        context = self._context_tensor()[0]
         self.memory = self.replay(
             capacity, context=context, action=context.new_zeros(()).long(), reward=context.new_zeros(())
         )
@@ -103,7 +109,7 @@ class ModuleAgent(TorchAgent):
     def scores(self, net: nn.Module, context: Tensor) -> Tensor:
         """Return the score of each arm, (n, K), for n contexts: (n, d), or (n, K, d) if arms have their own features.
 
-        By default it is the output of the network, which may also be (n, K, 1).
+        Images have their shape in place of d. By default it is the network's output, which may also be (n, K, 1).
         """
         import torch
 
@@ -136,11 +142,19 @@ class ModuleAgent(TorchAgent):
         greedy = uniform.new_zeros(scores.shape).scatter_(1, scores.argmax(1, keepdim=True), 1.0)
         return self.epsilon * uniform + (1 - self.epsilon) * greedy
 
-    def make_optimiser(self, parameters: list[Tensor]) -> torch.optim.Optimizer:
-        """Return the optimiser, by default Adam. It must treat every number by itself, as SGD and AdamW do, too."""
+    def make_optimiser(self, parameters: list[Any]) -> torch.optim.Optimizer:
+        """Return the optimiser for the weights or groups of `parameter_groups`; by default Adam."""
         import torch
 
         return torch.optim.Adam(parameters, lr=self.lr, fused=True)
+
+    def parameter_groups(self, net: nn.Module) -> Iterable[Any]:
+        """Return the weights of a network, or groups of them, as torch's optimisers take them."""
+        return net.parameters()
+
+    def make_scheduler(self, optimiser: torch.optim.Optimizer) -> torch.optim.lr_scheduler.LRScheduler | None:
+        """Return a learning rate scheduler, which is stepped after each gradient step; or None."""
+        return None
 
     def shared(self) -> nn.Module | None:
         """Return a frozen part of `network` that all replications share, and that a policy does not save; or None."""
@@ -153,7 +167,7 @@ class ModuleAgent(TorchAgent):
             ShapeError, NumericalError: There is no score or no probability for each arm, or a score is NaN.
         """
         with self.nets.evaluating():
-            scores = self._each(self.scores, "scores", t, context[:, None])
+            scores = self.nets.apply(self.scores, [context[:, None]], seeds=self.noise(t, "scores").seeds)
         if scores.shape[1:] != (1, self.n_arms):
             raise ShapeError(
                 f"the scores of one context, {(1, *context.shape[1:])}, must have shape (1, {self.n_arms}), got "
@@ -182,10 +196,15 @@ class ModuleAgent(TorchAgent):
         """Learn only in the replications where a reward has arrived, ``seen`` (B,)."""
         if type(self).learn is not ModuleAgent.learn:  # it would be skipped
             super().update_some(t, action, feedback, seen)
+        import torch
+
         where = self.tensor(seen)
-        context = self.tensor(self._context)
-        self.memory.add(where, context=context, action=self.tensor(action), reward=self.tensor(feedback.reward))
-        self._train(t, where & (self.memory.count % self.train_every == 0))
+        reward = self._input(feedback.reward)
+        self.memory.add(where, context=self._context_tensor(), action=self.tensor(action), reward=reward)
+        self._loop.noise = self.noise(t, "loop of learn")
+        with torch.enable_grad():
+            self._train(t, where & (self.memory.count % self.train_every == 0))
+        self._loop.announce()
 
     def _train(self, t: int, due: Tensor) -> None:
         """Take gradient steps in the replications where ``due`` (B,) is true."""
@@ -193,35 +212,30 @@ class ModuleAgent(TorchAgent):
         if n_due == 0:
             return
         where = None if n_due == self.size else due
-        before = {}
-        if where is not None:  # a forward pass changes buffers, such as the statistics of batch normalisation
-            before = {name: buffer[~where] for name, buffer in self.nets.buffers.items()}
         noise = self.noise(t, "replay")
         for step in range(self.steps):
             rounds = self.memory.sample(noise, self.batch_size)
-            self.descent.step(self._each(self.loss, f"loss {step}", t, *rounds.values()), where)
-        for name, values in before.items():
-            self.nets.buffers[name][~due] = values
+            losses = self.nets.apply(self.loss, list(rounds.values()), where, self.noise(t, f"loss {step}").seeds)
+            self.descent.step(losses, where)
 
-    def _each(self, function: Callable[..., Tensor], name: str, t: int, *inputs: Tensor) -> Tensor:
-        """Apply ``function(net, *inputs)`` to each replication; a loop seeds torch by the name and the round.
-
-        Raises:
-            PlayError: The function cannot be vectorised.
-        """
+    def _build_network(self) -> nn.Module:
+        """Return `network`, whose lazy layers have seen a context."""
         import torch
 
-        if not self.vectorised:
-            return self.nets.one_by_one(function, *inputs, seeds=self.noise(t, name).seeds())
-        try:
-            values: Tensor = self.nets.each_module(function, *inputs)
-        except torch.OutOfMemoryError:
-            raise
-        except RuntimeError as error:
-            # A mistake in the function fails without vmap, too, and then in the words that its author knows.
-            self.nets.one_by_one(function, *inputs, seeds=[0])
-            raise PlayError(
-                f"{type(self).__name__} cannot run under torch.func.vmap ({in_one_line(error, 100)}): set "
-                "vectorised = False in its class"
-            ) from error
-        return values
+        from .networks import has_lazy_layers, in_mode
+
+        net = self.network()
+        if isinstance(net, torch.nn.Module) and has_lazy_layers(net):
+            arms = self._context.shape[1:-1]
+            context = torch.zeros(1, *arms, *self.context_shape, dtype=next(net.parameters()).dtype)
+            with torch.no_grad(), in_mode(net.to(self.device), evaluating=True):
+                self.scores(net, context.to(self.device))
+        return net
+
+    def _input(self, array: np.ndarray[Any, Any]) -> Tensor:
+        """Convert contexts or rewards to float32, or to float64 if the network's first layer has that type."""
+        import torch
+
+        if next(iter(self.nets.weights.values())).dtype == torch.float64:
+            return torch.from_numpy(np.array(array.T, dtype=np.float64, order="C")).to(self.device)
+        return self.tensor(array)

@@ -1,33 +1,99 @@
-"""A torch optimiser for the networks of a batch, whose state can be saved, and whose steps can skip replications."""
+"""A torch optimiser for the networks of a batch: each replication gets the steps that its own optimiser would take.
+
+One optimiser steps on the stacked weights if that gives the same, as it does for SGD and Adam. Otherwise, and as soon
+as a step skips some replications, each has an ordinary optimiser on the weights of its ordinary modules.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+import inspect
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
+from typing import Any, NamedTuple
 
 import torch
-from torch import Tensor
+from torch import Tensor, nn
+from torch.optim.lr_scheduler import LRScheduler, ReduceLROnPlateau
 
+from ... import checks
+from ...errors import BadParameter
 from ..errors import NumericalError, ShapeError
+from ..randomness import randomness_kept, seed_everything
+from .comparison import compare_optimisers
+from .networks import AgentNetworks
+from .state import State, StateBuffer, as_tensor, like
 
-MakeOptimiser = Callable[[list[Tensor]], torch.optim.Optimizer]
+MakeOptimiser = Callable[[list[Any]], torch.optim.Optimizer]
+MakeScheduler = Callable[[torch.optim.Optimizer], LRScheduler | None]
+MakeGroups = Callable[[nn.Module], Iterable[Any]]
+
+_NORM_EPSILON = 1e-6  # that of torch.nn.utils.clip_grad_norm_
+
+
+class _Stepper(NamedTuple):
+    """An ordinary optimiser, its weights, and the schedule of its learning rate."""
+
+    weights: Sequence[Tensor]
+    optimiser: torch.optim.Optimizer
+    scheduler: LRScheduler | None
+
+    def step(self) -> None:
+        self.optimiser.step()
+        if self.scheduler is not None:
+            self.scheduler.step()
+
+    @property
+    def is_scheduled(self) -> bool:
+        """Whether a scheduler is attached to the optimiser, perhaps in a hook."""
+        return "initial_lr" in self.optimiser.param_groups[0]
 
 
 class Optimiser:
     """Gradient steps for all replications of a batch.
 
     Args:
-        parameters: The weights that are trained, each (B, ...).
-        make: Returns a torch optimiser for a list of weights. It must treat every number by itself, as SGD, Adam and
-            RMSprop do, or the replications would influence each other.
+        networks: The networks to train.
+        make: Returns a torch optimiser for a list of weights, or of groups.
+        groups: Returns the parameter groups of one module; by default all its weights that are trained.
+        schedule: Returns a scheduler for an optimiser, which is stepped after each gradient step; or None.
+        max_grad_norm: Clip the gradient of each replication to this Euclidean norm.
+
+    Raises:
+        BadParameter: There is nothing to train, or the optimiser or the scheduler needs an argument for its step.
     """
 
-    def __init__(self, parameters: Sequence[Tensor], make: MakeOptimiser) -> None:
-        self._parameters = list(parameters)
+    def __init__(
+        self,
+        networks: Sequence[AgentNetworks],
+        make: MakeOptimiser,
+        *,
+        groups: MakeGroups | None = None,
+        schedule: MakeScheduler | None = None,
+        max_grad_norm: float | None = None,
+    ) -> None:
+        checks.positive("max_grad_norm", max_grad_norm, optional=True)
+        self._networks = networks
         self._make = make
-        self._together = make(self._parameters)
-        self._apart: torch.optim.Optimizer | None = None
-        self._rows: list[tuple[Tensor, ...]] = []
-        self._create_state()
+        self._groups = groups or nn.Module.parameters
+        self._schedule = schedule
+        self._max_grad_norm = max_grad_norm
+        self._stacks = [stack for nets in networks for stack in nets.parameters()]
+        if not self._stacks:
+            raise BadParameter("the network has no weight to train: all are frozen or shared. Add a head, or adapters")
+        self._steps = [0] * len(self._stacks[0])
+        self._state = StateBuffer(self._gather, self._restore)
+        self._new_state = self._find_new_state()
+        for nets in networks:
+            nets.own_gradients = True
+        if not self._is_looped and (reason := self._compare()):
+            for nets in networks:
+                nets.use_loop(reason)
+        self._apart = self._is_looped
+        self._steppers = self._make_steppers()
+
+    @property
+    def _is_looped(self) -> bool:
+        return any(nets.looped for nets in self._networks)
 
     def step(self, loss: Tensor, where: Tensor | None = None) -> None:
         """Take a step on each replication's loss (B, ...), summed; with ``where`` (B,), only where that is true.
@@ -36,7 +102,7 @@ class Optimiser:
             ShapeError: The first axis of the loss is not the replication.
             NumericalError: A loss is NaN or infinite.
         """
-        size = len(self._parameters[0])
+        size = len(self._steps)
         if loss.shape[:1] != (size,):
             raise ShapeError(f"a step needs the loss of each replication, ({size}, ...), got shape {tuple(loss.shape)}")
         if where is not None:
@@ -44,62 +110,221 @@ class Optimiser:
         total = loss.sum()
         if not torch.isfinite(total):
             raise NumericalError(f"training diverged: a loss is {total.item()}. Lower the lr, or scale the rewards")
+        self._state.close()
+        if not self._apart and (where is not None or self._is_looped):
+            state = self._gather()
+            self._apart = True
+            self._restore(state)
         total.backward()
-        if where is None and self._apart is None:
-            self._together.step()
+        chosen = range(size) if where is None else where.nonzero()[:, 0].tolist()
+        if self._apart:
+            self._step_apart(chosen)
         else:
-            self._step_apart([True] * size if where is None else where.tolist())
-        for parameter in self._parameters:
-            parameter.grad = None
+            self._clip_stacks()
+            self._steppers[0].step()
+        for b in chosen:
+            self._steps[b] += 1
+        for stepper in self._steppers:
+            for weight in stepper.weights:
+                weight.grad = None
+        for stack in self._stacks:
+            stack.grad = None
+
+    def _clip_stacks(self) -> None:
+        """Scale the gradient of each replication as ``clip_grad_norm_`` would."""
+        gradients = [stack.grad for stack in self._stacks if stack.grad is not None]
+        if self._max_grad_norm is None or not gradients:
+            return
+        norms = torch.stack([gradient.reshape(len(gradient), -1).norm(dim=1) for gradient in gradients]).norm(dim=0)
+        factors = (self._max_grad_norm / (norms + _NORM_EPSILON)).clamp(max=1.0)
+        for gradient in gradients:
+            gradient *= factors.reshape(-1, *[1] * (gradient.ndim - 1))
+
+    def _step_apart(self, chosen: Sequence[int]) -> None:
+        """Step the optimisers of some replications. In the loop, they may draw from the global generators."""
+        seeds = self._networks[0].loop.noise.seeds() if self._is_looped else None
+        with randomness_kept(self._stacks[0].device):
+            for b in chosen:
+                stepper = self._steppers[b]
+                for weight, (i, index) in zip(stepper.weights, self._locate(b), strict=True):
+                    gradient = self._stacks[i].grad  # of the calls that were batched
+                    if gradient is not None:
+                        weight.grad = gradient[index] if weight.grad is None else weight.grad + gradient[index]
+                if self._max_grad_norm is not None:
+                    nn.utils.clip_grad_norm_(stepper.weights, self._max_grad_norm)
+                if seeds is not None:
+                    seed_everything(seeds[b])
+                stepper.step()
+                for nets in self._networks:
+                    nets.relink(b)
+
+    # --- ordinary optimisers
+
+    def _list_weights(self, b: int) -> list[Tensor]:
+        """Return the trained weights of the modules of a replication, in the order of `_locate`."""
+        weights: list[Tensor] = []
+        for nets in self._networks:
+            for module in nets.modules[b]:
+                weights += [module.get_parameter(name) for name, stack in nets.weights.items() if stack.requires_grad]
+        return weights
+
+    def _locate(self, b: int) -> list[tuple[int, tuple[int, ...]]]:
+        """Return for each weight of a replication the number of its stack, and its position there."""
+        places = []
+        first = 0
+        for nets in self._networks:
+            n_stacks = len(nets.parameters())
+            for m in range(len(nets.modules[b])):
+                places += [(i, nets.index(b, m)) for i in range(first, first + n_stacks)]
+            first += n_stacks
+        return places
+
+    def _make_optimiser(self, b: int, weights: Sequence[Tensor]) -> torch.optim.Optimizer:
+        """Return an optimiser with the groups of a replication, in which these weights stand for its own."""
+        replacements = dict(zip(map(id, self._list_weights(b)), weights, strict=True))
+        groups = []
+        for nets in self._networks:
+            for module in nets.modules[b]:
+                groups += _replace_weights(self._groups(module), replacements)
+        return self._make(groups)
+
+    def _make_steppers(self) -> list[_Stepper]:
+        """Return new optimisers: one for each replication, or one for the stacked weights."""
+        if self._apart:
+            weights = [self._list_weights(b) for b in range(len(self._steps))]
+            optimisers = [self._make_optimiser(b, own) for b, own in enumerate(weights)]
+            _refuse_outside_scheduler(optimisers[0])
+        else:
+            weights = [self._stacks]
+            optimisers = [self._make_stacked(self._stacks)]
+        return [_Stepper(own, it, self._make_scheduler(it)) for own, it in zip(weights, optimisers, strict=True)]
+
+    def _make_stacked(self, stacks: Sequence[Tensor]) -> torch.optim.Optimizer:
+        """Return an optimiser for stacked weights, in the groups of the first module of each of the networks."""
+        remaining = iter(stacks)
+        groups = []
+        for nets in self._networks:
+            module = nets.modules[0][0]
+            names = [name for name, stack in nets.weights.items() if stack.requires_grad]
+            replacements = {id(module.get_parameter(name)): next(remaining) for name in names}
+            groups += _replace_weights(self._groups(module), replacements)
+        return self._make(groups)
+
+    def _make_scheduler(self, optimiser: torch.optim.Optimizer) -> LRScheduler | None:
+        scheduler = None if self._schedule is None else self._schedule(optimiser)
+        if isinstance(scheduler, ReduceLROnPlateau):
+            raise BadParameter("ReduceLROnPlateau needs a validation loss: use a schedule by the number of steps")
+        return scheduler
+
+    def _compare(self) -> str | None:
+        """Return why one optimiser on the stacked weights would differ from ordinary ones; None if it would not."""
+        positions = [(i, index[1:]) for i, index in self._locate(0)]
+        return compare_optimisers(self._stacks, positions, self._make_stacked, lambda own: self._make_optimiser(0, own))
+
+    # --- state
+
+    def state(self) -> State:
+        """Return the optimisers' state, such as Adam's moments, by the number of the weight and the name.
+
+        It is zero before the first step. Counters, such as Adam's ``step``, are those of the first replication.
+        """
+        return self._state.open()
 
     def tensors(self) -> dict[str, Tensor]:
-        """Return the optimiser's state, such as Adam's moments, by the number of the weight and the name."""
-        return {
-            f"{i}.{name}": value
-            for i, parameter in enumerate(self._parameters)
-            for name, value in self._together.state[parameter].items()
-            if isinstance(value, Tensor)
-        }
+        """Return the tensors of `state`."""
+        return dict(self.state().tensors)
 
-    @torch.no_grad()
-    def _create_state(self) -> None:
-        """Let the optimiser create its state now, so that a new agent has room for that of a saved one.
+    def _find_new_state(self) -> list[dict[str, Any]]:
+        """Return for each stack the entries that torch creates in the first step, so that saved ones have room.
 
-        Torch does so in the first step. With zeros as weights and gradients, that step changes only its counter.
+        They are those of a throw-away optimiser. If it takes no dense gradients there are none, and it cannot be saved.
         """
-        weights = [parameter.clone() for parameter in self._parameters]
-        for parameter in self._parameters:
-            parameter.zero_()
-            parameter.grad = torch.zeros_like(parameter)
-        self._together.step()
-        for parameter, weight in zip(self._parameters, weights, strict=True):
-            parameter.copy_(weight)
-            parameter.grad = None
-            if "step" in (state := self._together.state[parameter]):
-                state["step"] *= 0
+        weights = [nn.Parameter(torch.zeros_like(weight)) for weight in self._list_weights(0)]
+        optimiser = self._make_optimiser(0, weights)
+        closure = inspect.signature(optimiser.step).parameters.get("closure")
+        if closure is not None and closure.default is closure.empty:
+            raise BadParameter(f"{type(optimiser).__name__} needs a closure, which a step lacks: use Adam or SGD")
+        for weight in weights:
+            weight.grad = torch.zeros_like(weight)
+        with randomness_kept(weights[0].device), suppress(RuntimeError):
+            optimiser.step()
+        entries: list[dict[str, Any]] = [{} for _ in self._stacks]
+        for weight, (i, _) in zip(weights, self._locate(0), strict=True):
+            for name, value in optimiser.state[weight].items():
+                if isinstance(value, Tensor | int | float):
+                    entries[i][name] = value
+        self._counters = {"step"}
+        for weight in weights:
+            for name, value in optimiser.state[weight].items():
+                if isinstance(value, int | float) or (isinstance(value, Tensor) and value.ndim == 0 < weight.ndim):
+                    self._counters.add(name)
+        return entries
 
-    def _step_apart(self, where: Sequence[bool]) -> None:
-        """Step in some replications. Each then needs its own count of steps, as for Adam's bias correction."""
-        if self._apart is None:
-            self._apart = self._split()
-        for parameter, rows in zip(self._parameters, self._rows, strict=True):
-            for b, row in enumerate(rows):
-                row.grad = None  # torch skips a weight without a gradient
-                if where[b] and parameter.grad is not None:
-                    row.grad = parameter.grad[b]
-        self._apart.step()
+    def _list_entries(self) -> list[tuple[int, tuple[int, ...], dict[str, Any]]]:
+        """Return for each weight of the optimisers the number of its stack, its position there, and its state."""
+        entries = []
+        for b, stepper in enumerate(self._steppers):
+            places = self._locate(b) if self._apart else [(i, ()) for i in range(len(self._stacks))]
+            for weight, (i, index) in zip(stepper.weights, places, strict=True):
+                entries.append((i, index, stepper.optimiser.state[weight]))
+        return entries
 
-    def _split(self) -> torch.optim.Optimizer:
-        """Return an optimiser with a weight for each replication, in the memory of the batch's weights and state."""
-        self._rows = [parameter.detach().unbind() for parameter in self._parameters]
-        apart = self._make([row for rows in self._rows for row in rows])
-        for parameter, rows in zip(self._parameters, self._rows, strict=True):
-            for name, value in self._together.state[parameter].items():
-                for b, row in enumerate(rows):
-                    if not isinstance(value, Tensor):
-                        apart.state[row][name] = value
-                    elif value.shape == parameter.shape:
-                        apart.state[row][name] = value[b]
-                    else:
-                        apart.state[row][name] = value.clone()
-        return apart
+    def _gather(self) -> State:
+        """Copy the state of the optimisers into stacked tensors."""
+        n_axes = {i: len(index) for i, index in self._locate(0)}
+        tensors = {}
+        numbers = {}
+        for i, index, entries in reversed(self._list_entries()):  # the first replication comes last, and wins
+            for name, example in (entries | self._new_state[i]).items():
+                if not isinstance(example, Tensor | int | float):
+                    continue
+                gathered = tensors if isinstance(example, Tensor) else numbers
+                key = f"{i}.{name}"
+                if key not in gathered:
+                    axes = () if name in self._counters else self._stacks[i].shape[: n_axes[i]]
+                    gathered[key] = as_tensor(example).new_zeros((*axes, *as_tensor(example).shape))
+                if name in entries:
+                    gathered[key][() if name in self._counters else index] = as_tensor(entries[name])
+        if self._steppers[0].is_scheduled:
+            numbers["steps"] = torch.tensor(self._steps)
+        return State(tensors, numbers)
+
+    def _restore(self, state: State) -> None:
+        """Make new optimisers with this state."""
+        self._steppers = self._make_steppers()
+        if "steps" in state.later:
+            self._steps = state.later["steps"].tolist()
+            for stepper, steps in zip(self._steppers, self._steps, strict=False):
+                for _ in range(steps):
+                    stepper.step()  # without gradients, only the schedule moves
+        gathered = {**state.tensors, **state.later}
+        for i, index, entries in self._list_entries():
+            values = {}
+            for name in self._new_state[i]:
+                values[name] = gathered[f"{i}.{name}"][() if name in self._counters else index]
+            if any(value.any() for value in values.values()):  # else torch creates it in the first step
+                entries.update({name: like(self._new_state[i][name], value) for name, value in values.items()})
+
+
+def _replace_weights(groups: Iterable[Any], replacements: Mapping[int, Tensor]) -> list[Any]:
+    """Return weights, named weights or groups of them with others in their place; those without one are left out."""
+    replaced: list[Any] = []
+    for entry in [groups] if isinstance(groups, Tensor) else groups:
+        if isinstance(entry, Mapping):
+            replaced.append({**entry, "params": _replace_weights(entry["params"], replacements)})
+        elif isinstance(entry, tuple):
+            replaced += [(entry[0], weight) for weight in _replace_weights(entry[1], replacements)]
+        elif id(entry) in replacements:
+            replaced.append(replacements[id(entry)])
+    return replaced
+
+
+def _refuse_outside_scheduler(optimiser: torch.optim.Optimizer) -> None:
+    """Refuse a scheduler that the agent steps itself: it would have that of the last replication only."""
+    has_hooks = optimiser._optimizer_step_pre_hooks or optimiser._optimizer_step_post_hooks
+    is_of_torch = type(optimiser).__module__.startswith("torch.")
+    if "initial_lr" in optimiser.param_groups[0] and is_of_torch and not has_hooks:
+        raise BadParameter(
+            "a scheduler is created with the optimiser, but each replication needs its own: return it from "
+            "make_scheduler(optimiser), or pass it as schedule="
+        )

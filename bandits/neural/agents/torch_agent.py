@@ -5,6 +5,7 @@ Torch is imported inside the methods, so that agents can be listed without it.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 from functools import partial
@@ -13,7 +14,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 import numpy as np
 
 from ... import checks
-from ...errors import PlayError
+from ...errors import BadParameter, PlayError
 from ...numerics.streams import Streams
 from ...protocol import BoolArray, Feedback, IntArray, Problem
 from ..batch import Batch
@@ -26,9 +27,9 @@ if TYPE_CHECKING:
     from ...scheduler.settings import Settings
     from ...simulation.cell import Cell
     from ...simulation.job import SimulationJob
-    from ..training.networks import Networks
+    from .networks import AgentNetworks
     from .noise import RoundNoise
-    from .optimiser import MakeOptimiser, Optimiser
+    from .optimiser import MakeGroups, MakeOptimiser, MakeScheduler, Optimiser
     from .replay import Replay
 
 
@@ -47,6 +48,8 @@ class TorchAgent:
         gpus: Set in the class: GPUs for each worker, a share such as 0.25 or a whole number. With 0, or without a GPU,
             the agent runs on the CPU.
         at_once: Set in the class: replications per batch, at least 2. Batches begin at its multiples.
+        vectorised: Set in the class. By default, networks run under `torch.func.vmap` wherever that gives what plain
+            torch gives, and else in a loop, with a warning. False uses the loop from the start.
         device: The torch device.
         size, n_arms, n_features: B, K and d; d is 0 if there is no context.
 
@@ -56,26 +59,44 @@ class TorchAgent:
 
     gpus: ClassVar[float] = 0.0
     at_once: ClassVar[int] = 64
+    vectorised: ClassVar[bool] = True
+    context_form = "tensor"
     remembers: tuple[str, ...] | None = ("_context",)
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
         need_torch("a neural agent")
+        from .networks import Loop
+
         kind, self._share = current_placement()
         self.device = torch_device(kind)
         self.size = streams.size
         self.n_arms = problem.n_arms
         self._streams = streams
+        self._loop = Loop(type(self).__name__, self.noise(0, "loop"))
+        self._problem = problem
         self.n_features = 0
         self._context = np.zeros((0, self.size))
         if problem.context is not None:
             self.n_features = problem.context.n_features
             arms = (self.n_arms,) if problem.context.per_arm else ()
             self._context = np.zeros((self.n_features, *arms, self.size))
+            if math.prod(self.context_shape) != self.n_features:
+                raise BadParameter(
+                    f"the shape of a context must multiply to n_features={self.n_features}, got {self.context_shape}"
+                )
+
+    @property
+    def context_shape(self) -> tuple[int, ...]:
+        """The shape of the features of one context: (d,), or such as (C, H, W) if the user gave images."""
+        context = self._problem.context
+        if context is None or context.shape is None:
+            return (self.n_features,)
+        return tuple(context.shape)
 
     def choose(self, t: int, context: Tensor) -> Tensor:
         """Return the arm of each replication in round t, int64 (B,). Gradients are switched off.
 
-        The context is float32: (B, d), or (B, K, d) if each arm has its own features.
+        The context is float32: (B, d), or (B, K, d) if each arm has its own features; `context_shape` replaces d.
         """
         raise TypeError(f"{type(self).__name__} does not define choose(t, context)")
 
@@ -94,7 +115,7 @@ class TorchAgent:
 
     def networks(
         self, name: str, build: Callable[[], nn.Module], members: int | None = None, shared: nn.Module | None = None
-    ) -> Networks:
+    ) -> AgentNetworks:
         """Return a network for each replication, on the device, with weights from the seed and the replication.
 
         Args:
@@ -103,18 +124,38 @@ class TorchAgent:
             members: Size of an ensemble in each replication; None for one network.
             shared: A frozen part of the module that all replications share, such as a pre-trained model.
         """
-        from ..training.networks import Networks
+        from .networks import AgentNetworks
 
-        return Networks(build, self.batch.noise("weights", name), members=members, shared=shared)
+        noise = self.batch.noise("weights", name)
+        nets = AgentNetworks(build, noise, self._loop, members=members, shared=shared, vectorised=self.vectorised)
+        self._loop.networks.append(nets)
+        return nets
 
-    def optimiser(self, *networks: Networks, lr: float = 1e-3, make: MakeOptimiser | None = None) -> Optimiser:
-        """Return an optimiser of these networks: Adam with this learning rate, or ``make(parameters)``."""
+    def optimiser(
+        self,
+        *networks: AgentNetworks,
+        lr: float = 1e-3,
+        make: MakeOptimiser | None = None,
+        groups: MakeGroups | None = None,
+        schedule: MakeScheduler | None = None,
+        max_grad_norm: float | None = None,
+    ) -> Optimiser:
+        """Return an optimiser, with which each replication trains its networks as if it were alone.
+
+        Args:
+            networks: The networks to train, from `networks`.
+            lr: Learning rate of Adam, the default optimiser.
+            make: Returns another torch optimiser for a list of weights, or of groups.
+            groups: Returns the parameter groups of one module.
+            schedule: Returns a learning rate scheduler for an optimiser.
+            max_grad_norm: Clip the gradient of each replication to this Euclidean norm.
+        """
         import torch
 
         from .optimiser import Optimiser
 
-        parameters = [weight for nets in networks for weight in nets.parameters()]
-        return Optimiser(parameters, make or partial(torch.optim.Adam, lr=lr, fused=True))
+        make = make or partial(torch.optim.Adam, lr=lr, fused=True)
+        return Optimiser(networks, make, groups=groups, schedule=schedule, max_grad_norm=max_grad_norm)
 
     def replay(self, capacity: int, **examples: Tensor) -> Replay:
         """Return a replay buffer. ``examples`` is one entry of one replication: ``reward=torch.tensor(0.0)``."""
@@ -150,6 +191,15 @@ class TorchAgent:
         dtype = np.float32 if array.dtype == np.float64 else array.dtype
         return torch.from_numpy(np.array(array.T, dtype=dtype, order="C")).to(self.device)
 
+    def _input(self, array: np.ndarray[Any, Any]) -> Tensor:
+        """Convert contexts or rewards to the tensor that `choose` and `learn` get."""
+        return self.tensor(array)
+
+    def _context_tensor(self) -> Tensor:
+        """Return the present context in the shape that the user gave."""
+        context = self._input(self._context)
+        return context.reshape(*context.shape[:-1], *self.context_shape)
+
     # --- the engine's side
 
     def act(self, t: int, context: Any = None) -> IntArray:
@@ -162,8 +212,9 @@ class TorchAgent:
 
         if context is not None:
             self._context = context.copy()
+        self._loop.noise = self.noise(t, "loop of choose")
         with torch.no_grad():
-            arms = self.choose(t, self.tensor(self._context))
+            arms = self.choose(t, self._context_tensor())
         if not isinstance(arms, torch.Tensor):
             raise PlayError(f"choose must return an int64 tensor of shape ({self.size},), got {type(arms).__name__}")
         return arms.cpu().numpy().copy()
@@ -172,8 +223,10 @@ class TorchAgent:
         """Call `learn` with the round as tensors."""
         import torch
 
+        self._loop.noise = self.noise(t, "loop of learn")
         with torch.enable_grad():  # a server may have switched them off
-            self.learn(t, self.tensor(self._context), self.tensor(action), self.tensor(feedback.reward))
+            self.learn(t, self._context_tensor(), self.tensor(action), self._input(feedback.reward))
+        self._loop.announce()
 
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         """Refuse rewards that arrive in some replications only: the engine cannot undo a gradient step.
@@ -194,9 +247,13 @@ class TorchAgent:
         import torch
 
         from ..training.networks import Networks
+        from .networks import AgentNetworks, Loop
         from .optimiser import Optimiser
+        from .state import State
 
-        if isinstance(value, Networks | Optimiser):
+        if isinstance(value, AgentNetworks | Optimiser | Loop):
+            return value.state().as_arrays()
+        if isinstance(value, Networks):
             tensors = value.tensors()
         elif isinstance(value, torch.nn.Module) and any(weight.requires_grad for weight in value.parameters()):
             tensors = {name: weight for name, weight in value.named_parameters() if weight.requires_grad}
@@ -205,7 +262,7 @@ class TorchAgent:
             tensors = {"tensor": value}  # one level down, so that no array is ever restored in the place of a tensor
         else:
             return value
-        return {name: _as_array(tensor) for name, tensor in tensors.items() if tensor.device.type == "cpu"}
+        return State(tensors, {}).as_arrays()
 
     @classmethod
     def job(cls, cell: Cell, settings: Settings, batch: int | None) -> SimulationJob:
@@ -213,15 +270,3 @@ class TorchAgent:
         from .job import torch_job
 
         return torch_job(cell, settings, cls.gpus, batch or cls.at_once)
-
-
-def _as_array(tensor: Tensor) -> np.ndarray[Any, Any]:
-    """View a tensor of the CPU as an array whose last axis is the tensor's first, the replication."""
-    import torch
-
-    tensor = tensor.detach()
-    if tensor.ndim == 0:
-        tensor = tensor[None]
-    if tensor.dtype == torch.bfloat16:  # NumPy has no such type
-        tensor = tensor.view(torch.int16)
-    return np.moveaxis(tensor.numpy(), 0, -1)

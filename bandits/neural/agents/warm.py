@@ -5,5 +5,4 @@ from __future__ import annotations
 from contextlib import suppress
 
 with suppress(Exception):  # what is broken is reported where it is needed
-    from ..training import networks  # noqa: F401 - agents are made of them
-    from . import job, optimiser, replay  # noqa: F401 - workers run them
+    from . import job, networks, optimiser, replay  # noqa: F401 - workers run them

@@ -69,14 +69,18 @@ class Networks:
                     module = build()
                     if not isinstance(module, nn.Module):
                         raise BadParameter(f"a network must be a torch.nn.Module, got {type(module).__name__}")
-                    modules.append(module.to(noise.device, noise.dtype))
+                    modules.append(self._place(module, noise))
         self._device = noise.device
         self._members = members
         self._shared = [] if shared is None else [*shared.parameters(), *shared.buffers()]
-        self._skeleton = _with_tensors(modules[0], lambda _, tensor: tensor.to("meta"), self._shared)
-        self._holder = _Holder(self._skeleton)
+        self._skeleton = with_tensors(modules[0], lambda _, tensor: tensor.to("meta"), self._shared)
+        self._holder = Holder(self._skeleton)
         self.weights = self._stacked([dict(module.named_parameters()) for module in modules])
         self.buffers = self._stacked([dict(module.named_buffers()) for module in modules])
+
+    def _place(self, module: nn.Module, noise: Noise) -> nn.Module:
+        """Give a new module the device and the type of numbers of the noise."""
+        return module.to(noise.device, noise.dtype)
 
     def _stacked(self, of_modules: Sequence[Mapping[str, Tensor]]) -> dict[str, Tensor]:
         """Stack the tensors of each name, but for the shared ones."""
@@ -194,23 +198,27 @@ class Networks:
         return other
 
     @torch.no_grad()
-    def follow(self, other: Networks, rate: float = 1.0) -> None:
-        """Take the weights of other networks, or move towards them by a share (Polyak averaging). Buffers are taken."""
-        for name, weight in self.weights.items():
-            if rate == 1.0:
-                weight.copy_(other.weights[name])
-            else:
-                weight.lerp_(other.weights[name], rate)
-        for name, buffer in self.buffers.items():
-            buffer.copy_(other.buffers[name])
+    def follow(self, other: Networks, rate: float = 1.0, where: Tensor | None = None) -> None:
+        """Take the weights of other networks, or move towards them by a share (Polyak averaging). Buffers are taken.
+
+        With ``where``, bool (B,), only these replications do.
+        """
+        theirs = other.tensors()
+        for name, own in self.tensors().items():
+            new = theirs[name]
+            if rate != 1.0 and name in self.weights:
+                new = own.lerp(new, rate)
+            if where is not None:
+                new = new.where(where.reshape(-1, *[1] * (own.ndim - 1)), own)
+            own.copy_(new)
 
     def __getitem__(self, index: int | tuple[int, int]) -> nn.Module:
         """One of the networks as an ordinary module, with a copy of its weights; in ensembles, ``nets[b, member]``."""
         tensors = self.tensors()
-        return _with_tensors(self._skeleton, lambda name, _: tensors[name][index].detach().clone(), self._shared)
+        return with_tensors(self._skeleton, lambda name, _: tensors[name][index].detach().clone(), self._shared)
 
 
-class _Holder(nn.Module):
+class Holder(nn.Module):
     """Applies any function to a module. `functional_call` lends its tensors only for the time of a ``forward``."""
 
     def __init__(self, module: nn.Module) -> None:
@@ -222,7 +230,7 @@ class _Holder(nn.Module):
         return function(self.module, *inputs)
 
 
-def _with_tensors(module: nn.Module, replace: Callable[[str, Tensor], Tensor], kept: Sequence[Tensor]) -> nn.Module:
+def with_tensors(module: nn.Module, replace: Callable[[str, Tensor], Tensor], kept: Sequence[Tensor]) -> nn.Module:
     """A copy with other weights and buffers, but for the ``kept`` ones. Tied weights, as in GPT-2, stay tied."""
     memo: dict[int, Any] = {id(tensor): tensor for tensor in kept}
     for name, weight in module.named_parameters():
@@ -231,6 +239,10 @@ def _with_tensors(module: nn.Module, replace: Callable[[str, Tensor], Tensor], k
     for name, buffer in module.named_buffers():
         if id(buffer) not in memo:
             memo[id(buffer)] = replace(name, buffer)
+    for part in module.modules():
+        for value in vars(part).values():
+            if isinstance(value, Tensor) and not value.is_leaf:  # as weight_norm keeps; deepcopy would refuse it
+                memo[id(value)] = value.detach().clone()
     return deepcopy(module, memo)
 
 

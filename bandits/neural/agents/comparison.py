@@ -1,0 +1,174 @@
+"""Comparisons of batched computation with plain torch. Each returns why the two differ, or None if they do not."""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Callable, Sequence
+from typing import Any, NamedTuple
+
+import torch
+from torch import Tensor, nn
+
+from ...errors import in_one_line
+from ..randomness import randomness_kept, states
+
+# Relative errors that count as rounding. Products of matrices add in another order when they are batched, which can
+# flip a ReLU, and TF32 keeps three digits. An optimiser does the same operations on each number in both cases.
+_NETWORK_TOLERANCE = 1e-2
+_OPTIMISER_TOLERANCE = 1e-4
+_NOISE_FLOOR = 1e-2  # share of the norm of all tensors: a smaller one, such as a gradient that cancels, is noise
+# Sizes of the made-up gradients of two replications, step by step. A clipped norm or a shared statistic then shows.
+_GRADIENT_SCALES = ((1e-3, 1e3), (1.0, 1e-3), (1e3, 1.0))
+
+
+class Result(NamedTuple):
+    """The effects of a function on some networks, stacked over them."""
+
+    outputs: Sequence[Tensor]
+    gradients: Sequence[Tensor]
+    buffers: Sequence[Tensor]
+
+
+def inspect_module(module: nn.Module, weights: Sequence[Tensor]) -> str | None:
+    """Look for what batching gets wrong on some inputs only, which a comparison could miss."""
+    own = {id(weight) for weight in weights if weight.requires_grad}
+    for part in module.modules():
+        if isinstance(part, nn.Embedding | nn.EmbeddingBag) and part.padding_idx is not None and id(part.weight) in own:
+            return "vmap would train the row padding_idx of its embedding"
+    if any(weight._backward_hooks or weight._post_accumulate_grad_hooks for weight in weights):
+        return "its weights have gradient hooks"
+    return None
+
+
+def compare_networks(
+    modules: Sequence[nn.Module], plain: Callable[[], Result], batched: Callable[[], Result], device: torch.device
+) -> str | None:
+    """Compare a function on ordinary modules with the same under vmap.
+
+    Args:
+        modules: Copies of some networks.
+        plain: Applies the function to them in turn.
+        batched: Applies it to the same networks at once.
+        device: Their device.
+    """
+    attributes = _describe_attributes(modules)
+    buffers = [dict(module.named_buffers()) for module in modules]
+    with randomness_kept(device), warnings.catch_warnings(action="ignore"):  # the real call gives them
+        generators, text = states(device)
+        try:
+            expected = plain()
+            generators_after, text_after = states(device)
+            if text != text_after or not all(map(torch.equal, generators, generators_after)):
+                return "its network draws random numbers"
+            if attributes != _describe_attributes(modules):
+                return "its network changes its own attributes"
+            for module, before in zip(modules, buffers, strict=True):
+                if any(buffer is not before.get(name) for name, buffer in module.named_buffers()):
+                    return "its network assigns to a buffer (copy_ would change it in place)"
+            found = batched()
+        except torch.OutOfMemoryError:
+            raise
+        except Exception as error:  # a mistake in the function shows in the loop, in the words that its author knows
+            return f"torch.func.vmap cannot run it ({in_one_line(error, 80)})"
+    for name, ours, theirs in zip(Result._fields, found, expected, strict=True):
+        if not _are_close(ours, theirs, _NETWORK_TOLERANCE):
+            return f"its network has other {name} under torch.func.vmap"
+    return None
+
+
+def compare_optimisers(
+    examples: Sequence[Tensor],
+    positions: Sequence[tuple[int, tuple[int, ...]]],
+    make_stacked: Callable[[Sequence[Tensor]], torch.optim.Optimizer],
+    make_plain: Callable[[Sequence[Tensor]], torch.optim.Optimizer],
+) -> str | None:
+    """Compare steps of one optimiser on the stacked weights of two replications with those of an optimiser for each.
+
+    Args:
+        examples: Stacked weights (B, ...), for their shapes, types and devices.
+        positions: For each weight of one replication the number of its stack, and its member, if there are members.
+        make_stacked: Returns an optimiser for stacked weights.
+        make_plain: Returns an optimiser for the weights of one replication.
+    """
+
+    def select(stacks: Sequence[Tensor], b: int) -> list[Tensor]:
+        return [stacks[i].detach()[b][member] for i, member in positions]
+
+    stacks = [nn.Parameter(example.new_zeros(2, *example.shape[1:])) for example in examples]
+    with randomness_kept(examples[0].device, seed=0):
+        for stack in stacks:
+            stack.data[1].normal_(std=0.01)  # the first replication begins at 0, so that its steps lose no digit
+        rows = [[nn.Parameter(weight.clone()) for weight in select(stacks, b)] for b in range(2)]
+        try:
+            apart = [make_plain(weights) for weights in rows]
+            together = make_stacked(stacks)
+            if _list_settings(together, [stacks[i] for i, _ in positions]) != _list_settings(apart[0], rows[0]):
+                return "its optimiser's groups depend on the shapes of the weights (define parameter_groups instead)"
+            if together._optimizer_step_pre_hooks or together._optimizer_step_post_hooks:
+                return "its optimiser has hooks (use max_grad_norm or make_scheduler instead)"
+            for scales in _GRADIENT_SCALES:
+                gradients = [torch.stack([scale * torch.randn_like(stack[0]) for scale in scales]) for stack in stacks]
+                _step(together, stacks, gradients)
+                for b in range(2):
+                    _step(apart[b], rows[b], select(gradients, b))
+        except torch.OutOfMemoryError:
+            raise
+        except Exception as error:  # as for networks
+            return f"its optimiser cannot step on stacked weights ({in_one_line(error, 80)})"
+    for b in range(2):
+        if not _are_close(select(stacks, b), rows[b], _OPTIMISER_TOLERANCE):
+            return "its optimiser does not treat every number by itself"
+    return None
+
+
+def _step(optimiser: torch.optim.Optimizer, weights: Sequence[Tensor], gradients: Sequence[Tensor]) -> None:
+    """Take a step on these gradients. They pass through autograd, so that hooks of the weights see them."""
+    for weight in weights:
+        weight.grad = None
+    torch.autograd.backward(weights, [gradient.clone() for gradient in gradients])
+    optimiser.step()
+
+
+def _list_settings(optimiser: torch.optim.Optimizer, weights: Sequence[Tensor]) -> list[str | None]:
+    """Return the hyperparameters of each weight's group as text; None for a weight that is in no group."""
+    settings = {}
+    for group in optimiser.param_groups:
+        text = repr({name: value for name, value in group.items() if name != "params" and not callable(value)})
+        for weight in group["params"]:
+            settings[id(weight)] = text
+    return [settings.get(id(weight)) for weight in weights]
+
+
+def _describe_attributes(modules: Sequence[nn.Module]) -> list[dict[str, object]]:
+    """Return what changes if a module assigns, counts in or appends to an ordinary attribute."""
+    descriptions = []
+    for module in modules:
+        for part in module.modules():
+            descriptions.append({name: _describe(value) for name, value in vars(part).items()})
+    return descriptions
+
+
+def _describe(value: Any) -> object:
+    if isinstance(value, int | float | str | None):
+        return value
+    if isinstance(value, Tensor):
+        return id(value), value._version
+    if isinstance(value, list | dict | set):
+        return len(value)
+    return id(value)
+
+
+def _are_close(found: Sequence[Tensor], expected: Sequence[Tensor], tolerance: float) -> bool:
+    """Whether each tensor is as expected, but for an error of this share of its norm."""
+    if [tensor.shape for tensor in found] != [tensor.shape for tensor in expected]:
+        return False
+    pairs = []
+    for ours, theirs in zip(found, expected, strict=True):
+        ours = ours.detach().cpu()
+        theirs = theirs.detach().cpu()
+        if theirs.is_floating_point() and torch.equal(ours.isfinite(), theirs.isfinite()):
+            pairs.append((ours.nan_to_num(0, 0, 0).double(), theirs.nan_to_num(0, 0, 0).double()))
+        elif not torch.equal(ours, theirs):
+            return False
+    floor = _NOISE_FLOOR * sum(float(theirs.square().sum()) for _, theirs in pairs) ** 0.5
+    return all((ours - theirs).norm() <= tolerance * max(float(theirs.norm()), floor) for ours, theirs in pairs)

@@ -1,0 +1,455 @@
+"""The networks of a torch agent: batched by vmap where that equals plain torch, and else ordinary modules in a loop.
+
+Every network exists as an ordinary module, whose weights are views of the rows of the stacked ones. So the networks can
+change to the loop at any time. A function is compared with plain torch, on two replications and the real inputs, in
+its calls number 1, 2, 4, 8 and so on.
+"""
+
+from __future__ import annotations
+
+import warnings
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from copy import copy
+from functools import partial
+from operator import itemgetter
+from types import MappingProxyType
+from typing import Any, Self
+
+import torch
+from torch import Tensor, nn
+from torch.func import functional_call
+from torch.utils._pytree import tree_leaves, tree_map, tree_map_only
+
+from ...errors import BadParameter, PlayError, in_one_line
+from ..noise import Noise
+from ..randomness import randomness_kept, seed_everything
+from ..training.networks import Holder, Networks, with_tensors
+from .comparison import Result, compare_networks, inspect_module
+from .noise import RoundNoise
+from .shared import build_around
+from .state import State, StateBuffer, as_tensor, like
+
+Seeds = Callable[[], Sequence[int]]
+
+
+class Loop:
+    """What the networks and optimisers of one agent need to play in a loop: seeds, and a way to tell the user.
+
+    Args:
+        agent: The name of the agent's class.
+        noise: Random numbers for calls before the first round.
+
+    Attributes:
+        noise: Random numbers of the present round; the agent replaces them.
+        networks: All networks that the agent has built.
+    """
+
+    def __init__(self, agent: str, noise: RoundNoise) -> None:
+        self.noise = noise
+        self.networks: list[AgentNetworks] = []
+        self._agent = agent
+        self._reason: str | None = None
+        self._announced = False
+
+    def state(self) -> State:
+        """Return the state of all networks that lies outside their ``state_dict``."""
+        tensors = {}
+        for i, nets in enumerate(self.networks):
+            tensors |= {f"{i}.{name}": tensor for name, tensor in nets.attributes().later.items()}
+        return State({}, tensors)
+
+    def note(self, reason: str) -> None:
+        """Keep the first reason for the loop."""
+        self._reason = self._reason or reason
+
+    def announce(self) -> None:
+        """Warn once if the loop was chosen. Call it after a round: the reason was then no mistake in the code."""
+        if self._reason is not None and not self._announced:
+            self._announced = True
+            warnings.warn(
+                f"{self._agent} plays its replications in a loop, as {self._reason}. That is slower than a batch; "
+                "vectorised = False in its class turns this note off",
+                stacklevel=1,
+            )
+
+
+class AgentNetworks(Networks):
+    """`Networks` that give what ordinary modules would give, whatever these do.
+
+    Args:
+        build, noise, members, shared: As for `Networks`, but ``build`` may change ``shared``, and float64 is kept.
+        loop: That of the agent.
+        vectorised: False uses the loop from the start.
+
+    Attributes:
+        modules: The ordinary modules, a list of members for each replication.
+        looped: Whether they are used.
+        own_gradients: Whether the loop leaves gradients at the weights of the modules, as `Optimiser` asks for. Else
+            they reach the stacked weights, for an optimiser that the user has made of `parameters`.
+    """
+
+    def __init__(
+        self,
+        build: Callable[[], nn.Module],
+        noise: Noise,
+        loop: Loop,
+        *,
+        members: int | None = None,
+        shared: nn.Module | None = None,
+        vectorised: bool = True,
+    ) -> None:
+        self.modules: list[list[nn.Module]] = []
+        self._n_members = members or 1
+        if shared is not None:
+            build = partial(build_around, shared, build)
+        super().__init__(build, noise, members=members, shared=shared)
+        self.loop = loop
+        self.looped = not vectorised
+        self.own_gradients = False
+        self._evaluating = False
+        self._calls = Counter[object]()
+        self._shared_versions = [tensor._version for tensor in self._shared]
+        self._attributes = StateBuffer(self._gather_attributes, self._restore_attributes)
+        self._link_modules()
+        first = self.modules[0][0]
+        if reason := inspect_module(first, [first.get_parameter(name) for name in self.weights]):
+            self.use_loop(reason)
+
+    def _place(self, module: nn.Module, noise: Noise) -> nn.Module:
+        """Move a new module to the device, widen half precision, and keep the module."""
+        if has_lazy_layers(module):
+            raise BadParameter("a network has lazy layers without weights: call it on an input before you return it")
+        for tensor in (*module.parameters(), *module.buffers()):
+            if tensor.dtype in (torch.float16, torch.bfloat16):
+                tensor.data = tensor.data.float()
+        if not self.modules or len(self.modules[-1]) == self._n_members:
+            self.modules.append([])
+        self.modules[-1].append(module.to(noise.device))
+        return module
+
+    def _link_modules(self) -> None:
+        """Make the weights of the modules views of the stacked ones."""
+        self._links: list[list[tuple[Tensor, Tensor]]] = [[] for _ in self.modules]
+        for b, members in enumerate(self.modules):
+            for m, module in enumerate(members):
+                for name, stack in self.weights.items():
+                    weight = module.get_parameter(name).requires_grad_(stack.requires_grad)
+                    row = stack.data[self.index(b, m)]
+                    weight.data = row
+                    self._links[b].append((weight, row))
+
+    def index(self, b: int, m: int) -> tuple[int, ...]:
+        """Return the position of member m of replication b in a stacked tensor."""
+        return (b,) if self._members is None else (b, m)
+
+    def use_loop(self, reason: str | None = None) -> None:
+        """Use the ordinary modules from now on; the agent tells the reason, if there is one."""
+        if reason is not None and not self.looped:
+            self.loop.note(reason)
+        self.looped = True
+
+    # --- calls
+
+    def __call__(self, *inputs: Tensor) -> Any:
+        """Apply each network to its own inputs, (B, ...)."""
+        return self.apply(_forward, inputs)
+
+    def each(self, function: Callable[..., Any], *inputs: Tensor | Mapping[str, Tensor]) -> Any:
+        """Return ``function(net, *inputs)`` for every network: see `Networks.each`."""
+        return self.apply(partial(_call_with_function, function), inputs)
+
+    def each_module(self, function: Callable[..., Any], *inputs: Tensor) -> Any:
+        """Return ``function(module, *inputs)`` for every network, (B, ...)."""
+        return self.apply(function, inputs)
+
+    def one_by_one(self, function: Callable[..., Tensor], *inputs: Tensor, seeds: Sequence[int]) -> Tensor:
+        """Like `each_module`, in the loop, with these seeds for the global generators."""
+        self.use_loop()
+        values: Tensor = self.apply(function, inputs, seeds=lambda: seeds)
+        return values
+
+    def apply(
+        self,
+        function: Callable[..., Any],
+        inputs: Sequence[Any],
+        where: Tensor | None = None,
+        seeds: Seeds | None = None,
+    ) -> Any:
+        """Return ``function(module, *inputs)`` for every network, (B, ...).
+
+        Args:
+            function: Takes one module, and its inputs without the first axis.
+            inputs: Tensors (B, ...).
+            where: The replications to compute, bool (B,). The others keep their state, and their results mean nothing.
+            seeds: Returns a seed for the global generators of each replication; by default new ones of the round.
+        """
+        self._attributes.close()
+        if not self.looped and self._is_comparison_due(function) and (reason := self._compare(function, inputs)):
+            self.use_loop(reason)
+        if not self.looped:
+            before = {name: buffer.clone() for name, buffer in self.buffers.items()}
+            try:
+                values = super().each_module(function, *inputs)
+            except torch.OutOfMemoryError:
+                raise
+            except RuntimeError as error:  # in a branch that no comparison has met
+                self.use_loop(f"torch.func.vmap cannot run it ({in_one_line(error, 80)})")
+                self.buffers = before
+            else:
+                if where is not None:
+                    for name, buffer in self.buffers.items():
+                        buffer.data[~where] = before[name][~where]
+                return values
+        chosen = range(len(self.modules)) if where is None else where.nonzero()[:, 0].tolist()
+        with randomness_kept(self._device):
+            values = self._apply_in_loop(function, inputs, chosen, (seeds or self.loop.noise.seeds)())
+        if [tensor._version for tensor in self._shared] != self._shared_versions:
+            raise PlayError(
+                "the network has changed a tensor of its shared part, which all replications use: keep that part in "
+                "evaluation mode, or do not share it"
+            )
+        return values
+
+    @contextmanager
+    def evaluating(self) -> Iterator[None]:
+        """Put the networks into evaluation mode, and afterwards each of their modules back into its own."""
+        before = self._evaluating
+        self._evaluating = True
+        try:
+            with super().evaluating():
+                yield
+        finally:
+            self._evaluating = before
+
+    # --- the loop
+
+    def _apply_in_loop(
+        self, function: Callable[..., Any], inputs: Sequence[Any], chosen: Sequence[int], seeds: Sequence[int] | None
+    ) -> Any:
+        """Apply a function to the modules of the chosen replications in turn; the others' results are zero."""
+        with torch.enable_grad():  # the function may switch them on
+            rows = {name: self._unbind(stack) for name, stack in self.weights.items()}
+        results = {}
+        for b in chosen:
+            if seeds is not None:
+                seed_everything(seeds[b])
+            own = tree_map_only(Tensor, itemgetter(b), list(inputs))
+            members = [self._call_member(function, own, b, m, rows) for m in range(self._n_members)]
+            results[b] = members[0] if self._members is None else _stack(members)
+            self.relink(b)
+        self._stack_buffers(chosen)
+        filler = tree_map(torch.zeros_like, results[chosen[0]])
+        return _stack([results.get(b, filler) for b in range(len(self.modules))])
+
+    def _unbind(self, stack: Tensor) -> Sequence[Tensor]:
+        """Split a stacked tensor into those of the modules, with one node of the graph for all."""
+        return (stack if self._members is None else stack.flatten(0, 1)).unbind()
+
+    def _call_member(
+        self, function: Callable[..., Any], inputs: Sequence[Any], b: int, m: int, rows: Mapping[str, Sequence[Tensor]]
+    ) -> Any:
+        """Apply a function to member m of replication b. ``rows`` are the stacked weights, split by `_unbind`."""
+        module = self.modules[b][m]
+        for name, stack in self.buffers.items():  # `follow` or a policy may have written there
+            module.get_buffer(name).data.copy_(stack[self.index(b, m)])
+        with in_mode(module, self._evaluating):
+            if self.own_gradients:
+                return function(module, *inputs)
+            weights = {f"module.{name}": row[b * self._n_members + m] for name, row in rows.items()}
+            return functional_call(Holder(module), weights, (function, *inputs))
+
+    def relink(self, b: int) -> None:
+        """Link the weights of a replication again, if code such as ``weight.data = ...`` has moved them."""
+        for weight, row in self._links[b]:
+            if weight.data_ptr() != row.data_ptr():
+                row.copy_(weight.data)
+                weight.data = row
+
+    def _stack_buffers(self, called: Sequence[int]) -> None:
+        """Take over the buffers of the modules that were called, which may have assigned new ones."""
+        shared = {id(tensor) for tensor in self._shared}
+        rows: dict[str, list[Tensor]] = {}
+        for b, members in enumerate(self.modules):
+            for m, module in enumerate(members):
+                for name, buffer in module.named_buffers():
+                    if b not in called and name in self.buffers:
+                        buffer.data.copy_(self.buffers[name][self.index(b, m)])
+                    if id(buffer) not in shared:
+                        rows.setdefault(name, []).append(buffer)
+        self.buffers = self._stack_alike(rows)
+
+    def _stack_alike(self, rows: Mapping[str, Sequence[Tensor | float]]) -> dict[str, Tensor]:
+        """Stack the values of each name that all modules have in one shape."""
+        axes = (len(self.modules),) if self._members is None else (len(self.modules), self._members)
+        stacks = {}
+        for name, values in rows.items():
+            tensors = [as_tensor(value) for value in values]
+            if len(tensors) == len(self.modules) * self._n_members and len({x.shape for x in tensors}) == 1:
+                stacks[name] = torch.stack(tensors).reshape(*axes, *tensors[0].shape)
+        return stacks
+
+    # --- the comparison with plain torch
+
+    def _is_comparison_due(self, function: Callable[..., Any]) -> bool:
+        """Count a call of a function in the present mode, and return whether the count is a power of two."""
+        inner = function.func if isinstance(function, partial) else function
+        if isinstance(function, partial) and inner is _call_with_function:
+            inner = function.args[0]
+        key = (getattr(inner, "__code__", type(inner)), self._evaluating, torch.is_grad_enabled())
+        self._calls[key] += 1
+        return self._calls[key].bit_count() == 1
+
+    def _compare(self, function: Callable[..., Any], inputs: Sequence[Any]) -> str | None:
+        """Apply a function to copies of the first and the last replication, both ways, and say why they differ."""
+        ends = [0, len(self.modules) - 1]
+        inputs = tree_map_only(Tensor, lambda x: x.detach()[ends], list(inputs))
+        batched = self._with_weights(
+            {name: stack.detach()[ends].requires_grad_(stack.requires_grad) for name, stack in self.weights.items()},
+            ends,
+        )
+        plain = copy(batched)  # the loop puts new buffers in the place of these, and leaves them as they are
+
+        def apply_plain() -> Result:
+            return plain._collect_result(plain._apply_in_loop(function, inputs, range(len(ends)), seeds=None))
+
+        def apply_batched() -> Result:
+            return batched._collect_result(Networks.each_module(batched, function, *inputs))
+
+        modules = [module for members in plain.modules for module in members]
+        return compare_networks(modules, apply_plain, apply_batched, self._device)
+
+    def _collect_result(self, values: Any) -> Result:
+        """Return the outputs of a call, the gradient of a weighted sum of them, and the buffers."""
+        outputs = tree_leaves(values)
+        total = 0
+        for output in outputs:
+            if output.requires_grad:  # unequal factors, as the plain sum of a softmax has no gradient
+                factors = torch.linspace(1, 2, output.numel(), device=output.device, dtype=output.dtype)
+                total = total + (output.flatten() * factors).sum()
+        gradients: Sequence[Tensor] = ()
+        if isinstance(total, Tensor) and total.requires_grad and self.parameters():
+            gradients = torch.autograd.grad(total, self.parameters(), materialize_grads=True)
+        return Result(outputs, [gradient.to_dense() for gradient in gradients], list(self.buffers.values()))
+
+    # --- copies and state
+
+    def copy(self) -> Self:
+        """Return networks with the same weights, to be trained on from here. Frozen weights are shared."""
+        return self._with_weights(super().copy().weights, range(len(self.modules)))
+
+    def frozen(self) -> Self:
+        """Return a copy that gets no gradients, such as a target network or a prior network."""
+        return self._with_weights(super().frozen().weights, range(len(self.modules)))
+
+    def _with_weights(self, weights: dict[str, Tensor], replications: Sequence[int]) -> Self:
+        """Return networks with these stacked weights, and with copies of all else of some replications."""
+        self._attributes.close()
+        other = copy(self)
+        other.weights = weights
+        other.buffers = {name: stack[list(replications)] for name, stack in self.buffers.items()}
+        other.modules = [[self._copy_module(b, m) for m in range(self._n_members)] for b in replications]
+        other.own_gradients = False
+        other._calls = Counter()
+        other._attributes = StateBuffer(other._gather_attributes, other._restore_attributes)
+        other._link_modules()
+        return other
+
+    def __getitem__(self, index: int | tuple[int, int]) -> nn.Module:
+        """Return a copy of one network as an ordinary module; in ensembles, ``nets[b, member]``."""
+        self._attributes.close()
+        return self._copy_module(*index) if isinstance(index, tuple) else self._copy_module(index, 0)
+
+    def _copy_module(self, b: int, m: int) -> nn.Module:
+        stacks = self.tensors()
+
+        def copy_tensor(name: str, own: Tensor) -> Tensor:
+            return (stacks[name][self.index(b, m)] if name in stacks else own).detach().clone()
+
+        return with_tensors(self.modules[b][m], copy_tensor, self._shared)
+
+    def state(self) -> State:
+        """Return the ``state_dict`` of the networks, stacked, but for the shared part."""
+        stacks = self.tensors()
+        first = self.modules[0][0]
+        names: dict[int, str] = {}
+        tied = {}
+        for name, tensor in (
+            *first.named_parameters(remove_duplicate=False),
+            *first.named_buffers(remove_duplicate=False),
+        ):
+            first_name = names.setdefault(id(tensor), name)
+            if first_name != name and first_name in stacks:
+                tied[name] = stacks[first_name]
+        return State(stacks, tied)
+
+    def attributes(self) -> State:
+        """Return the state outside the ``state_dict``: whether the loop is used, and the modules' attributes."""
+        return self._attributes.open()
+
+    def _gather_attributes(self) -> State:
+        rows: dict[str, list[Any]] = {}
+        for members in self.modules:
+            for module in members:
+                for path, part, name in _list_attributes(module):
+                    rows.setdefault(path, []).append(getattr(part, name))
+        return State({}, self._stack_alike(rows) | {"(looped)": torch.tensor([self.looped])})
+
+    def _restore_attributes(self, state: State) -> None:
+        self.looped = self.looped or bool(state.later["(looped)"])
+        for b, members in enumerate(self.modules):
+            for m, module in enumerate(members):
+                for path, part, name in _list_attributes(module):
+                    if path in state.later:
+                        setattr(part, name, like(getattr(part, name), state.later[path][self.index(b, m)]))
+
+
+def has_lazy_layers(module: nn.Module) -> bool:
+    """Whether a module has weights or buffers that get their shape from its first input."""
+    return any(nn.parameter.is_lazy(tensor) for tensor in (*module.parameters(), *module.buffers()))
+
+
+def _list_attributes(module: nn.Module) -> list[tuple[str, nn.Module, str]]:
+    """Return the path, the holder and the name of numbers and tensors in ordinary attributes of the user's classes."""
+    found = []
+    for prefix, part in module.named_modules():
+        if not type(part).__module__.startswith("torch."):
+            for name, value in vars(part).items():
+                if isinstance(value, int | float | Tensor) and name != "training":
+                    found.append((f"{prefix}.{name}".lstrip("."), part, name))
+    return found
+
+
+@contextmanager
+def in_mode(module: nn.Module, evaluating: bool) -> Iterator[None]:
+    """Call ``module.eval()`` if asked to, and afterwards put each of its parts back into its own mode."""
+    if not evaluating:
+        yield
+        return
+    modes = [(part, part.training) for part in module.modules()]
+    module.eval()
+    try:
+        yield
+    finally:
+        for part, training in modes:  # parents come first
+            if part.training != training:
+                part.train(training)
+
+
+def _stack(results: Sequence[Any]) -> Any:
+    """Stack tensors, or tuples or dictionaries of them, along a new first axis."""
+    return tree_map(lambda *tensors: torch.stack(tensors), *results)
+
+
+def _forward(module: nn.Module, *inputs: Tensor) -> Any:
+    return module(*inputs)
+
+
+def _call_with_function(function: Callable[..., Any], module: nn.Module, *inputs: Any) -> Any:
+    """Call ``function(net, *inputs)``, where ``net`` is the module as a function whose weights can be replaced."""
+
+    def net(*x: Tensor, weights: Mapping[str, Tensor] = MappingProxyType({})) -> Any:
+        return functional_call(module, dict(weights), x)
+
+    return function(net, *inputs)
