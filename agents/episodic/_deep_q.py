@@ -1,6 +1,7 @@
 """Base of deep Q-learning agents: an ensemble of Q-networks, their target networks, and experience replay.
 
 The networks also see the time in the episode, on which the best action depends when episodes have a fixed length.
+With vectors of observations, the rounds that remain after an episode has ended are neither stored nor counted.
 Shapes use B for replications, M for members of the ensemble, n for replayed transitions and K for actions.
 """
 
@@ -12,7 +13,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from bandits import checks
 from bandits.neural.agents import TorchAgent
 
-from ._tabular import states_of
+from ._tabular import episode_of
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -49,10 +50,11 @@ class DeepQAgent(TorchAgent):
         mask_probability: Probability that a member learns from a transition.
 
     Attributes:
-        online: The Q-networks. They map states and times (B, n) to (B, M, n, K, outputs).
+        online: The Q-networks. They map states and times (B, n, ...) to (B, M, n, K, outputs).
         target: Their copy, at most ``target_every`` rounds old.
         memory: The replay buffer.
         pending: The last round, which enters the buffer once its next state is known.
+        running: Whether the episode of each replication was still running in that round, (B,).
     """
 
     gpus = 0.25
@@ -84,20 +86,24 @@ class DeepQAgent(TorchAgent):
         self.train_every = checks.count("train_every", train_every, 1)
         self.target_every = checks.count("target_every", target_every, 1)
         self.mask_probability = checks.within("mask_probability", mask_probability, "(0, 1]")
-        n_states, self.episode = states_of(problem)
+        states, self.episode = episode_of(problem)
+        self._has_vectors = states.shape is not None
         super().__init__(problem, streams)
         import torch
 
         from ._q_networks import q_network
 
-        build = partial(q_network, n_states, self.n_arms, hidden, outputs, prior_scale)
+        build = partial(q_network, states, self.n_arms, hidden, outputs, prior_scale)
         self.online = self.networks("q", build, members)
         self.target = self.online.frozen()
         self.descent = self.optimiser(self.online, lr=lr)
         index = torch.tensor(0)
-        a_round = {"step": index, "state": index, "action": index, "reward": torch.tensor(0.0)}
-        self.pending = {name: example.repeat(self.size).to(self.device) for name, example in a_round.items()}
-        self.memory = self.replay(capacity, **a_round, next_state=index, mask=torch.zeros(members, dtype=torch.bool))
+        state = torch.zeros(self.n_features - 1) if self._has_vectors else index
+        a_round = {"step": index, "state": state, "action": index, "reward": torch.tensor(0.0)}
+        self.pending = {name: torch.stack([example] * self.size).to(self.device) for name, example in a_round.items()}
+        self.running = torch.zeros(self.size, dtype=torch.bool, device=self.device)
+        mask = torch.zeros(members, dtype=torch.bool)
+        self.memory = self.replay(capacity, **a_round, next_state=state, goes_on=torch.tensor(True), mask=mask)
 
     def policy(self, t: int, outputs: Tensor) -> Tensor:
         """Return the actions (B,) of round t, from the outputs (B, M, K, outputs) in its state."""
@@ -114,34 +120,45 @@ class DeepQAgent(TorchAgent):
         return error.square()
 
     def choose(self, t: int, context: Tensor) -> Tensor:
-        state = context.argmax(1, keepdim=True)
-        time = context.new_full(state.shape, (t - 1) % self.episode / self.episode)
-        return self.policy(t, self.online(state, time)[:, :, 0])
+        state, running = self._read_context(context)
+        if not running.any():
+            return running.long()  # any action will do
+        time = context.new_full((self.size, 1), (t - 1) % self.episode / self.episode)
+        return self.policy(t, self.online(state[:, None], time)[:, :, 0])
 
     def learn(self, t: int, context: Tensor, action: Tensor, reward: Tensor) -> None:
         """Store the transition that led to this round's state, and train and copy the networks when that is due."""
-        state = context.argmax(1)
-        if t > 1:
+        state, running = self._read_context(context)
+        if self.running.any():
+            where = None if self.running.all() else self.running
             mask = self.noise(t, "mask").uniform(self.members) < self.mask_probability
-            self.memory.add(**self.pending, next_state=state, mask=mask)
+            self.memory.add(where, **self.pending, next_state=state, goes_on=running, mask=mask)
+            rounds = self.memory.count + 1  # of running episodes
             if t % self.train_every == 0:
-                self._train(t)
-            if t % self.target_every == 0:
-                self.target.follow(self.online)
-        step = state.new_full(state.shape, (t - 1) % self.episode)
+                self._train(t, where)
+            if (due := self.running & (rounds % self.target_every == 0)).any():
+                self.target.follow(self.online, where=due)
+        step = action.new_full(action.shape, (t - 1) % self.episode)
         self.pending = {"step": step, "state": state, "action": action, "reward": reward}
+        self.running = running
 
-    def _train(self, t: int) -> None:
-        """Take one gradient step on transitions from the replay buffer."""
+    def _read_context(self, context: Tensor) -> tuple[Tensor, Tensor]:
+        """Return the state of each replication as the networks take it, and whether its episode is running."""
+        if self._has_vectors:
+            return context[:, :-1], context[:, -1] == 0
+        return context.argmax(1), context.new_ones(self.size).bool()
+
+    def _train(self, t: int, where: Tensor | None = None) -> None:
+        """Take one gradient step on transitions from the replay buffer, in all replications or in some, (B,)."""
         import torch
 
         batch = self.memory.sample(self.noise(t, "replay"), self.batch_size)
         next_step = batch["step"] + 1
-        discount = self.discount * (next_step < self.episode)
+        discount = self.discount * (batch["goes_on"] & (next_step < self.episode))
         with torch.no_grad():
             targets = self.targets(
                 t, Outcomes(batch["reward"], discount, batch["next_state"], next_step / self.episode)
             )
         outputs = self.online(batch["state"], batch["step"] / self.episode)
         losses = self.loss(of_action(outputs, batch["action"]), targets)
-        self.descent.step((losses * batch["mask"].mT).mean(-1))
+        self.descent.step((losses * batch["mask"].mT).mean(-1), where)

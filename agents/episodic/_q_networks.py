@@ -1,30 +1,37 @@
-"""Q-networks for finite states, with and without a randomised prior function."""
+"""Q-networks for finite states or vectors of observations, with and without a randomised prior function."""
 
 from __future__ import annotations
 
 import torch
 from torch import Tensor, nn
 
+from bandits.protocol import Context
+
 
 class QNetwork(nn.Module):
-    """Perceptron with one hidden layer. Its inputs are the one-hot state and the share of the episode that has passed.
+    """Perceptron with one hidden layer. Its inputs are the state and the share of the episode that has passed.
 
-    Fresh outputs have a standard deviation near 0.2, for any number of states and hidden units.
+    With finite states, fresh outputs have a standard deviation near 0.2, for any number of states and hidden units.
 
     Args:
-        n_states: Number of states S.
+        states: Their description. A finite state is given as its number, and a vector without its last entry.
         n_arms: Number of actions K.
         hidden: Number of hidden units.
         outputs: Outputs for each action.
     """
 
-    def __init__(self, n_states: int, n_arms: int, hidden: int, outputs: int) -> None:
+    def __init__(self, states: Context, n_arms: int, hidden: int, outputs: int) -> None:
         super().__init__()
-        self.of_state = nn.Embedding(n_states, hidden)  # a linear layer on one-hot vectors, without the product
+        self.of_state: nn.Embedding | nn.Linear
+        if states.shape is None:
+            self.of_state = nn.Embedding(states.n_features, hidden)  # a linear layer on one-hot vectors, but faster
+        else:
+            self.of_state = nn.Linear(states.n_features - 1, hidden)
         self.of_time = nn.Parameter(torch.zeros(hidden))
         self.head = nn.Linear(hidden, n_arms * outputs)
         self.n_arms = n_arms
-        nn.init.normal_(self.of_state.weight, std=0.3)
+        if states.shape is None:
+            nn.init.normal_(self.of_state.weight, std=0.3)
         nn.init.normal_(self.head.weight, std=hidden**-0.5)
         nn.init.zeros_(self.head.bias)
 
@@ -49,9 +56,9 @@ class WithPrior(nn.Module):
         return outputs
 
 
-def q_network(n_states: int, n_arms: int, hidden: int, outputs: int, prior_scale: float) -> nn.Module:
+def q_network(states: Context, n_arms: int, hidden: int, outputs: int, prior_scale: float) -> nn.Module:
     """Return a `QNetwork` with fresh weights, and with a prior network unless its scale is 0."""
-    trained = QNetwork(n_states, n_arms, hidden, outputs)
+    trained = QNetwork(states, n_arms, hidden, outputs)
     if prior_scale == 0:
         return trained
-    return WithPrior(trained, QNetwork(n_states, n_arms, hidden, outputs), prior_scale)
+    return WithPrior(trained, QNetwork(states, n_arms, hidden, outputs), prior_scale)

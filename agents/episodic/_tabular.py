@@ -16,18 +16,30 @@ from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
 
 from ..stochastic._rewards import reward_interval
 
-__all__ = ["Planner", "find_state", "plan_ahead", "states_of"]
+__all__ = ["Planner", "episode_of", "find_state", "plan_ahead", "states_of"]
 
 
-def states_of(problem: Problem) -> tuple[int, int]:
-    """Number of states, and rounds of an episode.
+def episode_of(problem: Problem) -> tuple[Context, int]:
+    """Return the description of the states, and the rounds of an episode.
 
     Raises:
         UnsupportedProblem: There are none.
     """
     if problem.episode is None or not isinstance(problem.context, Context):
         raise UnsupportedProblem("needs an episodic environment with states: use one such as river_swim")
-    return problem.context.n_features, problem.episode
+    return problem.context, problem.episode
+
+
+def states_of(problem: Problem) -> tuple[int, int]:
+    """Return the number of states, and the rounds of an episode.
+
+    Raises:
+        UnsupportedProblem: There are none, or the states are vectors.
+    """
+    context, episode = episode_of(problem)
+    if context.shape is not None:
+        raise UnsupportedProblem("needs finitely many states, got vectors of observations: use dqn")
+    return context.n_features, episode
 
 
 @kernel

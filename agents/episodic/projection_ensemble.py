@@ -31,7 +31,7 @@ from bandits.protocol import Problem
 from bandits.registry import register_agent
 
 from ._deep_q import DeepQAgent, Outcomes, of_action
-from ._tabular import states_of
+from ._tabular import episode_of
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -139,7 +139,7 @@ class ProjectionEnsemble(DeepQAgent):
 
 def _return_range(given: Sequence[float] | None, problem: Problem) -> tuple[float, float]:
     """Return the ends of the atoms: those given, or else bounds on the rewards of any part of an episode."""
-    _, episode = states_of(problem)
+    _, episode = episode_of(problem)
     if given is not None:
         ends = checks.vector("return_range", given, "end")
         if len(ends) != 2 or ends[0] >= ends[1]:

@@ -1,4 +1,4 @@
-"""Gymnasium environments with discrete spaces, as episodic Markov decision processes (MDPs).
+"""Gymnasium environments with discrete actions, as episodic Markov decision processes (MDPs).
 
 Each replication steps its own ``gymnasium.make(id)``, which is reset at the start of every episode with a seed from the
 replication's stream. So all agents meet the same random numbers in an episode. An environment from outside Gymnasium
@@ -6,6 +6,9 @@ also has ``np.random`` and ``random`` to itself, seeded in the same way.
 
 Episodes have a fixed length. One that Gymnasium ends earlier stays in an extra, last state with reward 0 for its
 remaining rounds. The sum of an episode's rewards is therefore Gymnasium's undiscounted return.
+
+The context is the one-hot state. Of a ``Box``, as in CartPole, it is the observation and a last entry that is 1 once
+the episode has ended.
 
 Regret is ``V*(s) - Q*(s, a)`` as in `mdp`, if the environment has a transition table ``P``, as most toy-text
 environments do, and no wrapper that could change it. Every step is checked against the table. Else regret is unknown.
@@ -25,29 +28,29 @@ from bandits import checks
 from bandits.errors import PlayError
 from bandits.numerics.global_generators import GlobalGenerators
 from bandits.numerics.streams import Streams
-from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 from bandits.text.installing import import_of_extra
-from bandits.text.wording import shortened
 
 from .._base import BaseEnvironment
+from ._observations import FiniteStates, brief, observations_for
 from ._transition_table import TransitionTable
 
 __all__ = ["FromGymnasium"]
 
-_MOST_STATES = 100_000  # the context has a row for each
 _CHECKED_STEPS = 200  # of the test for unseeded randomness
 
 
 @register_environment("gymnasium", source="Gymnasium, Farama Foundation")
 class FromGymnasium(BaseEnvironment):
-    """Gymnasium environment with discrete states and actions, such as FrozenLake; needs the extra ``gymnasium``.
+    """Gymnasium environment with discrete actions, such as FrozenLake or CartPole; needs the extra ``gymnasium``.
 
     Args:
         id: Its registered name in Gymnasium, such as "FrozenLake-v1".
         options: Keyword arguments of its constructor, such as ``{"is_slippery": False}``.
         episode: Episode length H, in rounds. None: its time limit.
-        reward_range: Lowest and highest reward of a step. None: those of its transition table.
+        reward_range: Lowest and highest reward of a step. None: those of its transition table, or unbounded for
+            vector observations.
         use_table: Compute regret from its transition table, if it has one. False if the table is not the whole truth.
     """
 
@@ -67,12 +70,11 @@ class FromGymnasium(BaseEnvironment):
         self._new_copy = partial(_Copy, id, options or {})
         self._copies = [self._new_copy(seed) for seed in streams.instance.integers(0, 2**40).tolist()]
         first = self._copies[0].env
-        self._lowest, self._sizes = _grid(gymnasium.spaces, first.observation_space)
+        self._states = observations_for(gymnasium.spaces, first.observation_space, streams.size)
         if not isinstance(first.action_space, gymnasium.spaces.Discrete):
-            raise ValueError(f"needs a Discrete action space, got {_brief(first.action_space)}: discretise it")
+            raise ValueError(f"needs a Discrete action space, got {brief(first.action_space)}: discretise it")
         self._first_action = int(first.action_space.start)
         n_arms = int(first.action_space.n)
-        self._ended = math.prod(self._sizes)  # the extra state
         if episode is None:
             episode = gymnasium.spec(first.unwrapped.spec.id).max_episode_steps
         if episode is None:
@@ -80,9 +82,13 @@ class FromGymnasium(BaseEnvironment):
         self._episode = checks.at_least("episode", episode, 1)
 
         self._table = None
-        if (table := _table_of(gymnasium, [copy.env for copy in self._copies])) is not None:
-            self._table = TransitionTable(table, self._state_of, self._ended, self._first_action, n_arms)
-        self._range = _reward_range(reward_range, self._table)
+        self._range = None
+        if isinstance(self._states, FiniteStates):
+            self._shown = self._states.state
+            if (table := _table_of(gymnasium, [copy.env for copy in self._copies])) is not None:
+                self._table = TransitionTable(table, self._states.read, self._states.ended, self._first_action, n_arms)
+        if isinstance(self._states, FiniteStates) or reward_range is not None:  # tabular agents need bounds
+            self._range = _reward_range(reward_range, self._table)
         if not use_table:  # it may still have given the reward range
             self._table = None
         self.regret_unknown = self._table is None
@@ -92,47 +98,40 @@ class FromGymnasium(BaseEnvironment):
             self.best_action = self._best_action
 
         self._seeds = streams.context
-        self._state, self._next = np.zeros((2, streams.size), dtype=np.int64)
-        self._seen = np.zeros((self._ended + 1, streams.size))
+        self._next: list[Any] = [self._states.ended] * streams.size
         self.problem = Problem(
-            n_arms=n_arms,
-            reward_range=self._range,
-            context=Context(n_features=self._ended + 1, per_arm=False, feature_norm=1.0, feature_range=(0.0, 1.0)),
-            episode=self._episode,
+            n_arms=n_arms, reward_range=self._range, context=self._states.context, episode=self._episode
         )
 
     @staticmethod
     def resolve(given: Mapping[str, Any]) -> Mapping[str, Any]:
         """Refuse options that are no dictionary, and an id that imports a module: declarations run no code."""
         if not isinstance(options := given.get("options"), Mapping | None):
-            raise ValueError(f"options must be a dictionary, such as {{'is_slippery': False}}, got {_brief(options)}")
+            raise ValueError(f"options must be a dictionary, such as {{'is_slippery': False}}, got {brief(options)}")
         _check_id(given.get("id"))
         return given
 
     def observe(self, t: int) -> FloatArray:
-        """The state, as a one-hot vector."""
+        """The state, as a one-hot vector or a vector of observations."""
         if (t - 1) % self._episode == 0:
             seeds = self._seeds.integers(t, 2**40).tolist()
-            self._next[:] = [self._state_of(copy.reset(s)) for copy, s in zip(self._copies, seeds, strict=True)]
-        lane = np.arange(self._state.size)
-        self._seen[self._state, lane] = 0.0
-        self._state[:] = self._next
-        self._seen[self._state, lane] = 1.0
-        return self._seen
+            self._next = [self._states.read(copy.reset(s)) for copy, s in zip(self._copies, seeds, strict=True)]
+        return self._states.show(self._next)
 
     def step(self, t: int, action: IntArray) -> Feedback:
         reward = np.zeros(action.size)
-        for b in np.flatnonzero(self._next != self._ended).tolist():
-            state = int(self._next[b])
+        for b, state in enumerate(self._next):
+            if state == self._states.ended:
+                continue
             arm = int(action[b])
             observation, paid, is_over = self._copies[b].step(arm + self._first_action)
-            following = self._ended if is_over else self._state_of(observation)
+            following = self._states.ended if is_over else self._states.read(observation)
             self._check(state, arm, following, float(paid))
             self._next[b] = following
             reward[b] = paid
         if self._table is None:
             return Feedback(reward, np.full(action.size, np.nan))
-        return Feedback(reward, self._gaps[(t - 1) % self._episode, self._state, action])
+        return Feedback(reward, self._gaps[(t - 1) % self._episode, self._shown, action])
 
     def remarks(self, agent: Any) -> list[str]:
         """Warn if two copies with the same seeds play differently: the environment has randomness of its own."""
@@ -143,21 +142,21 @@ class FromGymnasium(BaseEnvironment):
             "super().reset(seed=seed) in its reset, and draw from self.np_random"
         ]
 
-    def _trial_run(self) -> list[tuple[int, float]]:
+    def _trial_run(self) -> list[tuple[Any, float]]:
         """Return the states and rewards of a new copy that plays each action in turn."""
         copy = self._new_copy(0)
         outcomes = []
         is_over = True
         for t in range(_CHECKED_STEPS):
             if is_over or t % self._episode == 0:
-                outcomes.append((self._state_of(copy.reset(t)), 0.0))
+                outcomes.append((self._states.read(copy.reset(t)), 0.0))
             observation, paid, is_over = copy.step(t % self.problem.n_arms + self._first_action)
-            outcomes.append((self._ended if is_over else self._state_of(observation), float(paid)))
+            outcomes.append((self._states.ended if is_over else self._states.read(observation), float(paid)))
         return outcomes
 
-    def _check(self, state: int, arm: int, following: int, reward: float) -> None:
+    def _check(self, state: Any, arm: int, following: Any, reward: float) -> None:
         """Refuse a step that contradicts what regret, or an agent, relies on."""
-        if not self._range[0] <= reward <= self._range[1]:
+        if self._range is not None and not self._range[0] <= reward <= self._range[1]:
             raise PlayError(f"the reward {reward:g} lies outside {list(self._range)}: pass a wider reward_range")
         if self._table is not None and not self._table.allows(state, arm, following, reward):
             raise PlayError(
@@ -166,18 +165,8 @@ class FromGymnasium(BaseEnvironment):
             )
 
     def _best_action(self, t: int) -> IntArray:
-        best: IntArray = self._gaps[(t - 1) % self._episode, self._state].argmin(axis=1)
+        best: IntArray = self._gaps[(t - 1) % self._episode, self._shown].argmin(axis=1)
         return best
-
-    def _state_of(self, observation: Any) -> int:
-        """Number of an observation, from 0; its last coordinate varies fastest."""
-        coordinates = [observation] if isinstance(observation, int) else np.ravel(observation).tolist()
-        state = 0
-        for value, lowest, size in zip(coordinates, self._lowest, self._sizes, strict=True):
-            if not 0 <= value - lowest < size:
-                raise PlayError(f"the observation {_brief(observation)} lies outside the observation space")
-            state = state * size + int(value) - lowest
-        return state
 
 
 class _Copy:
@@ -229,25 +218,6 @@ def _make(name: str, options: Mapping[str, Any]) -> Any:
         raise ValueError(" ".join(str(error).split())) from None
 
 
-def _grid(spaces: Any, space: Any) -> tuple[list[int], list[int]]:
-    """The lowest value of each coordinate of an observation, and its number of values."""
-    parts = space.spaces if isinstance(space, spaces.Tuple) else [space]
-    if isinstance(space, spaces.MultiDiscrete):
-        lowest = space.start.ravel().tolist()
-        sizes = space.nvec.ravel().tolist()
-    elif all(isinstance(part, spaces.Discrete) for part in parts):
-        lowest = [int(part.start) for part in parts]
-        sizes = [int(part.n) for part in parts]
-    else:
-        raise ValueError(
-            f"needs a Discrete or MultiDiscrete observation space, or a Tuple of Discrete, got {_brief(space)}: "
-            "register a version with a wrapper that discretises it"
-        )
-    if math.prod(sizes) > _MOST_STATES:
-        raise ValueError(f"has {math.prod(sizes):,} states, but at most {_MOST_STATES:,} fit: use a coarser space")
-    return lowest, sizes
-
-
 def _table_of(gymnasium: Any, copies: Sequence[Any]) -> Any:
     """The transition table ``P[state][action]``, if there is one and no wrapper that could change its meaning."""
     first = copies[0].env if isinstance(copies[0], gymnasium.wrappers.OrderEnforcing) else copies[0]
@@ -266,10 +236,6 @@ def _reward_range(given: Sequence[float] | None, table: TransitionTable | None) 
             raise ValueError("has no transition table to show the rewards of a step: pass reward_range=[low, high]")
         given = table.reward_range
     elif len(given) != 2 or not -math.inf < given[0] <= given[1] < math.inf:
-        raise ValueError(f"reward_range must be two finite numbers [low, high], got {_brief(list(given))}")
+        raise ValueError(f"reward_range must be two finite numbers [low, high], got {brief(list(given))}")
     low, high = min(given[0], 0.0), max(given[1], 0.0)
     return (low, high) if low < high else (0.0, 1.0)
-
-
-def _brief(value: Any) -> str:
-    return shortened(" ".join(repr(value).split()), 60)

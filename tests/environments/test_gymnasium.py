@@ -8,7 +8,7 @@ import sys
 import numpy as np
 import pytest
 
-from bandits import Streams, agent, environment, simulate
+from bandits import Streams, agent, environment, simulate, to_gymnasium
 from bandits.errors import PlayError, UsageError
 
 gymnasium = pytest.importorskip("gymnasium")
@@ -28,6 +28,33 @@ def register(monkeypatch):
         return spec.id
 
     return as_mine
+
+
+def test_cart_pole_shows_its_observations_as_they_are_and_then_that_it_has_ended():
+    ours = environment("gymnasium", id="CartPole-v1", episode=20).build(Streams(4, 2))
+    theirs = gymnasium.make("CartPole-v1")
+    for first in (1, 21):
+        observation, _ = theirs.reset(seed=int(Streams(4, 2).context.integers(first, 2**40)[1]))
+        has_fallen = False
+        for t in range(first, first + 20):
+            assert ours.observe(t)[:, 1].tolist() == ([0, 0, 0, 0, 1] if has_fallen else [*observation, 0])
+            assert ours.step(t, np.array([t % 2, 1])).reward[1] == (not has_fallen)
+            if not has_fallen:
+                observation, _, has_fallen, _, _ = theirs.step(1)
+        assert has_fallen
+
+
+@pytest.mark.parametrize("player", ["psrl", "q_learning"])
+def test_tabular_agents_decline_vectors_of_observations(player):
+    with pytest.raises(UsageError, match="needs finitely many states, got vectors of observations: use dqn"):
+        means(environment("gymnasium", id="CartPole-v1"), player, 5)
+
+
+def test_vectors_of_observations_are_exported_as_vectors():
+    env = to_gymnasium(environment("gymnasium", id="CartPole-v1"))
+    observation, _ = env.reset(seed=0)
+    assert observation.shape == (5,)
+    assert observation in env.observation_space
 
 
 def test_an_episode_is_that_of_gymnasium_by_hand_and_then_stays_in_the_last_state():
@@ -115,7 +142,7 @@ def test_a_table_that_is_not_the_truth_gives_no_regret(register):
     [
         ({"id": "FrozenLak-v1"}, "Did you mean.*FrozenLake"),
         ({"id": "os:Lake-v1"}, "must not name a module"),
-        ({"id": "CartPole-v1"}, "needs a Discrete or MultiDiscrete observation space.*got Box"),
+        ({"id": "Pendulum-v1"}, "needs a Discrete action space, got Box"),
         ({"id": "CliffWalking-v1"}, "no time limit.*episode="),
         ({"id": "Blackjack-v1", "episode": 5}, r"pass reward_range=\[low, high\]"),
         ({"id": "Blackjack-v1", "episode": 5, "reward_range": [0, 1]}, "reward -1 lies outside"),

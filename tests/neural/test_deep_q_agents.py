@@ -193,3 +193,48 @@ def test_the_experiment_draws_its_figure_and_resumes_to_the_bit(bandits, tmp_pat
     assert bandits("run", "deep_exploration", *options, "--out", halves).code == 0
     assert bandits("resume", halves, "--replications", 4, *options[1:]).code == 0
     assert load(halves).to_pandas().equals(load(whole).to_pandas())
+
+
+def test_on_cart_pole_a_replication_is_a_plain_dqn_that_skips_the_rounds_after_the_fall():
+    pytest.importorskip("gymnasium")
+    world = environment("gymnasium", id="CartPole-v1", episode=25).build(Streams(3, 2))
+    it = DQN(world.problem, Streams(3, 2), train_every=1, target_every=3, lr=0.001, epsilon=0.5, **SMALL)
+    net = it.online[1, 0]
+    target = it.online[1, 0]
+    adam = torch.optim.Adam(net.parameters(), lr=0.001)
+    memory = []
+    last = None
+    for t in range(1, 51):
+        context = world.observe(t)
+        action = it.act(t, context)
+        it.update(t, action, world.step(t, action))
+        state = torch.tensor(context[:4, 1]).float()
+        has_fallen = bool(context[4, 1])
+        if last is not None:
+            memory.append((*last, state, torch.tensor(not has_fallen and t != 26)))
+            chosen = it.noise(t, "replay").integers(len(memory), 4)[1].tolist()
+            states, steps, actions, next_states, goes_on = map(
+                torch.stack, zip(*(memory[i] for i in chosen), strict=True)
+            )
+            values = 1 + 0.99 * goes_on * target(next_states, (steps + 1) / 25)[..., 0].amax(1).detach()
+            adam.zero_grad()
+            (net(states, steps / 25)[range(4), actions, 0] - values).square().mean().backward()
+            adam.step()
+            if (len(memory) + 1) % 3 == 0:
+                target.load_state_dict(net.state_dict())
+        last = None if has_fallen else (state, torch.tensor((t - 1) % 25), torch.tensor(action[1]))
+    assert it.memory.count[0] != it.memory.count[1] == len(memory) < 45
+    torch.testing.assert_close(it.online[1, 0].state_dict(), net.state_dict(), atol=1e-4, rtol=1e-4)
+    torch.testing.assert_close(it.target[1, 0].state_dict(), target.state_dict(), atol=1e-4, rtol=1e-4)
+
+
+def test_the_ensembles_play_cart_pole_and_the_log_has_rewards_but_no_regret():
+    pytest.importorskip("gymnasium")
+    pole = environment("gymnasium", id="CartPole-v1", episode=20)
+    agents = [
+        agent("bootstrapped_dqn", members=2, **SMALL),
+        agent("projection_ensemble", return_range=[0, 20], **SMALL),
+    ]
+    rows = simulate(pole, agents, horizon=20, replications=2, checkpoints=[20]).to_pandas()
+    assert rows["reward"].between(8, 20).tolist() == [True] * 4
+    assert "regret" not in rows
