@@ -337,6 +337,8 @@ class Streams:
         seed: Experiment seed, 0 <= seed < 2^64.
         size: Number of replications B in the batch.
         first: Number of the first replication.
+        used: Number of replications whose results are kept; by default all. The others only fill the batch, so an
+            agent may save the work of learning in them, and play any available arm there.
 
     Example:
         >>> from bandits import Streams
@@ -356,14 +358,17 @@ class Streams:
     ties: Stream
     delay: Stream
 
-    def __init__(self, seed: int = 0, size: int = 1, first: int = 0) -> None:
+    def __init__(self, seed: int = 0, size: int = 1, first: int = 0, used: int | None = None) -> None:
         if not 0 <= seed < 2**64:
             raise BadParameter(f"seed must lie in [0, 2^64), got {seed}")
         if size < 1 or first < 0 or first + size > 2**32:
             raise BadParameter(f"replications {first}..{first + size - 1} must be a non-empty range within [0, 2^32)")
+        if used is not None and not 1 <= used <= size:
+            raise BadParameter(f"used must be from 1 to size={size}, got {used}")
         self.seed = seed
         self.size = size
         self.first = first
+        self.used = used or size
         for name, number in STREAM_NUMBERS.items():
             setattr(self, name, Stream(seed, first, number, size))
 

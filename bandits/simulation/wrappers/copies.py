@@ -83,7 +83,7 @@ class Copies:
         self._feedback = Feedback(empty(lanes), np.full(lanes, np.nan))
         alone = self._problem_of_one()
         seed = (streams.seed + (1 + family) * _SEED_STEP) % 2**64
-        own = Streams(seed, lanes, n * streams.first)
+        own = Streams(seed, lanes, n * streams.first, used=n * streams.used)
         self.agent = build(alone, own)
         own.agent.earliest = own.ties.earliest = 1
         self._pending = self.agent.played if supports(self.agent, SupportsPendingPlays) else None
