@@ -12,7 +12,7 @@ of which only the diagonal is kept. With the features u of the weights, and the 
     S = noise + sum v u^2        m += v u e / S        v -= (v u)^2 / S
 
 The noise is unknown, and so is whether the context moves all arms alike. Four such models therefore run side by side,
-and are stacked with weights s (`_stack.py`). The agent plays the arm with the largest
+and are stacked with weights s (`_stacked/stack.py`). The agent plays the arm with the largest
 
     sum over models of  s (mean + 2 sqrt(unit * sum v u^2)),        unit = mean of e^2 / S so far,
 
@@ -38,7 +38,7 @@ References:
 from __future__ import annotations
 
 import math
-from typing import Any
+from typing import Any, NamedTuple, cast
 
 import numpy as np
 
@@ -50,10 +50,28 @@ from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._requirements import known_context
-from ._hashed.model import LEVEL_VARIANCE, TALLY_ROWS, learn, rows_needed, score_arms, scratch_for
-from ._hashed.weights import N_MODELS, HashedWeights, Keys, Table
+from ._hashed.model import (
+    LEVEL_VARIANCE,
+    TALLY_ROWS,
+    Models,
+    Setting,
+    learn,
+    rows_needed,
+    score_arms,
+    scratch_for,
+    write_lengths,
+    write_means,
+)
+from ._hashed.weights import N_MODELS, HashedWeights, Table
 
 __all__ = ["HashedUCB"]
+
+
+class Ranking(NamedTuple):
+    """The two arms with the largest bounds in each lane, each (B,)."""
+
+    leader: IntArray
+    runner_up: IntArray
 
 
 @kernel
@@ -108,44 +126,50 @@ def best_two(scores: FloatArray, first: int) -> tuple[int, int]:
 
 @kernel
 def choose(
-    context: Entries, per_arm: bool, pooled: bool, absent: BoolArray, keys: Keys, table: Table, mask: int,
-    stack: FloatArray, unit: FloatArray, epsilon: float, uniform: FloatArray, probabilities: FloatArray,
-    leader: IntArray, runner_up: IntArray, action: IntArray,
+    context: Entries, setting: Setting, absent: BoolArray, table: Table, models: Models, uniform: FloatArray,
+    probabilities: FloatArray, ranking: Ranking, action: IntArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Score the arms and draw one in each lane. If arms are ``pooled``, those without entries are absent."""
-    scores = np.empty(len(probabilities))
-    lengths = np.empty(len(probabilities))
-    scratch = scratch_for(context, scores.size)
+    """Score the arms and draw one in each lane. Lanes beyond those of the table draw uniformly."""
+    scores = np.empty(setting.n_arms)
+    lengths = np.empty(setting.n_arms)
+    scratch = scratch_for(context, setting.n_arms)
     for b in range(action.size):
-        score_arms(context, b, per_arm, keys, table, mask, stack, unit, scratch, lengths, scores)
-        leader[b], runner_up[b] = best_two(scores, int(uniform[b] * scores.size))
+        write_lengths(context, b, setting.per_arm, lengths)
+        if b < len(table.slots):
+            score_arms(context, b, setting, table, models, scratch, lengths, scores)
+        else:
+            scores[:] = 0.0
+        ranking.leader[b], ranking.runner_up[b] = best_two(scores, int(uniform[b] * scores.size))
         for a in range(scores.size):
-            if absent[a, min(b, absent.shape[1] - 1)] or (pooled and lengths[a] == 0.0):
+            if absent[a, min(b, absent.shape[1] - 1)] or (setting.pooled and lengths[a] == 0.0):
                 scores[a] = -np.inf
-        action[b] = draw(scores, epsilon, uniform[b], probabilities, b)
+        action[b] = draw(scores, setting.epsilon, uniform[b], probabilities, b)
 
 
 @kernel
 def learn_where(
-    seen: BoolArray, context: Entries, per_arm: bool, leader: IntArray, runner_up: IntArray, n_arms: int,
-    action: IntArray, reward: FloatArray, keys: Keys, table: Table, n_filled: IntArray, mask: int,
-    tally: FloatArray, level: FloatArray, unit: FloatArray, products: FloatArray, stack: FloatArray,
+    seen: BoolArray, context: Entries, setting: Setting, ranking: Ranking, action: IntArray, reward: FloatArray,
+    table: Table, models: Models,
 ) -> int:  # fmt: skip  # arguments in rows that belong together
     """Learn in the lanes that are ``seen``, and return 0; or, if the table is too small, return the rows it needs."""
+    n_lanes, n_rows = table.slots.shape
     needed = 0
-    for b in range(seen.size):
+    for b in range(n_lanes):
         if seen[b]:
-            needed = max(needed, 2 * (n_filled[b] + rows_needed(context, b, action[b])))
-    if min(needed, mask + 1) > len(keys):
+            needed = max(needed, 2 * (table.n_filled[b] + rows_needed(context, b, action[b])))
+    if min(needed, table.mask + 1) > n_rows:
         return needed
     scratch = scratch_for(context, 1)
-    for b in range(seen.size):
-        if seen[b]:
-            rival = runner_up[b] if action[b] == leader[b] else leader[b]
-            learn(
-                context, b, per_arm, action[b], -1 if per_arm else rival, n_arms, reward[b],
-                keys, table, n_filled, mask, tally, level, unit, products, stack, scratch,
-            )  # fmt: skip  # arguments in rows that belong together
+    for b in range(n_lanes):
+        if not seen[b]:
+            continue
+        if setting.per_arm:
+            rival = -1
+        elif action[b] == ranking.leader[b]:
+            rival = ranking.runner_up[b]
+        else:
+            rival = ranking.leader[b]
+        learn(context, b, setting, action[b], rival, reward[b], table, models, scratch)
     return 0
 
 
@@ -164,7 +188,7 @@ class HashedUCB:
 
     Attributes:
         weights: The shared and crossed weights.
-        tally: The number of rewards, the first one, and their means: see `_hashed_model.py`.
+        tally: The number of rewards, the first one, and their means: see `_hashed/model.py`.
         level: Mean and variance of each model's level, (2, models, B).
         unit: The factor of each model's variances, (models, B); 0 while all rewards were equal.
         products, stack: Mean products of the models' errors, (models, models, B), and their weights, (models, B).
@@ -178,10 +202,10 @@ class HashedUCB:
 
     def __init__(self, problem: Problem, streams: Streams, *, bits: int = 22, epsilon: float = 0.0) -> None:
         checks.whole("bits", bits, 4, 30)
-        self._epsilon = float(checks.within("epsilon", epsilon, "[0, 1]"))
+        epsilon = float(checks.within("epsilon", epsilon, "[0, 1]"))
         context = known_context(problem)
         size = streams.size
-        self.weights = HashedWeights(bits, size)
+        self.weights = HashedWeights(bits, streams.used)
         self.tally = np.zeros((TALLY_ROWS, size))
         self.level = np.zeros((2, N_MODELS, size))
         self.level[1] = LEVEL_VARIANCE
@@ -190,9 +214,12 @@ class HashedUCB:
         self.stack = np.full((N_MODELS, size), 1.0 / N_MODELS)
         self._problem = problem
         self._stream = streams.agent
-        self._mask = 2**bits - 1
-        self._per_arm = context.per_arm
-        self._pooled = context.per_arm and context.sparse
+        self._setting = Setting(
+            n_arms=int(problem.n_arms),
+            per_arm=bool(context.per_arm),
+            pooled=bool(context.per_arm and context.sparse),
+            epsilon=epsilon,
+        )
         self._context = np.zeros((0, size), ENTRY)
         self._nobody_absent = np.zeros((problem.n_arms, 1), np.bool_)
         self._all_lanes = np.ones(size, np.bool_)
@@ -207,31 +234,38 @@ class HashedUCB:
         return 2**20
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        self._context = context if context.dtype.names else self._as_sparse(context)
+        self._context = self._as_sparse(context)
         absent = self._nobody_absent if self._problem.absent is None else self._problem.absent(t)
-        weights = self.weights
         choose(
-            self._context, self._per_arm, self._pooled, absent, weights.keys, weights.table, self._mask,
-            self.stack, self.unit, self._epsilon, self._stream.uniform(t), self._probabilities,
-            self._leader, self._runner_up, self._action,
-        )  # fmt: skip  # arguments in rows that belong together
+            self._context, self._setting, absent, self.weights.table(), self._models(), self._stream.uniform(t),
+            self._probabilities, Ranking(self._leader, self._runner_up), self._action,
+        )  # fmt: skip  # as in the kernel
         return self._action
 
-    def _as_sparse(self, dense: FloatArray) -> Entries:
-        size = dense.shape[-1]
-        context = np.zeros((math.prod(dense.shape[:-1]), size), ENTRY)
-        list_nonzeros(dense.reshape(len(dense), -1, size), self._per_arm, context)
-        return context
+    def estimate_rewards(self, context: Any) -> FloatArray:
+        """Return the stack's mean reward of every arm, (K, B)."""
+        means = np.full(self._probabilities.shape, np.nan)
+        write_means(self._as_sparse(context), self._setting, self.weights.table(), self._models(), means)
+        return means
+
+    def _models(self) -> Models:
+        return Models(tally=self.tally, level=self.level, unit=self.unit, products=self.products, stack=self.stack)
+
+    def _as_sparse(self, context: Any) -> Entries:
+        if context.dtype.names:
+            return cast(Entries, context)
+        size = context.shape[-1]
+        entries = np.zeros((math.prod(context.shape[:-1]), size), ENTRY)
+        list_nonzeros(context.reshape(len(context), -1, size), self._setting.per_arm, entries)
+        return entries
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         self.update_some(t, action, feedback, self._all_lanes)
 
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         """Learn where ``seen`` (B,) is true."""
-        weights = self.weights
+        ranking = Ranking(self._leader, self._runner_up)
         while needed := learn_where(
-            seen, self._context, self._per_arm, self._leader, self._runner_up, self._problem.n_arms,
-            action, feedback.reward, weights.keys, weights.table, weights.n_filled, self._mask,
-            self.tally, self.level, self.unit, self.products, self.stack,
-        ):  # fmt: skip  # arguments in rows that belong together
-            weights.grow(needed)
+            seen, self._context, self._setting, ranking, action, feedback.reward, self.weights.table(), self._models()
+        ):
+            self.weights.grow(needed)

@@ -1,10 +1,10 @@
 """Stacked UCB: non-linear contextual bandits without hyperparameters, by optimism over a stack of four regressions.
 
-Four experts predict the mean reward of every arm, and learn from each reward at once:
+Four experts predict the mean reward of every arm, and learn from each reward at once (see `_stacked/`):
 
     linear     the ridge regressions of `linucb_auto`
-    process    a sparse Gaussian process on the ranks of the features, weighted by the forests (`_sparse_process.py`)
-    forest     extremely randomised trees, whose splits the arms share (`_forest.py`)
+    process    a sparse Gaussian process on the ranks of the features, weighted by the forests (`sparse_process.py`)
+    forest     extremely randomised trees, whose splits the arms share (`forest.py`)
     rivals     deeper trees, for which a reward above the mean also counts as a low one of all other arms
 
 Each predicts a reward before it learns it. The stack s is their convex mixture with the least recent squared error [1].
@@ -30,16 +30,18 @@ References:
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.arrays import empty, full, zeros
 from bandits.numerics.kernels import HUGE, exp, inner_products, kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._estimates import where_observed
 from .._policy import leave_out
 from ._linear import features_of_arms
 from ._regression.packed import take
@@ -47,13 +49,22 @@ from ._stacked.experts import Experts
 from ._stacked.forest import MOST_NODES, TREES
 from ._stacked.sparse_process import LANDMARKS
 from ._stacked.stack import mean_squared_error, restack
-from .linear_auto import LinUCBAuto, lacks_rewards
+from .linear_auto import LinUCBAuto, Rule, lacks_rewards
 
 __all__ = ["StackedUCB"]
 
 N_EXPERTS = 4
 LEAST_LOG_ODDS = -4.0  # bounds on L let it change sides soon after the evidence has
 MOST_LOG_ODDS = 20.0
+
+
+class Counts(NamedTuple):
+    """The statistics by which `lacks_rewards` judges an arm."""
+
+    pulls: FloatArray
+    count: FloatArray
+    n_varying: FloatArray
+    squares: FloatArray
 
 
 @kernel
@@ -90,23 +101,44 @@ def weigh(
 
 @kernel
 def explore(
-    drawn: IntArray, scores: FloatArray, q: FloatArray, pulls: FloatArray, count: FloatArray, n_varying: FloatArray,
-    squares: FloatArray, fewest: float, most: float, action: IntArray, probabilities: FloatArray,
+    drawn: IntArray, scores: FloatArray, q: FloatArray, counts: Counts, rule: Rule,
+    action: IntArray, probabilities: FloatArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Replace the best arm ``action`` (B,) by the drawn one if that lacks rewards; write the probabilities (K, B)."""
+    pulls, count, n_varying, squares = counts
     n_arms = len(scores)
     for b in range(action.size):
         best = action[b]
         for a in range(n_arms):
             probabilities[a, b] = 0.0
         for a in range(n_arms):
-            lacks = lacks_rewards(q[a, b], pulls, a, b, count[b], n_varying[b], squares[b], fewest, most)
+            lacks = lacks_rewards(q[a, b], pulls, a, b, count[b], n_varying[b], squares[b], rule.fewest, rule.most)
             played = a if lacks and scores[a, b] > -HUGE else best
             probabilities[played, b] += 1.0
             if a == drawn[b]:
                 action[b] = played
         for a in range(n_arms):
             probabilities[a, b] /= n_arms
+
+
+@kernel
+def mix_in_uniform(
+    epsilon: float, uniform: FloatArray, scores: FloatArray, action: IntArray, probabilities: FloatArray
+) -> None:
+    """With probability epsilon, replace ``action`` (B,) by any available arm; add that to the probabilities (K, B)."""
+    for b in range(action.size):
+        n_available = 0
+        for a in range(len(scores)):
+            n_available += scores[a, b] > -HUGE
+        floor = epsilon / n_available
+        rest = uniform[b]
+        for a in range(len(scores)):
+            probabilities[a, b] *= 1.0 - epsilon
+            if scores[a, b] > -HUGE:
+                probabilities[a, b] += floor
+                if 0.0 <= rest < floor:
+                    action[b] = a
+                rest -= floor
 
 
 @register_agent("stacked_ucb", source="this project; after Breiman (1996) and Li et al. (2010)")
@@ -117,22 +149,29 @@ class StackedUCB(LinUCBAuto):
     the rewards say otherwise. The non-linear experts are refitted to the latest 20,000 rewards, so memory and the mean
     time of a round are bounded. Its rule is this project's own, and has no regret bound.
 
+    Args:
+        epsilon: Probability of a uniform choice. Above 0, each of K available arms has a propensity of at least
+            epsilon / K, so that the log can evaluate other policies.
+
     Attributes:
-        experts: The non-linear experts of each replication.
+        experts: The non-linear experts of each replication whose results are kept.
         stack: s, the weights of the linear expert, the process, the forest and the rivals, (4, B).
         log_odds: L, the evidence that the stack predicts better than the linear expert, (B,).
         products, scored: The mean products of the experts' errors, (4, 4, B), and the number of these errors, (B,).
     """
 
     drawn_from = "_probabilities"
+    later_parameters = ("epsilon",)
     bulk = ()
+    asked_in_place = True  # by a policy: `act` changes only scratch, and the experts are too large to copy
 
-    def __init__(self, problem: Problem, streams: Streams) -> None:
+    def __init__(self, problem: Problem, streams: Streams, *, epsilon: float = 0.0) -> None:
         super().__init__(problem, streams)
+        self._epsilon = float(checks.within("epsilon", epsilon, "[0, 1]"))
         size = streams.size
         n_models = len(self.pulls)
         d = len(self._x)
-        self.experts = [Experts(self.n_arms, n_models, d) for _ in range(size)]
+        self.experts = [Experts(self.n_arms, n_models, d) for _ in range(streams.used)]
         self.stack = full((N_EXPERTS, size), 1.0 / N_EXPERTS)
         self.log_odds = full(size, LEAST_LOG_ODDS)
         self.products = zeros((N_EXPERTS, N_EXPERTS, size))
@@ -157,14 +196,32 @@ class StackedUCB(LinUCBAuto):
     def score(self, t: int, u: FloatArray, out: FloatArray) -> None:
         """Write the score of every arm; of an arm that cannot win, without the deviation of the process."""
         super().score(t, u, out)
-        x = np.ascontiguousarray(self._x.T)
-        fitted = [(b, experts) for b, experts in enumerate(self.experts) if experts.is_fitted]
-        for b, experts in fitted:
-            experts.predict(x[b], self._means[b])
-        mix(self.stack, self.log_odds, self._means, out, self._rest)
+        self._mix_experts(self._x, out)
         leave_out(self._problem, t, out)
-        for b, experts in fitted:
-            experts.process.add_deviations(self._rest[b], out[:, b])
+        for b, experts in enumerate(self.experts):
+            if experts.is_fitted:
+                experts.process.add_deviations(self._rest[b], out[:, b])
+
+    def _mix_experts(self, x: FloatArray, linear: FloatArray) -> None:
+        """Mix the other experts' means at the features x into the linear expert's numbers, (K, B)."""
+        by_lane = np.ascontiguousarray(x.T)
+        for b, experts in enumerate(self.experts):
+            if experts.is_fitted:
+                experts.predict(by_lane[b], self._means[b])
+        mix(self.stack, self.log_odds, self._means, linear, self._rest)
+
+    def estimate_rewards(self, context: Any) -> FloatArray:
+        """Return the stack's mean reward of every arm, (K, B)."""
+        x = features_of_arms(context)
+        self.scales.encode(x, self._u)
+        means = np.empty(self._scores.shape)
+        inner_products(self._u, self.models.theta, means)
+        stacked = means.copy()
+        self._mix_experts(x, stacked)
+        for b, experts in enumerate(self.experts):
+            if experts.is_fitted:
+                means[:, b] = stacked[:, b]
+        return where_observed(means + self.first, self.scales.count)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         self._x = features_of_arms(context)
@@ -173,10 +230,13 @@ class StackedUCB(LinUCBAuto):
         action = self.largest_number(t, self._scores)
         if len(self.pulls) == 1:  # `score` has widened the leverages
             self.models.squares(self._u, self._squares)
-        explore(
-            self._stream.integers(t, self.n_arms), self._scores, self._squares, self.pulls, self.scales.count,
-            self.scales.n_varying, self.squares, self.rule.fewest, self.rule.most, action, self._probabilities,
-        )  # fmt: skip  # as in the kernel
+        counts = Counts(
+            pulls=self.pulls, count=self.scales.count, n_varying=self.scales.n_varying, squares=self.squares
+        )
+        drawn = self._stream.integers(t, self.n_arms)
+        explore(drawn, self._scores, self._squares, counts, self.rule, action, self._probabilities)
+        if self._epsilon:
+            mix_in_uniform(self._epsilon, self._stream.uniform(t), self._scores, action, self._probabilities)
         return action
 
     def _learn(self, t: int, action: IntArray, reward: FloatArray, weight: FloatArray) -> None:
@@ -188,7 +248,7 @@ class StackedUCB(LinUCBAuto):
         models = (action % len(self.pulls)).tolist()
         rewards = self._reward.tolist()  # less the first one, as the linear expert has them
         spans = (self.high - self.low).tolist()
-        for b in np.flatnonzero(weight).tolist():
+        for b in np.flatnonzero(weight[: len(self.experts)]).tolist():
             experts = self.experts[b]
             error = 0.0
             if experts.is_fitted:

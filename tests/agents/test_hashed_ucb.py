@@ -13,6 +13,7 @@ from scipy import sparse
 from bandits import Context, Feedback, Policy, Problem, Streams, agent, environment
 from bandits.agents.contextual._stacked.stack import restack
 from bandits.agents.contextual.hashed_ucb import HashedUCB
+from bandits.applications.serving import file
 from bandits.numerics.sparse_rows import SparseRows
 from bandits.simulation.delays.queues import _bits, _value
 
@@ -154,7 +155,7 @@ def test_a_full_table_shares_weights_and_grows_no_more():
     for t in range(1, 1001):
         action = player.act(t, env.observe(t))
         player.update(t, action, env.step(t, action))
-    assert len(player.weights.keys) == 2048
+    assert player.weights.slots.shape == (2, 2048)
     assert (player.weights.n_filled > 1024).all()
 
 
@@ -166,3 +167,27 @@ def test_epsilon_gives_every_available_arm_a_propensity():
     assert policy.probabilities([1.0, 0.0], absent=[0]) == pytest.approx([0.0, 0.1, 0.8, 0.1])
     arms = policy.act_many(np.tile([1.0, 0.0], (400, 1)), absent=[0]).arm
     assert np.bincount(arms) / 400 == pytest.approx([0.0, 0.1, 0.8, 0.1], abs=0.06)
+
+
+def test_a_spare_replication_has_no_table_and_plays_its_own_available_arms():
+    absent = np.array([[False, True], [True, False]])
+    problem = Problem(n_arms=2, context=Context(n_features=1, per_arm=False), absent=lambda t: absent)
+    player = HashedUCB(problem, Streams(0, 2, used=1))
+    for t in range(1, 6):
+        action = player.act(t, np.ones((1, 2)))
+        assert action.tolist() == [0, 1]
+        player.update(t, action, Feedback(np.full(2, float(t)), np.zeros(2)))
+    assert len(player.weights.slots) == 1
+
+
+def test_a_policy_with_the_table_layout_of_0_4_0_is_loaded(tmp_path):
+    x, y = topics(60)
+    policy = Policy(agent("hashed_ucb"), environment("classification", data=(x, y)))
+    policy.learn(x, np.arange(60) % 3, np.arange(60) % 3 == y)
+    policy.save(tmp_path / "policy.npz")
+    facts, arrays = file.read(tmp_path / "policy.npz")
+    for former, name in (("keys", "slots"), ("table", "values")):
+        arrays[f"agent/weights/{former}"] = arrays.pop(f"agent/weights/{name}").swapaxes(0, 1).repeat(2, axis=1)
+    arrays["agent/weights/n_filled"] = arrays["agent/weights/n_filled"].repeat(2)
+    file.write(tmp_path / "policy.npz", facts, arrays)
+    assert np.array_equal(Policy.load(tmp_path / "policy.npz").estimates_many(x), policy.estimates_many(x))

@@ -143,3 +143,20 @@ def test_a_policy_that_has_learnt_refuses_more_arms():
     policy.learn([[0.5]], [0], [1.0])
     with pytest.raises(UnsupportedProblem, match=r"cannot add arms.*Train a new policy"):
         policy.with_arms(3)
+
+
+def test_epsilon_is_a_floor_for_the_propensities_of_available_arms():
+    policy = Policy(agent("stacked_ucb", epsilon=0.3), Problem(n_arms=4, context=Context(n_features=2, per_arm=False)))
+    requests = np.tile([1.0, 0.0], (400, 1))
+    policy.learn(requests[:40], np.arange(40) % 4, np.arange(40) % 4 == 2)
+    assert policy.probabilities(requests[0], absent=[0]) == pytest.approx([0.0, 0.1, 0.8, 0.1])
+    arms = policy.act_many(requests, absent=[0]).arm
+    assert np.bincount(arms) / 400 == pytest.approx([0.0, 0.1, 0.8, 0.1], abs=0.06)
+
+
+def test_a_policy_has_the_experts_of_one_replication_and_copies_none_for_a_request(monkeypatch):
+    policy = Policy(agent("stacked_ucb"), Problem(n_arms=2, context=Context(n_features=3, per_arm=False)))
+    assert len(policy._agent.experts) == 1
+    monkeypatch.setattr(policy, "_new_agent", None)
+    assert policy.probabilities([0.0, 0.0, 0.0]).tolist() == [0.5, 0.5]
+    assert policy.act([0.0, 0.0, 0.0], absent=[0]).arm == 1

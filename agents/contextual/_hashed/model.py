@@ -11,14 +11,25 @@ from typing import NamedTuple
 
 import numpy as np
 
-from bandits.numerics.kernels import inline, kernel, lean_kernel
+from bandits.numerics.kernels import inline, kernel, lean_kernel, unsigned
 from bandits.numerics.sparse_rows import SHARED, Entries
 from bandits.protocol import FloatArray, IntArray
 
 from .._stacked.stack import restack
-from .weights import N_MODELS, Keys, Table, claim_row, find_row, scatter
+from .weights import N_MODELS, Table, claim_row, find_row, scatter
 
-__all__ = ["LEVEL_VARIANCE", "TALLY_ROWS", "learn", "rows_needed", "score_arms", "scratch_for"]
+__all__ = [
+    "LEVEL_VARIANCE",
+    "TALLY_ROWS",
+    "Models",
+    "Setting",
+    "learn",
+    "rows_needed",
+    "score_arms",
+    "scratch_for",
+    "write_lengths",
+    "write_means",
+]
 
 # Prior variances, as multiples of that of a crossed weight.
 NOISE_VARIANCES = (0.3, 0.1, 3.0, 30.0)  # of each model; the first also learns of rivals
@@ -32,6 +43,32 @@ COUNT, FIRST, MEAN, N_LOW, LOW = range(5)  # LOW is the mean of those rewards th
 TALLY_ROWS = 5
 
 _CONSTANT_INDEX = -2  # which no feature has
+
+
+class Setting(NamedTuple):
+    """What is the same in every round and lane."""
+
+    n_arms: int
+    per_arm: bool  # whether arms have features of their own
+    pooled: bool  # whether an arm without features is absent
+    epsilon: float
+
+
+class Models(NamedTuple):
+    """The state of the models beside their weights, as `HashedUCB` describes it."""
+
+    tally: FloatArray
+    level: FloatArray
+    unit: FloatArray
+    products: FloatArray
+    stack: FloatArray
+
+
+class Features(NamedTuple):
+    """The non-zeros of x."""
+
+    hashes: IntArray
+    values: FloatArray
 
 
 class Scratch(NamedTuple):
@@ -96,37 +133,39 @@ def unit_vector(context: Entries, b: int, arm: int, indices: IntArray, values: F
 
 
 @inline
-def shared_features(context: Entries, b: int, hashes: IntArray, x: FloatArray) -> int:
-    """Write the hashes and the values of x: the shared features, and the constant; return their number."""
+def shared_features(context: Entries, b: int, scratch: Scratch) -> Features:
+    """Return x: the shared features, and the constant.
+
+    Call it only from `inline` functions: a `kernel` would release references to its arrays that it has not counted.
+    """
+    hashes, x = scratch.hashes, scratch.x
     n = unit_vector(context, b, SHARED, hashes, x)
     hashes[n] = _CONSTANT_INDEX
     x[n] = math.sqrt(CONSTANT_SQUARE) if n else 1.0
     for j in range(n + 1):
         hashes[j] = scatter(hashes[j])
-    return n + 1
+    return Features(hashes[: n + 1], x[: n + 1])
 
 
 @lean_kernel
-def add_moments(
-    keys: Keys, table: Table, mask: int, b: int, hashes: IntArray, x: FloatArray, offset: int, z: float,
-    moments: FloatArray, at: int,
-) -> None:  # fmt: skip  # arguments in rows that belong together
+def add_moments(table: Table, b: int, x: Features, offset: int, z: float, moments: FloatArray, at: int) -> None:
     """Add each model's mean and variance of x crossed with one feature of value z to row ``at`` of (.., 2 models)."""
     m0 = m1 = m2 = m3 = v0 = v1 = v2 = v3 = 0.0  # in registers: this loop is most of the agent's time
-    for j in range(x.size):
-        row = find_row(keys, b, (hashes[j] + offset) & mask)
-        u = x[j]
-        if keys[row, b] == 0:  # the prior; to read it from a large table would miss the cache
+    for j in range(x.values.size):
+        row = find_row(table.slots, b, (x.hashes[j] + offset) & table.mask)
+        u = x.values[j]
+        if table.slots[unsigned(b), row] == 0:  # the prior; to read it from a large table would miss the cache
             v0, v1, v2, v3 = v0 + u * u, v1 + u * u, v2 + u * u, v3 + u * u
             continue
-        m0 += u * table[row, b, 0]
-        m1 += u * table[row, b, 1]
-        m2 += u * table[row, b, 2]
-        m3 += u * table[row, b, 3]
-        v0 += u * u * (1.0 - table[row, b, 4])
-        v1 += u * u * (1.0 - table[row, b, 5])
-        v2 += u * u * (1.0 - table[row, b, 6])
-        v3 += u * u * (1.0 - table[row, b, 7])
+        weight = table.values[unsigned(b), row]
+        m0 += u * weight[0]
+        m1 += u * weight[1]
+        m2 += u * weight[2]
+        m3 += u * weight[3]
+        v0 += u * u * (1.0 - weight[4])
+        v1 += u * u * (1.0 - weight[5])
+        v2 += u * u * (1.0 - weight[6])
+        v3 += u * u * (1.0 - weight[7])
     for e, (mean, variance) in enumerate(((m0, v0), (m1, v1), (m2, v2), (m3, v3))):
         moments[at, e] += z * mean
         moments[at, N_MODELS + e] += z * z * max(variance, 0.0)
@@ -134,49 +173,97 @@ def add_moments(
 
 @lean_kernel
 def condition(
-    keys: Keys, table: Table, n_filled: IntArray, mask: int, b: int, hashes: IntArray, x: FloatArray, offset: int,
-    z: tuple[float, ...], errors: FloatArray, precisions: FloatArray,
-) -> None:  # fmt: skip  # arguments in rows that belong together
+    table: Table, b: int, x: Features, offset: int, z: tuple[float, ...], errors: FloatArray, precisions: FloatArray
+) -> None:
     """Update the weights of x crossed with one feature; its value z, e and 1 / S are given for each model."""
     e = (errors[0], errors[1], errors[2], errors[3])  # in registers, as the table might overlap an array
     p = (precisions[0], precisions[1], precisions[2], precisions[3])
-    for j in range(x.size):
-        row = claim_row(keys, n_filled, b, (hashes[j] + offset) & mask)
-        u = x[j]
+    for j in range(x.values.size):
+        weight = table.values[unsigned(b), claim_row(table, b, (x.hashes[j] + offset) & table.mask)]
+        u = x.values[j]
         for i in range(N_MODELS):
-            gain = (1.0 - table[row, b, N_MODELS + i]) * u * z[i]
-            table[row, b, i] += gain * e[i] * p[i]
-            table[row, b, N_MODELS + i] += gain * gain * p[i]
+            gain = (1.0 - weight[N_MODELS + i]) * u * z[i]
+            weight[i] += gain * e[i] * p[i]
+            weight[N_MODELS + i] += gain * gain * p[i]
+
+
+@inline
+def write_lengths(context: Entries, b: int, per_arm: bool, lengths: FloatArray) -> None:
+    """Write the length of each arm's features, (K,); that of an indicator is 1."""
+    if not per_arm:
+        lengths[:] = 1.0
+        return
+    lengths[:] = 0.0
+    for i in range(n_entries(context, b)):
+        entry = context[i, b]
+        if 0 <= entry["arm"] < lengths.size:
+            lengths[entry["arm"]] += entry["value"] * entry["value"]
+    for a in range(lengths.size):
+        lengths[a] = math.sqrt(lengths[a])
+
+
+@inline
+def write_crossed(context: Entries, b: int, setting: Setting, table: Table, x: Features, moments: FloatArray) -> None:
+    """Write the moments of each arm's crossed weights, for its features at their own length, and 0 in later rows."""
+    moments[:] = 0.0
+    if not setting.per_arm:
+        for a in range(setting.n_arms):
+            add_moments(table, b, x, 1 + a, 1.0, moments, a)
+        return
+    for i in range(n_entries(context, b)):
+        entry = context[i, b]
+        if 0 <= entry["arm"] < setting.n_arms:
+            a = entry["arm"] + 0  # 64 bits, as above, so that add_moments is compiled once
+            add_moments(table, b, x, 1 + entry["index"], entry["value"], moments, a)
 
 
 @inline
 def score_arms(
-    context: Entries, b: int, per_arm: bool, keys: Keys, table: Table, mask: int, stack: FloatArray, unit: FloatArray,
-    scratch: Scratch, lengths: FloatArray, scores: FloatArray,
+    context: Entries, b: int, setting: Setting, table: Table, models: Models, scratch: Scratch, lengths: FloatArray,
+    scores: FloatArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Write the length of each arm's features, and its upper bound without the terms that all arms share, each (K,)."""
-    n = shared_features(context, b, scratch.hashes, scratch.x)
-    hashes, x = scratch.hashes[:n], scratch.x[:n]
+    """Write each arm's upper bound without the terms that all arms share, (K,)."""
     moments = scratch.moments
-    moments[:] = 0.0
-    lengths[:] = 0.0
-    if per_arm:
-        for i in range(n_entries(context, b)):
-            entry = context[i, b]
-            if 0 <= entry["arm"] < scores.size:
-                a = entry["arm"] + 0  # 64 bits, as below, so that add_moments is compiled once
-                add_moments(keys, table, mask, b, hashes, x, 1 + entry["index"], entry["value"], moments, a)
-                lengths[a] += entry["value"] * entry["value"]
-    else:
-        for a in range(scores.size):
-            add_moments(keys, table, mask, b, hashes, x, 1 + a, 1.0, moments, a)
-            lengths[a] = 1.0
+    write_crossed(context, b, setting, table, shared_features(context, b, scratch), moments)
     for a in range(scores.size):
         score = 0.0
         for e in range(N_MODELS):
-            score += stack[e, b] * (moments[a, e] + WIDTH * math.sqrt(unit[e, b] * moments[a, N_MODELS + e]))
-        lengths[a] = math.sqrt(lengths[a])
+            width = WIDTH * math.sqrt(models.unit[e, b] * moments[a, N_MODELS + e])
+            score += models.stack[e, b] * (moments[a, e] + width)
         scores[a] = score / lengths[a] if lengths[a] > 0.0 else 0.0  # the bound is linear in the length of z
+
+
+@inline
+def estimate_arms(
+    context: Entries, b: int, setting: Setting, table: Table, models: Models, scratch: Scratch, lengths: FloatArray,
+    means: FloatArray,
+) -> None:  # fmt: skip  # arguments in rows that belong together
+    """Write the stack's mean reward of every arm, (K,)."""
+    n_arms = setting.n_arms
+    moments = scratch.moments
+    x = shared_features(context, b, scratch)
+    write_crossed(context, b, setting, table, x, moments)
+    add_moments(table, b, x, 0, 1.0, moments, n_arms)  # the shared weights
+    for a in range(n_arms):
+        means[a] = models.tally[FIRST, b]
+        for e in range(N_MODELS):
+            shared = models.level[0, e, b] + math.sqrt(SHARED_VARIANCES[e]) * moments[n_arms, e]
+            crossed = moments[a, e] / lengths[a] if lengths[a] > 0.0 else 0.0
+            means[a] += models.stack[e, b] * (shared + crossed)
+
+
+@kernel
+def write_means(context: Entries, setting: Setting, table: Table, models: Models, out: FloatArray) -> None:
+    """Write the mean rewards, (K, B), except for arms outside the pool, and in lanes without a reward."""
+    lengths = np.empty(setting.n_arms)
+    means = np.empty(setting.n_arms)
+    scratch = scratch_for(context, setting.n_arms)
+    for b in range(len(table.slots)):
+        write_lengths(context, b, setting.per_arm, lengths)
+        estimate_arms(context, b, setting, table, models, scratch, lengths, means)
+        for a in range(setting.n_arms):
+            if models.tally[COUNT, b] > 0.0 and (lengths[a] > 0.0 or not setting.pooled):
+                out[a, b] = means[a]
 
 
 @inline
@@ -193,28 +280,27 @@ def count_reward(tally: FloatArray, b: int, reward: float) -> bool:
 
 @inline
 def learn(
-    context: Entries, b: int, per_arm: bool, arm: int, rival: int, n_arms: int, reward: float,
-    keys: Keys, table: Table, n_filled: IntArray, mask: int,
-    tally: FloatArray, level: FloatArray, unit: FloatArray, products: FloatArray, stack: FloatArray, scratch: Scratch,
+    context: Entries, b: int, setting: Setting, arm: int, rival: int, reward: float,
+    table: Table, models: Models, scratch: Scratch,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Teach all models a reward, and stack them anew. ``rival`` is -1 if there is none. The table must have room."""
+    tally, level, unit, products, stack = models
     if tally[COUNT, b] == 0.0:
         tally[FIRST, b] = reward
     reward -= tally[FIRST, b]
     is_high = count_reward(tally, b, reward)
     _, _, indices, z, moments, errors, precisions = scratch
-    n = shared_features(context, b, scratch.hashes, scratch.x)
-    hashes, x = scratch.hashes[:n], scratch.x[:n]
-    if per_arm:
+    x = shared_features(context, b, scratch)
+    if setting.per_arm:
         n_own = unit_vector(context, b, arm, indices, z)
     else:  # its indicator
         n_own = 1
         indices[0] = arm
         z[0] = 1.0
     moments[:3] = 0.0  # of the shared weights, of the arm's, and of its rival's
-    add_moments(keys, table, mask, b, hashes, x, 0, 1.0, moments, 0)
+    add_moments(table, b, x, 0, 1.0, moments, 0)
     for k in range(n_own):
-        add_moments(keys, table, mask, b, hashes, x, 1 + indices[k], z[k], moments, 1)
+        add_moments(table, b, x, 1 + indices[k], z[k], moments, 1)
     former_level = level[0, 0, b]
 
     # A shared weight is stored with a prior variance of 1, like a crossed one, and its feature is scaled instead.
@@ -228,17 +314,17 @@ def learn(
         level[0, e, b] += level[1, e, b] * errors[e] * precisions[e]
         level[1, e, b] -= level[1, e, b] * level[1, e, b] * precisions[e]
     restack(errors, tally[COUNT, b], products, stack, b)
-    condition(keys, table, n_filled, mask, b, hashes, x, 0, shared, errors, precisions)
+    condition(table, b, x, 0, shared, errors, precisions)
     for k in range(n_own):
         in_all_models = (z[k], z[k], z[k], z[k])
-        condition(keys, table, n_filled, mask, b, hashes, x, 1 + indices[k], in_all_models, errors, precisions)
+        condition(table, b, x, 1 + indices[k], in_all_models, errors, precisions)
 
     if rival < 0:
         return
-    share = -1.0 / (n_arms - 1)  # what the arm lacks is spread over the others
+    share = -1.0 / (setting.n_arms - 1)  # what the arm lacks is spread over the others
     if is_high:  # as if the rival had been played, and had got a low reward
-        add_moments(keys, table, mask, b, hashes, x, 1 + rival, 1.0, moments, 2)
+        add_moments(table, b, x, 1 + rival, 1.0, moments, 2)
         errors[0] = tally[LOW, b] - former_level - moments[2, 0]
         precisions[0] = 1.0 / (NOISE_VARIANCES[0] + moments[2, N_MODELS])
         share = 1.0
-    condition(keys, table, n_filled, mask, b, hashes, x, 1 + rival, (share, 0.0, 0.0, 0.0), errors, precisions)
+    condition(table, b, x, 1 + rival, (share, 0.0, 0.0, 0.0), errors, precisions)

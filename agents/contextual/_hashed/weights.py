@@ -7,7 +7,7 @@ plain array, in which each slot has its own row, and grows no more. Its size nev
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 from numpy import int64, uint64
@@ -16,13 +16,19 @@ from numpy.typing import NDArray
 from bandits.numerics.arrays import zeros
 from bandits.numerics.kernels import inline, kernel, unsigned
 
-__all__ = ["N_MODELS", "HashedWeights", "claim_row", "find_row", "scatter"]
+__all__ = ["N_MODELS", "HashedWeights", "Table", "claim_row", "find_row", "scatter"]
 
 N_MODELS = 4
 _FIRST_ROWS = 2**10
 
-Keys = NDArray[np.int32]
-Table = NDArray[np.float32]
+
+class Table(NamedTuple):
+    """The arrays of `HashedWeights` for a kernel, and the ``mask`` that takes a hash to its slot."""
+
+    slots: NDArray[np.int32]
+    values: NDArray[np.float32]
+    n_filled: NDArray[np.int64]
+    mask: int
 
 
 @inline
@@ -34,61 +40,68 @@ def scatter(index: int) -> int:
 
 
 @inline
-def find_row(keys: Keys, b: int, slot: int) -> Any:
+def find_row(slots: NDArray[np.int32], b: int, slot: int) -> Any:
     """Return the row of a slot in lane b, or else the empty row that it would get. An empty row holds the prior."""
-    last = len(keys) - 1
+    last = slots.shape[1] - 1
     row = slot & last
-    key = keys[unsigned(row), b]
+    key = slots[unsigned(b), unsigned(row)]
     while key != 0 and key != slot + 1:
         row = (row + (scatter(slot) | 1)) & last  # double hashing: the slots of numbered arms come in runs
-        key = keys[unsigned(row), b]
+        key = slots[unsigned(b), unsigned(row)]
     return unsigned(row)
 
 
 @inline
-def claim_row(keys: Keys, n_filled: NDArray[np.int64], b: int, slot: int) -> Any:
+def claim_row(table: Table, b: int, slot: int) -> Any:
     """Return the row of a slot in lane b, which gets one if it has none."""
-    row = find_row(keys, b, slot)
-    if keys[row, b] == 0:
-        keys[row, b] = slot + 1
-        n_filled[b] += 1
+    row = find_row(table.slots, b, slot)
+    if table.slots[unsigned(b), row] == 0:
+        table.slots[unsigned(b), row] = slot + 1
+        table.n_filled[b] += 1
     return row
 
 
 @kernel
-def _move(old_keys: Keys, old_table: Table, keys: Keys, table: Table) -> None:
+def _move_rows(old: Table, new: Table) -> None:
     """Put the filled rows of a table into a larger, empty one."""
-    for i in range(len(old_keys)):
-        for b in range(keys.shape[1]):
-            if old_keys[i, b] != 0:
-                row = find_row(keys, b, int64(old_keys[i, b]) - 1)  # type: ignore[arg-type]  # an int to numba
-                keys[row, b] = old_keys[i, b]
+    for b in range(len(old.slots)):
+        for i in range(old.slots.shape[1]):
+            if old.slots[b, i] != 0:
+                row = find_row(new.slots, b, int64(old.slots[b, i]) - 1)  # type: ignore[arg-type]  # an int to numba
+                new.slots[b, row] = old.slots[b, i]
                 for j in range(2 * N_MODELS):
-                    table[row, b, j] = old_table[i, b, j]
+                    new.values[b, row, j] = old.values[b, i, j]
 
 
 class HashedWeights:
     """The weights of `N_MODELS` regressions in B replications.
 
+    The replication is the first axis here, so that a look-up reads one cache line, and the weights of a feature's
+    numbered arms are neighbours.
+
     Attributes:
-        keys: 1 plus the slot of each row, or 0 if the row is empty, (rows, B).
-        table: The mean of each model's weight, then the share of its prior variance that the data have removed,
-            (rows, B, 2 N_MODELS). The replication is not the last axis, so that a look-up reads one cache line.
+        slots: 1 plus the slot of each row, or 0 if the row is empty, (B, rows).
+        values: The mean of each model's weight, then the share of its prior variance that the data have removed,
+            (B, rows, 2 N_MODELS).
         n_filled: Number of rows that are not empty, (B,).
     """
 
     def __init__(self, bits: int, size: int) -> None:
         self._n_slots = 2**bits
-        rows = min(_FIRST_ROWS, self._n_slots)
-        self.keys: Keys = zeros((rows, size), np.int32)
-        self.table: Table = zeros((rows, size, 2 * N_MODELS), np.float32)
         self.n_filled = zeros(size, np.int64)
+        self._allocate(_FIRST_ROWS)
+
+    def _allocate(self, rows: int) -> None:
+        shape = (len(self.n_filled), min(rows, self._n_slots))
+        self.slots: NDArray[np.int32] = zeros(shape, np.int32)
+        self.values: NDArray[np.float32] = zeros((*shape, 2 * N_MODELS), np.float32)
+
+    def table(self) -> Table:
+        """Return the arrays for a kernel. They are replaced when the table grows, or a policy is loaded."""
+        return Table(slots=self.slots, values=self.values, n_filled=self.n_filled, mask=self._n_slots - 1)
 
     def grow(self, needed: int) -> None:
         """Enlarge the table to the next power of 2 that has so many rows."""
-        rows = min(1 << (needed - 1).bit_length(), self._n_slots)
-        keys = zeros((rows, *self.keys.shape[1:]), np.int32)
-        table = zeros((rows, *self.table.shape[1:]), np.float32)
-        _move(self.keys, self.table, keys, table)
-        self.keys = keys
-        self.table = table
+        old = self.table()
+        self._allocate(1 << (needed - 1).bit_length())
+        _move_rows(old, self.table())

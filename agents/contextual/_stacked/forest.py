@@ -47,6 +47,34 @@ class Draws(NamedTuple):
     first: int
 
 
+class Sample(NamedTuple):
+    """The n rows of a fit. Rewards count from ``low``, so a rival's imputed reward adds nothing to a sum."""
+
+    z: Grid
+    model: IntArray
+    group: IntArray  # the model that a row counts for, or M if it counts for all
+    reward: FloatArray
+
+
+class Growth(NamedTuple):
+    """The rule by which a tree grows."""
+
+    prior: float  # the value of the root's parent
+    shrinkage: float
+    fewest: int
+    n_cuts: int  # each split is the best of so many
+
+
+class Nodes(NamedTuple):
+    """The nodes of one tree or of several, as `Forest` describes them."""
+
+    feature: IntArray
+    cut: FloatArray
+    link: IntArray
+    value: FloatArray
+    weight: FloatArray
+
+
 @inline
 def explained(total: float, rows: float) -> float:
     """Return by how much the mean of some rewards lowers their sum of squares."""
@@ -73,10 +101,11 @@ def find_ranges(z: Grid, rows: IntArray, low: Grid, high: Grid, varying: IntArra
 
 @inline
 def write_gains(
-    z: Grid, model: IntArray, group: IntArray, reward: FloatArray, rows: IntArray, count: FloatArray,
-    total: FloatArray, features: IntArray, cuts: FloatArray, left: FloatArray, gains: FloatArray,
+    sample: Sample, rows: IntArray, count: FloatArray, total: FloatArray,
+    features: IntArray, cuts: FloatArray, left: FloatArray, gains: FloatArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Write the sum of squares that each of C cuts explains; ``left`` (2, M + 1, C) is scratch."""
+    z, model, group, reward = sample
     n_models = total.size
     for m in range(n_models + 1):
         for c in range(cuts.size):
@@ -115,17 +144,14 @@ def partition(z: Grid, feature: int, cut: float, rows: IntArray) -> int:
 
 
 @kernel
-def grow(
-    z: Grid, model: IntArray, group: IntArray, reward: FloatArray, prior: float, shrinkage: float, fewest: int,
-    n_cuts: int, draws: Draws, feature: IntArray, cut: FloatArray, link: IntArray, value: FloatArray,
-    weight: FloatArray, importance: FloatArray,
-) -> int:  # fmt: skip  # arguments in rows that belong together
-    """Grow one tree into the arrays from ``feature`` to ``weight``, as `Forest` has them; return its number of nodes.
+def grow(sample: Sample, growth: Growth, draws: Draws, tree: Nodes, importance: FloatArray) -> int:
+    """Grow one tree, with a value and a weight for each of its nodes; return their number.
 
-    Rewards count from ``low``, so a rival's imputed reward adds nothing to a sum. ``group`` (n,) is the model that a
-    row counts for, or M if it counts for all. ``prior`` is the value of the root's parent. Each split is the best of
-    ``n_cuts``, and adds its gain to the ``importance`` (d,) of its feature, less what noise alone would gain.
+    Each split adds its gain to the ``importance`` (d,) of its feature, less what noise alone would gain.
     """
+    z, model, group, reward = sample
+    prior, shrinkage, fewest, n_cuts = growth
+    feature, cut, link, value, weight = tree
     n, d = z.shape
     most_nodes, n_models = value.shape
     order = np.arange(n)
@@ -179,7 +205,7 @@ def grow(
             f = varying[int(which * n_varying)]
             features[c] = f
             cuts[c] = low[f] + where * (high[f] - low[f])
-        write_gains(z, model, group, reward, rows, count, total, features, cuts, left, gains)
+        write_gains(sample, rows, count, total, features, cuts, left, gains)
         best = 0
         for c in range(n_cuts):
             if gains[c] > gains[best] + _ROUNDING * squares:
@@ -230,10 +256,10 @@ def write_means(
 
 @kernel
 def add_to_leaves(
-    roots: IntArray, feature: IntArray, cut: FloatArray, link: IntArray, value: FloatArray, weight: FloatArray,
-    z: FloatArray, model: int, reward: float, beats_rivals: bool, low: float,
-) -> float:  # fmt: skip  # arguments in rows that belong together
+    roots: IntArray, trees: Nodes, z: FloatArray, model: int, reward: float, beats_rivals: bool, low: float
+) -> float:
     """Add one reward to the leaves of z (d,); return the mean value that they had."""
+    feature, cut, link, value, weight = trees
     predicted = 0.0
     for root in roots:
         leaf = leaf_of(feature, cut, link, root, z)
@@ -291,17 +317,19 @@ class Forest:
         self.mean = float(max(reward.mean(), reward.min()))  # the mean of equal numbers can round to less
         self.low = float(reward[reward <= self.mean].mean())
         group = np.where(self._rivals & (reward > self.mean), n_models, model)
-        rows = _on_grid(z), model, group, reward - self.low
-        rule = prior - self.low, self._shrinkage, self._fewest, min(max(d // 2, 4), _MOST_CUTS)
+        sample = Sample(z=_on_grid(z), model=model, group=group, reward=reward - self.low)
+        n_cuts = min(max(d // 2, 4), _MOST_CUTS)
+        growth = Growth(prior=float(prior - self.low), shrinkage=self._shrinkage, fewest=self._fewest, n_cuts=n_cuts)
         room = min(2 * n, MOST_NODES)
         feature, link = np.empty((2, room), np.int64)
         cut = np.empty(room)
         value, weight = np.empty((2, room, n_models))
+        nodes = Nodes(feature=feature, cut=cut, link=link, value=value, weight=weight)
         importance = np.zeros(d)
         trees = []
         for tree in range(TREES):
             own = draws._replace(first=draws.first + tree * MOST_NODES * _MOST_CUTS)
-            size = grow(*rows, *rule, own, feature, cut, link, value, weight, importance)
+            size = grow(sample, growth, own, nodes, importance)
             leaves = np.flatnonzero(feature[:size] == _LEAF)
             trees.append((feature[:size].copy(), cut[:size].copy(), link[:size].copy(), value[leaves], weight[leaves]))
         self.roots = np.cumsum([0, *(len(tree[0]) for tree in trees[:-1])])
@@ -318,5 +346,5 @@ class Forest:
     def learn(self, z: FloatArray, model: int, reward: float) -> float:
         """Learn one reward at z (d,); return the prediction for it from before."""
         beats_rivals = self._rivals and reward > self.mean
-        trees = self.roots, self.feature, self.cut, self.link, self.value, self.weight
-        return add_to_leaves(*trees, z, model, reward, beats_rivals, self.low)
+        trees = Nodes(feature=self.feature, cut=self.cut, link=self.link, value=self.value, weight=self.weight)
+        return add_to_leaves(self.roots, trees, z, model, reward, beats_rivals, self.low)

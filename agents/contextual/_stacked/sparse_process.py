@@ -10,13 +10,15 @@ the share ``1 - |phi|^2`` that lies outside the span of the landmarks. While the
 landmark, and the process is exact [1].
 
 A fit draws the landmarks anew, and takes the level, the signal and the noise of all models from the marginal
-likelihood. Matrices are packed as in `_panels`, so one more landmark is one more row at the end.
+likelihood. Matrices are packed as in `_regression/panels.py`, so one more landmark is one more row at the end.
 
 References:
     [1] Csato and Opper, "Sparse On-Line Gaussian Processes", Neural Computation 2002.
 """
 
 from __future__ import annotations
+
+from typing import NamedTuple
 
 import numpy as np
 
@@ -32,6 +34,17 @@ LANDMARKS = 128  # of each model; a multiple of 8
 _NOVEL = 1e-4  # least variance outside the span for a new landmark: closer ones would make L singular
 _NOISES = (0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 3.0, 10.0, 30.0, 100.0)  # variances, as multiples of the signal's
 _USUAL_NOISE = 0.3  # the first one, and the median of a log-normal prior
+
+
+class Posterior(NamedTuple):
+    """The arrays of all models that a reward changes, as `SparseProcess` describes them."""
+
+    landmarks: FloatArray
+    lower: FloatArray
+    sizes: IntArray
+    covariance: FloatArray
+    mean: FloatArray
+    dual: FloatArray
 
 
 @lean_kernel
@@ -99,11 +112,9 @@ def write_dual(lower: FloatArray, size: int, mean: FloatArray, dual: FloatArray)
 
 
 @kernel
-def condition(
-    landmarks: FloatArray, lower: FloatArray, sizes: IntArray, covariance: FloatArray, mean: FloatArray,
-    dual: FloatArray, metric: FloatArray, z: FloatArray, m: int, target: float, noise: float,
-) -> float:  # fmt: skip  # arguments in rows that belong together
+def condition(posterior: Posterior, metric: FloatArray, z: FloatArray, m: int, target: float, noise: float) -> float:
     """Condition model m on the value ``target`` at z; return the mean that it predicted before."""
+    landmarks, lower, sizes, covariance, mean, dual = posterior
     block = np.empty(64)
     phi = np.empty(mean.shape[1])
     gain = np.zeros(mean.shape[1])
@@ -288,5 +299,12 @@ class SparseProcess:
 
     def learn(self, z: FloatArray, model: int, reward: float) -> float:
         """Learn one reward at z (d,); return the prediction for it from before."""
-        posterior = self.landmarks, self.lower, self.sizes, self.covariance, self.mean, self.dual
-        return self.level + condition(*posterior, self.metric, z, model, reward - self.level, self.noise)
+        posterior = Posterior(
+            landmarks=self.landmarks,
+            lower=self.lower,
+            sizes=self.sizes,
+            covariance=self.covariance,
+            mean=self.mean,
+            dual=self.dual,
+        )
+        return self.level + condition(posterior, self.metric, z, model, reward - self.level, self.noise)

@@ -57,8 +57,9 @@ class Absence:
         self.follow(agent)
         action = self.twin.act(t, context)
         self.clear()
-        if np.isin(action, listed := np.flatnonzero(absent)).any():
-            raise BadParameter(f"absent leaves too few arms to fill a slate, got {listed.tolist()}")
+        listed = np.flatnonzero(absent).tolist()
+        if not set(listed).isdisjoint(np.ravel(action).tolist()):
+            raise BadParameter(f"absent leaves too few arms to fill a slate, got {listed}")
         return action
 
 

@@ -17,6 +17,13 @@ from .batches import Requests
 ELSEWHERE = 2**31  # the first of the replications whose random numbers no simulation or policy uses
 
 
+def exact_probabilities(agent: Any, drawn_from: str, t: int, context: Any) -> FloatArray:
+    """Let an agent act, and return the probabilities (K,) from which its first replication has drawn."""
+    agent.act(t, context)
+    weights: FloatArray = getattr(agent, drawn_from)[:, 0]
+    return np.asarray(weights / weights.sum())
+
+
 class Chances:
     """Action probabilities of an agent's first replication, exact or by Monte Carlo.
 
@@ -35,9 +42,7 @@ class Chances:
     def of(self, t: int, context: Any, n_arms: int, draws: int, skipped: int = 0) -> FloatArray:
         """Probability of each arm in round t, shape (K,): exact, or from so many draws after the ``skipped`` ones."""
         if self._name is not None:
-            self._agent.act(t, context)
-            exact: FloatArray = getattr(self._agent, self._name)[:, 0]
-            return np.asarray(exact / exact.sum())
+            return exact_probabilities(self._agent, self._name, t, context)
         counts: FloatArray = np.zeros(n_arms)
         if self.exact:
             draws = 1

@@ -57,6 +57,21 @@ def renamed(saved: Mapping[str, Any], there: Iterable[str]) -> dict[str, Any]:
     return {path: known[name] for path, old in former.items() for name in (old, path) if name in known}
 
 
+def in_current_layout(saved: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the saved state with the hash table of `hashed_ucb` as it is today.
+
+    Version 0.4.0 had the replication as its second axis, and kept the discarded second one.
+    """
+    known = dict(saved)
+    for path in saved:
+        if f"/{path}".endswith("/weights/keys"):
+            within = path.removesuffix("keys")
+            known[f"{within}slots"] = saved[path][None, :, 0]
+            known[f"{within}values"] = saved[f"{within}table"][None, :, 0]
+            known[f"{within}n_filled"] = saved[f"{within}n_filled"][:1]
+    return known
+
+
 def put(known: Mapping[str, Any], agent: Agent) -> None:
     """Restore a state in an agent, as far as it has these paths.
 

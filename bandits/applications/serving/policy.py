@@ -7,7 +7,7 @@
     policy = Policy.load("policy.npz")
 
 The agent plays as replication 0 of a simulation with the same seed does, to the last bit, if rewards come at once. A
-batch has at least two replications (see `bandits.simulation.loop`): the second learns the same as the first, and its
+batch has at least two replications (see `bandits.simulation.loop`): the second is given the same rewards, and its
 choices are discarded.
 """
 
@@ -34,7 +34,7 @@ from .arms import absent_mask, absent_masks, is_per_request, with_more_arms, wit
 from .batches import Choices, Contexts, Requests, by_index, contexts_of, logged_arms, outcomes_of, rounds_of
 from .chances import Chances
 from .file import read, write
-from .knowledge import difference, is_array, is_plain, put, renamed, saved_agent, take
+from .knowledge import difference, in_current_layout, is_array, is_plain, put, renamed, saved_agent, take
 from .observed import arms_of, budgets_of, check_reward, check_whole, observed, repeated, spent
 from .problem import check, check_training, described, of_known_noise, problem_of
 from .rows import Request, has_table_for, with_encoder
@@ -172,6 +172,13 @@ class Policy(ServedAgent):
         arms = self._choose_many(requests)
         return Choices(np.arange(first, self.t + 1), arms)
 
+    def _one_request(self, context: Request, absent: Iterable[int]) -> Requests:
+        """Check and convert the context and the absent arms of one request."""
+        seen = self._rows.context(context)
+        contexts = None if seen is None else seen[None, ..., 0]
+        mask = absent_mask(absent, self.problem.n_arms)
+        return Requests(1, contexts, None if mask is None else mask[None])
+
     def _requests(self, contexts: Contexts, absent: Iterable[Any]) -> Requests:
         """Check and convert the contexts and the absent arms of many requests."""
         if hasattr(absent, "iloc") and is_per_request(absent):
@@ -264,7 +271,7 @@ class Policy(ServedAgent):
     def _changed(self, problem: Problem, horizon: int | None) -> Policy:
         """A policy for another problem that knows what this one does."""
         new = Policy(self.spec, problem, horizon=horizon, seed=self.seed, most_waiting=self.most_waiting)
-        former = take(self._new_agent(), public=True) if self._in_place else {}
+        former = take(self._new_agent(), public=True) if self._reads_sparse else {}
         put(with_room(take(self._agent, public=True), take(new._agent, public=True), former), new._agent)
         new.t = self.t
         new._learnt = self._learnt
@@ -280,7 +287,7 @@ class Policy(ServedAgent):
             )
         check_whole("rounds", rounds, 0)
         world = environment.build(Streams(self.seed, MIN_LANES))
-        if not self._in_place or (self.problem.context is not None and self.problem.context.sparse):
+        if not self._reads_sparse or (self.problem.context is not None and self.problem.context.sparse):
             match_contexts(self.spec, world)  # not for a sparse agent that was declared with dense contexts
         check_training(environment, world, self.problem)
         if self.t == 0 and has_table_for(world.problem, self.problem):  # the scale is that of what it learns from
@@ -332,11 +339,7 @@ class Policy(ServedAgent):
         """
         if draws < 1:
             raise BadParameter(f"draws must be at least 1, got {draws}")
-        seen = self._rows.context(context)
-        contexts = None if seen is None else seen[None, ..., 0]
-        mask = absent_mask(absent, self.problem.n_arms)
-        request = Requests(1, contexts, None if mask is None else mask[None])
-        found: FloatArray = self._probabilities_many(request, draws)[0]
+        found: FloatArray = self._probabilities_many(self._one_request(context, absent), draws)[0]
         return found
 
     def probabilities_many(self, contexts: Contexts, *, absent: Iterable[Any] = (), draws: int = 100) -> FloatArray:
@@ -346,6 +349,22 @@ class Policy(ServedAgent):
         """
         check_whole("draws", draws, 1)
         return self._probabilities_many(self._requests(contexts, absent), draws)
+
+    def estimates(self, context: Request = None) -> FloatArray:
+        """Estimated mean reward of each arm, in the units of the rewards, shape (K,). Asking changes nothing.
+
+        It has no bonus and no random draw, so `act` may choose another arm than the best one here. An arm without
+        rewards has the mean of the agent's prior, or NaN. ``context`` is that of `act`.
+
+        Raises:
+            UnsupportedProblem: The agent keeps no such estimate, as adversarial and dueling agents do not.
+        """
+        found: FloatArray = self._estimate_many(self._one_request(context, ()))[0]
+        return found
+
+    def estimates_many(self, contexts: Contexts) -> FloatArray:
+        """`estimates` for each of n requests, given as for `act_many`: shape (n, K)."""
+        return self._estimate_many(self._requests(contexts, ()))
 
     def save(self, path: str | os.PathLike[str]) -> None:
         """Write what the agent knows into a file of plain arrays, from which `load` goes on to the bit.
@@ -403,7 +422,7 @@ class Policy(ServedAgent):
         knowledge |= facts["values"]
         if policy.spec.built_in:
             current = take(policy._agent, public=True)
-            knowledge = renamed(knowledge, current)
+            knowledge = renamed(in_current_layout(knowledge), current)
             if any("noise/" in key for key in current.keys() - knowledge.keys()):
                 policy = cls(policy.spec, of_known_noise(policy.problem), **facts["options"])
         put(knowledge, policy._agent)

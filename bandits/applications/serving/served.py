@@ -13,21 +13,22 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ...errors import BadParameter, PolicyFileError, UnsupportedProblem, UsageError
-from ...interfaces import SupportsPendingPlays, supports
+from ...interfaces import SupportsEstimate, SupportsPendingPlays, supports
 from ...numerics.arrays import BoolArray, FloatArray, IntArray
 from ...numerics.sparse_rows import ENTRY
 from ...numerics.streams import Streams
-from ...protocol import Abilities, Feedback, Problem
+from ...protocol import Abilities, Feedback, Problem, method
 from ...registry import lookup
 from ...simulation.delays.round_state import RoundState
 from ...simulation.loop import MIN_LANES
 from ...simulation.pairing import build_for, problem_for
 from ...simulation.specs import Spec
 from ...simulation.validation import RoundValidator
+from ...simulation.wrappers.slate import SlateAgent
 from .arms import Absence
 from .batches import Outcomes, Requests, each
 from .bulk import Bulk, played_features
-from .chances import Chances
+from .chances import Chances, exact_probabilities
 from .knowledge import difference, put, take, wipe
 from .observed import budgets_of, repeated
 from .problem import described, problem_of
@@ -56,9 +57,10 @@ class ServedAgent:
         self.problem = problem_of(described(problem))
         self._rows = Rows(self.problem)
         self._absence: Absence | None = None
-        can = lookup("agent", self.spec.name).abilities
-        # The weights of a sparse agent are too many to copy for a request, so it is asked itself, and is its own twin.
-        self._in_place = can.context_form == "sparse" and can.leaves_out_arms
+        entry = lookup("agent", self.spec.name)
+        self._reads_sparse = entry.abilities.context_form == "sparse" and entry.abilities.leaves_out_arms
+        # The state of some agents is too large to copy for a request. They are asked themselves, as their own twins.
+        self._in_place = self._reads_sparse or (entry.built_in and getattr(entry.target, "asked_in_place", False))
         self._agent = self._without().twin if self._in_place else self._new_agent()
         wipe(self._agent, self._new_agent())
         self._validator = RoundValidator(self.problem, MIN_LANES)
@@ -104,7 +106,7 @@ class ServedAgent:
             arm = chosen
         arm = tuple(arm) if isinstance(arm, list) else arm
         notes = [np.array(note[..., 0]) for note in self._round_state.notes(seen, repeated(arm))]
-        if self._in_place and self._round_state.played_arm_only and isinstance(arm, int):
+        if self._reads_sparse and self._round_state.played_arm_only and isinstance(arm, int):
             notes = [of_arm(note, arm) if note.dtype == ENTRY else note for note in notes]
         if supports(self._agent, SupportsPendingPlays):
             self._agent.played(t, repeated(arm))
@@ -196,19 +198,16 @@ class ServedAgent:
 
     def _probabilities_many(self, requests: Requests, draws: int) -> FloatArray:
         """The probabilities (n, K) in the next round; the agent stays as it is."""
-        streams = Streams(self.seed, MIN_LANES)
-        if Chances(self._agent, streams).exact:
-            draws = 1
         self._check_absent(requests)
         t = self.t + 1
+        if self._in_place and getattr(self._agent, "drawn_from", None):
+            return self._probabilities_in_place(t, requests)
+        streams = self._new_streams()
+        if Chances(self._agent, streams).exact:
+            draws = 1
         contexts = requests.contexts
         if self._bulk is not None and isinstance(contexts, np.ndarray) and self._bulk.chooses(len(requests) * draws):
             return self._bulk.probabilities(self.problem, t, contexts, requests.absent, draws)
-        if self._in_place and Abilities.of(self._agent).drawn_from:
-            self._reminded = True  # it is asked about other rounds than the last
-            found = Chances(self._agent, streams).of_each(t, requests, self.problem.n_arms, draws, self._without())
-            self._without().clear()
-            return found
         _, asked = self._copied(streams)
         absence = None
         if requests.absent is not None:
@@ -216,6 +215,38 @@ class ServedAgent:
             absence.follow(asked)
             asked = absence.twin
         return Chances(asked, streams).of_each(t, requests, self.problem.n_arms, draws, absence)
+
+    def _probabilities_in_place(self, t: int, requests: Requests) -> FloatArray:
+        """The probabilities (n, K) from which the agent itself draws."""
+        self._reminded = True  # it is asked about other rounds than the last
+        absence = self._without()
+        found = np.empty((len(requests), self.problem.n_arms))
+        try:
+            for i, seen in enumerate(requests):
+                if requests.absent is not None:
+                    absence.mark(requests.absent[i])
+                found[i] = exact_probabilities(self._agent, self._agent.drawn_from, t, seen)
+        finally:
+            absence.clear()
+        return found
+
+    def _estimate_many(self, requests: Requests) -> FloatArray:
+        """The estimated rewards (n, K); the agent stays as it is."""
+        agent = self._agent.agent if isinstance(self._agent, SlateAgent) else self._agent
+        if method(agent, "estimate_rewards"):
+            rows = [agent.estimate_rewards(seen)[:, 0].copy() for seen in requests]
+        elif supports(agent, SupportsEstimate):
+            rows = [agent.estimate()[:, 0]] * len(requests)
+        else:
+            raise UnsupportedProblem(
+                f"agent {self.spec.label} keeps no estimate of each arm's reward: use one that does, such as "
+                "thompson_beta or linucb_auto, or give your class a method estimate_rewards(context)"
+            )
+        return np.array(rows, dtype=np.float64).reshape(len(requests), self.problem.n_arms)
+
+    def _new_streams(self) -> Streams:
+        """The streams of an agent, of whose batch only the first replication counts."""
+        return Streams(self.seed, MIN_LANES, used=1)
 
     def _copied(self, streams: Streams | None = None) -> tuple[dict[str, Any], Any]:
         """Return the agent's state, and a new agent with the same state.
@@ -240,7 +271,7 @@ class ServedAgent:
         Agents of the package get the horizon only where they need it: more requests may come.
         """
         problem = problem or self.problem
-        streams = streams or Streams(self.seed, MIN_LANES)
+        streams = streams or self._new_streams()
 
         def build(horizon: int | None) -> Any:
             return build_for(self.spec, problem_for(self.spec, problem, horizon), streams)
