@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Literal
+from typing import Any, Literal
 
 import numpy as np
 
@@ -14,6 +14,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.theory.best_arm import divergence
 
+from .._estimates import where_observed
 from .._policy import Family
 from ..stochastic._index import update_means
 from ..stochastic._rewards import noise_or_unit_interval
@@ -123,6 +124,10 @@ class Identifier(Family):
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         update_means(self.mean, self.pulls, self.reward_sum, action, feedback.reward)
+
+    def estimate_rewards(self, context: Any = None) -> FloatArray:
+        """Return the empirical means, (K, B)."""
+        return where_observed(self.mean, self.pulls)
 
 
 class FixedConfidence(Identifier):

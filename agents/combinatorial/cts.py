@@ -14,7 +14,7 @@ from typing import Any
 import numpy as np
 
 from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, IntArray, Problem
+from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from ._lists import ListPolicy
@@ -39,3 +39,8 @@ class CTS(ListPolicy):
         success = self._stream.bernoulli(t, shown, lane)
         self.won[arm, lane] += success
         self.lost[arm, lane] += 1 - success
+
+    def estimate_rewards(self, context: Any = None) -> FloatArray:
+        """Return the posterior means, (K, B)."""
+        means: FloatArray = self.won / (self.won + self.lost)
+        return means

@@ -20,9 +20,10 @@ import numpy as np
 from bandits import checks
 from bandits.numerics.kernels import log
 from bandits.numerics.streams import Streams
-from bandits.protocol import IntArray, Problem
+from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._estimates import where_observed
 from ._lists import ListPolicy
 
 __all__ = ["CUCB"]
@@ -44,3 +45,7 @@ class CUCB(ListPolicy):
     def act(self, t: int, context: Any = None) -> IntArray:
         width = np.sqrt(self.c * log(t) / np.maximum(self.seen, 1.0))
         return self._best(t, np.where(self.seen > 0.0, np.minimum(self.mean + width, 1.0), 1.0))
+
+    def estimate_rewards(self, context: Any = None) -> FloatArray:
+        """Return each arm's mean outcome where it was observed, (K, B)."""
+        return where_observed(self.mean, self.seen)

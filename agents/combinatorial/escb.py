@@ -26,6 +26,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._estimates import where_observed
 from ._lists import AWAY, ListPolicy
 
 __all__ = ["ESCB"]
@@ -77,3 +78,7 @@ class ESCB(ListPolicy):
         mean = self.mean if away is None else np.where(away, AWAY, self.mean)
         choose(mean, rate, 0.5 * self.c * log(max(t, 2)), self._lists, self._action)
         return self._action
+
+    def estimate_rewards(self, context: Any = None) -> FloatArray:
+        """Return each arm's mean outcome where it was observed, (K, B)."""
+        return where_observed(self.mean, self.seen)

@@ -22,9 +22,10 @@ import numpy as np
 from bandits import checks
 from bandits.numerics.kernels import HUGE, log
 from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, IntArray, Problem
+from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._estimates import average
 from ._lists import ListPolicy
 
 __all__ = ["PBMUCB"]
@@ -60,3 +61,7 @@ class PBMUCB(ListPolicy):
         assert feedback.observations is not None  # lists have them
         place, lane = np.nonzero(~np.isnan(feedback.observations))
         self.looked[action[place, lane], lane] += self._looks[place]
+
+    def estimate_rewards(self, context: Any = None) -> FloatArray:
+        """Return each arm's mean outcome if it is examined, (K, B)."""
+        return average(self.total, self.looked)

@@ -11,6 +11,7 @@ from bandits.errors import UnsupportedProblem
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
+from .._estimates import average
 from .._requirements import known_context
 
 __all__ = ["QueryAndCommit", "fixed_features", "largest_noise"]
@@ -95,3 +96,9 @@ class QueryAndCommit:
             query = self._query[action]
             self.reward_sum[query, self._lane] += feedback.reward
             self.received[query, self._lane] += 1.0
+
+    def estimate_rewards(self, context: Any = None) -> FloatArray:
+        """Return the empirical means of the queried arms, and NaN for the others, (K, B)."""
+        means = np.full((self._query.size, self._lane.size), np.nan)
+        means[self.arms] = average(self.reward_sum, self.received)
+        return means

@@ -235,3 +235,9 @@ class LinearPolicy(BulkPolicy):
         solve = self.models.factorise if isinstance(self.models, Posterior) else self.models.recompute
         for m in self._add_all(x, action, reward):
             solve(m, FIRST)
+
+    def estimate_rewards(self, context: Any) -> FloatArray:
+        """Return the regression's mean reward of every arm, (K, B)."""
+        means = np.empty(self._scores.shape)
+        inner_products(features_of_arms(context), self.models.theta, means)
+        return means

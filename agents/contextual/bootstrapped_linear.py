@@ -30,7 +30,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ._linear import parameter_length
+from ._linear import features_of_arms, parameter_length
 from ._oracles.oracle import OraclePolicy, refuse_with_oracle
 from ._regression.packed import take
 
@@ -114,3 +114,13 @@ class BootstrappedLinear(OraclePolicy):
         for j, times in enumerate(counts * weight):
             self.models.absorb(own + j * self._per_replicate, self._chosen, reward, times)
         self.models.refresh(t, weight)
+
+    def estimate_rewards(self, context: Any) -> FloatArray:
+        """Return the mean prediction of the replicates for every arm, (K, B)."""
+        if self.oracle is not None:
+            return super().estimate_rewards(context)
+        d, _, size = self.models.theta.shape
+        theta = self.models.theta.reshape(d, self.replicates, self._per_replicate, size).mean(axis=1)
+        means = np.empty(self._scores.shape)
+        inner_products(features_of_arms(context), theta, means)
+        return means

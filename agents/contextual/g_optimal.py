@@ -25,6 +25,7 @@ from __future__ import annotations
 
 import functools
 import math
+from typing import Any
 
 import numpy as np
 
@@ -33,6 +34,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._estimates import average
 from ._commit import QueryAndCommit, fixed_features, largest_noise
 
 __all__ = ["GOptimal", "g_optimal_design"]
@@ -116,3 +118,7 @@ class GOptimal(QueryAndCommit):
     def choose(self, means: FloatArray) -> IntArray:
         """The arm with the largest fitted mean, the lowest of equals, (B,)."""
         return np.asarray(np.einsum("kq,qb->kb", self.prediction, means).argmax(axis=0), dtype=np.int64)
+
+    def estimate_rewards(self, context: Any = None) -> FloatArray:
+        """Return the fitted means, (K, B); NaN until every query has a reward."""
+        return np.asarray(np.einsum("kq,qb->kb", self.prediction, average(self.reward_sum, self.received)))

@@ -27,6 +27,8 @@ from __future__ import annotations
 import math
 from typing import Any
 
+import numpy as np
+
 from bandits import checks
 from bandits.numerics.kernels import inner_products, log
 from bandits.numerics.streams import Streams
@@ -34,7 +36,7 @@ from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from ..stochastic._rewards import NoiseLevel
-from ._linear import LinearPolicy, prior_of
+from ._linear import LinearPolicy, features_of_arms, prior_of
 from ._regression.ridge import Posterior
 
 __all__ = ["LinTS"]
@@ -94,3 +96,11 @@ class LinTS(LinearPolicy):
     def learn(self, t: int, action: IntArray, reward: FloatArray, weight: FloatArray) -> None:
         """Absorb one observation in each lane; theta and the inverse are not needed."""
         self.models.add(action, self._chosen, reward, weight)
+
+    def estimate_rewards(self, context: Any) -> FloatArray:
+        """Return the posterior mean of every arm, (K, B)."""
+        theta = np.empty(self.models.theta.shape)  # that of the models is not kept up to date
+        self.models.draw(np.zeros((self.models.dimension, theta.shape[-1])), theta)
+        means = np.empty(self._scores.shape)
+        inner_products(features_of_arms(context), theta, means)
+        return means

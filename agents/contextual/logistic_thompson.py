@@ -112,3 +112,7 @@ class LogisticThompson(LinearPolicy):
         model = action if n_models > 1 else np.zeros_like(action)
         played = (model, np.arange(action.size))
         return find_modes(self._predictions[played], self._squares[played], reward)
+
+    def estimate_rewards(self, context: Any) -> FloatArray:
+        """Return the probability of a reward at the mode of the posterior, (K, B)."""
+        return 0.5 + 0.5 * np.tanh(0.5 * super().estimate_rewards(context))  # the sigmoid, without overflow

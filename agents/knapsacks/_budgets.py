@@ -9,6 +9,8 @@ of v, with high probability (Badanidiyuru, Kleinberg and Slivkins, 2013).
 
 from __future__ import annotations
 
+from typing import Any
+
 import numpy as np
 
 from bandits.errors import UnsupportedProblem
@@ -17,6 +19,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.theory.spending import best_plan
 
+from .._estimates import average
 from .._requirements import known_horizon
 from ..stochastic._rewards import reward_interval
 
@@ -76,3 +79,7 @@ class BudgetPolicy:
         rounds = max(self._horizon - t + 1, 1)  # a service can have more visitors than it expected
         plan = best_plan(value, cost, np.maximum(self.left, 1e-9) / rounds)
         return self._stream.categorical(t, np.vstack([plan, np.maximum(1.0 - plan.sum(axis=0), 0.0)]))
+
+    def estimate_rewards(self, context: Any = None) -> FloatArray:
+        """Return the empirical means, (K, B)."""
+        return self._most * average(self.paid, self.pulls)

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import hashlib
 import warnings
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any
 from weakref import WeakValueDictionary
 
@@ -27,9 +27,10 @@ from bandits.numerics.seeding import reproducibly, reseed, seed_estimator
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 
+from ..._estimates import average
 from ..._policy import Tie
 from ...stochastic._rewards import NoiseLevel
-from .._linear import LinearPolicy, models_of
+from .._linear import LinearPolicy, features_of_arms, models_of
 from .estimators import estimator_of, text_of
 
 __all__ = ["REFIT", "Oracle", "OraclePolicy", "refuse_with_oracle"]
@@ -177,24 +178,35 @@ class Oracle:
 
     def predict(self, x: FloatArray, out: FloatArray, replicate: IntArray | None = None) -> None:
         """Write the predicted mean of every arm by each lane's replicate: x is (d, K, B) or (d, 1, B), out (K, B)."""
+        # the optimistic extra reward of a model that is not usable: 0 before any reward, and 1 more while all are equal
+        largest = np.select([self.high > self.low, self.high < self.low], [self.high, 0.0], self.high + 1.0)
+        self._predict(x, out, replicate, lambda model, b: (model.total + largest[b]) / (model.count + 1))
+
+    def estimate(self, x: FloatArray, n_arms: int) -> FloatArray:
+        """Return the mean prediction of the replicates, (K, B). A model that is not usable gives its mean reward."""
+        _, n_replicates, size = self.times.shape
+        means = np.empty((n_replicates, n_arms, size))
+        for j, out in enumerate(means):
+            self._predict(x, out, np.full(size, j), lambda model, b: model.total / (model.count or np.nan))
+        return average(np.nansum(means, axis=0), np.isfinite(means).sum(axis=0))
+
+    def _predict(
+        self, x: FloatArray, out: FloatArray, replicate: IntArray | None, unusable: Callable[[Model, int], float]
+    ) -> None:
+        """`predict`, with ``unusable(model, lane)`` for the arms of a model that is not usable."""
         if not np.isfinite(x).all():
             raise FloatingPointError("a feature is NaN or infinite: remove or impute it")
         with reproducibly(0):  # each model sets its own seed
-            self._predict(x, out, replicate)
-
-    def _predict(self, x: FloatArray, out: FloatArray, replicate: IntArray | None) -> None:
-        # the optimistic extra reward of a model that is not usable: 0 before any reward, and 1 more while all are equal
-        largest = np.select([self.high > self.low, self.high < self.low], [self.high, 0.0], self.high + 1.0)
-        for b in range(out.shape[1]):
-            rows = np.ascontiguousarray(x[:, :, b].T)
-            j = 0 if replicate is None else int(replicate[b])
-            for m in range(len(self.pulls)):
-                model = self._models(self, j, m, b)
-                arms = slice(m, m + 1) if len(self.pulls) > 1 else slice(None)
-                if model.usable:
-                    out[arms, b] = model(rows[arms] if len(rows) > 1 else rows)
-                else:
-                    out[arms, b] = (model.total + largest[b]) / (model.count + 1)
+            for b in range(out.shape[1]):
+                rows = np.ascontiguousarray(x[:, :, b].T)
+                j = 0 if replicate is None else int(replicate[b])
+                for m in range(len(self.pulls)):
+                    model = self._models(self, j, m, b)
+                    arms = slice(m, m + 1) if len(self.pulls) > 1 else slice(None)
+                    if model.usable:
+                        out[arms, b] = model(rows[arms] if len(rows) > 1 else rows)
+                    else:
+                        out[arms, b] = unusable(model, b)
 
 
 def _doubled(table: NDArray[Any]) -> NDArray[Any]:
@@ -264,3 +276,9 @@ class OraclePolicy(LinearPolicy):
             super().learn(t, action, reward, weight)
         else:
             self.oracle.add(action, self._chosen, reward, weight)
+
+    def estimate_rewards(self, context: Any) -> FloatArray:
+        """Return the mean reward of every arm by the oracle or the regression, (K, B)."""
+        if self.oracle is None:
+            return super().estimate_rewards(context)
+        return self.oracle.estimate(features_of_arms(context), self.n_arms)
