@@ -2,18 +2,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from functools import lru_cache
+from typing import Any
 
 import numpy as np
 
-from bandits.io.tables.files import read_table
-from bandits.io.tables.identifiers import counts_up, is_identifier
+from bandits.io.tables.files import read_table, with_digest
+from bandits.io.tables.identifiers import counts_up, is_identifier, is_key
 from bandits.io.tables.layout import numbers_rows
 from bandits.io.tables.table import Table
 from bandits.protocol import FloatArray
 
-__all__ = ["checked_interval", "reward_columns", "reward_range"]
+__all__ = ["checked_interval", "reward_columns", "reward_range", "with_reward_table"]
+
+
+def with_reward_table(parameters: Mapping[str, Any]) -> dict[str, Any]:
+    """Fill in the digest of ``data``. The index of a data frame, such as the users of a pivot table, is no arm."""
+    data: Any = parameters.get("data")
+    if hasattr(data, "iloc") and data.ndim == 2 and not parameters.get("columns"):
+        parameters = {**parameters, "data": data.reset_index(drop=True)}
+    return with_digest(parameters)
 
 
 @lru_cache(maxsize=4)
@@ -33,7 +42,8 @@ def reward_columns(
 
 
 def _may_number_rows(table: Table, name: str) -> bool:
-    return numbers_rows(table.frame[name]) or counts_up(table.frame[name]) or is_identifier(table, name)
+    column = table.frame[name]
+    return numbers_rows(column) or counts_up(column) or is_identifier(table, name) or is_key(table, name)
 
 
 def checked_interval(interval: Sequence[float]) -> tuple[float, float]:

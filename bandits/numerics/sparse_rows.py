@@ -101,10 +101,12 @@ class SparseRows(Sequence[Entries]):
         """The most entries that a row has, but at least 1."""
         return int(np.diff(self.starts).max(initial=1))
 
-    def dense(self) -> FloatArray:
-        """The rows as an array (n, d), if they have no pools."""
-        array = np.zeros((len(self), self.n_features))
-        array[self.row, self.entries["index"]] = self.entries["value"]
+    def dense(self, indices: IntArray | None = None) -> FloatArray:
+        """The rows, which have no pools, as an array (n, d); or only these ascending ``indices``, all that occur."""
+        if indices is None:
+            indices = np.arange(self.n_features)
+        array = np.zeros((len(self), len(indices)))
+        array[self.row, np.searchsorted(indices, self.entries["index"])] = self.entries["value"]
         return array
 
     def pool_sizes(self) -> IntArray:

@@ -18,13 +18,12 @@ import numpy as np
 
 from bandits import checks
 from bandits.errors import BadParameter, PlayError
-from bandits.io.tables.files import with_digest
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
 from .._base import BaseEnvironment
-from .._reward_tables import checked_interval, reward_columns, reward_range
+from .._reward_tables import checked_interval, reward_columns, reward_range, with_reward_table
 
 __all__ = ["RewardSequence", "register_adversary"]
 
@@ -111,7 +110,7 @@ class RewardSequence(_Adversary):
             raise ValueError("rewards is a function: make it an environment with @register_adversary(name, n_arms=...)")
         if isinstance(parameters.get("data"), np.ndarray | list):
             raise ValueError("data is for a file or a data frame: pass an array as rewards=")
-        return with_digest(parameters)
+        return with_reward_table(parameters)
 
     def begin(self, horizon: int) -> None:
         """Find the best fixed arm for this horizon."""

@@ -9,10 +9,10 @@ from typing import Any, cast
 import numpy as np
 
 from bandits.io.tables.columns import is_lists, is_number
-from bandits.io.tables.files import is_file, read_table
+from bandits.io.tables.files import is_file, read_sparse_table
 from bandits.io.tables.identifiers import numeric_ids
 from bandits.io.tables.table import Table
-from bandits.io.tables.times import clock
+from bandits.io.tables.times import UnreadableTimes, clock, times_in
 from bandits.problem import Preparation, Source
 from bandits.protocol import FloatArray
 from bandits.text.wording import count, some
@@ -87,10 +87,10 @@ def log_preparation(
 
 @lru_cache(maxsize=4)
 def _preparation(data: str, digest: str | None, decimal: str | None, used: tuple[str, ...]) -> Preparation:
-    log = read_table(data, digest, decimal)
+    log = read_sparse_table(data, digest, decimal)
     numbers: dict[str, dict[Source, FloatArray]] = {}
     # A feature is a column, or a part of its times, such as "hour of visited_at".
-    columns = [what if what in log.frame.columns else what.partition(" of ")[2] for what in used]
+    columns = [what if what in log.columns else what.partition(" of ")[2] for what in used]
     for name in dict.fromkeys(columns):
         numbers |= as_numbers(log, name, log.column(name))
     return preparation_of((part for what in used for part in numbers[what].items()), _rounded_moments, keeps=_varies)
@@ -142,9 +142,9 @@ def reason_to_leave_out(log: Table, name: str, reward: FloatArray, *, hashing: b
     if _follows_clicks(column, reward):
         return "known only afterwards: it changes only with a click"
     try:
-        times = log.times(name) is not None
-    except ValueError as error:
-        return str(error).partition("holds ")[2]
+        times = times_in(column) is not None
+    except UnreadableTimes as error:
+        return error.reason
     if hashing and not times and (not is_number(column) or numeric_ids(log, [name])):
         return None
     if (times or is_number(column)) and (missing := int(column.isna().sum())):

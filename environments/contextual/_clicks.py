@@ -15,7 +15,7 @@ from typing import Any, TypeVar
 
 import numpy as np
 
-from bandits.io.tables.files import is_file, read_table
+from bandits.io.tables.files import is_file, read_log_table
 from bandits.io.tables.table import Table
 from bandits.numerics.kernels import exponentials
 from bandits.numerics.streams import Streams
@@ -153,7 +153,8 @@ def click_log(
         return news_like()
     if not is_file(data):
         raise ValueError(f"data must be a file, such as visits.csv, or {BUILT_IN}, got '{data}'")
-    return log_of_table(read_table(data, digest, decimal), action, reward, propensity, features, changing_pool)
+    table = read_log_table(data, digest, decimal, features)
+    return log_of_table(table, action, reward, propensity, features, changing_pool)
 
 
 def roles_of(log: Table, action: str, reward: str, propensity: str | None) -> tuple[str, str, str | None]:
@@ -179,7 +180,7 @@ def log_of_table(
         notes.append(f"{data}: {', '.join(taken)}.")
     arms, shown = log.choices(action, "arm")
     if len(arms) < 2:
-        raise ValueError(f"{data}: column '{action}' holds one arm, {arms[0]!r}, expected at least two")
+        raise ValueError(f"{data}: column '{action}' holds one arm, {arms[0]!r:.60}, expected at least two")
     rewards = log.numbers(reward, "rewards")
     likely = propensities(log, propensity, shown, arms)
     is_keyword = propensity in (EQUAL, SHARES) and propensity not in log.frame.columns

@@ -11,9 +11,9 @@ from typing import Any
 
 import numpy as np
 
-from bandits.io.tables.files import is_file, read_table
+from bandits.io.tables.files import is_file, read_sparse_table, with_path
 from bandits.io.tables.hashing import HASHING
-from bandits.io.tables.identifiers import numeric_ids, without_identifiers
+from bandits.io.tables.libsvm import LABEL
 from bandits.io.tables.sparse_files import SparseFile, read_labelled
 from bandits.io.tables.table import Table, as_text
 from bandits.numerics.streams import Streams
@@ -21,9 +21,11 @@ from bandits.problem import Preparation
 from bandits.protocol import Context, FloatArray, IntArray
 from bandits.text.installing import install_command
 
-from ._arrays import MOST_CELLS, MOST_COLUMNS, as_frame
+from ._arrays import as_frame
 from ._features import NUMBERS, Encoding, with_embedding
-from ._forms import column_features, sparse_features, table_features
+from ._forms import column_features, feature_columns, table_features
+from ._label_sets import split_labels
+from ._sparse_data import file_features
 from .linear import longest
 
 __all__ = ["OUTCOME", "PROPENSITY", "SHOWN", "Labelled", "labelled", "snake_case", "with_arrays"]
@@ -67,10 +69,7 @@ class Labelled:
 
 def with_arrays(parameters: Mapping[str, Any]) -> dict[str, Any]:
     """The ``resolve`` of `classification`: `with_embedding`, also for arrays and a data frame of rewards."""
-    given = as_frame(dict(parameters))
-    data = given.get("data")
-    if isinstance(data, str | Path) and str(data) not in BUILT_IN and not is_file(str(data)) and Path(data).is_file():
-        given["data"] = f"./{data}"  # LIBSVM's files, such as a9a, have no suffix
+    given = with_path(as_frame(dict(parameters)), BUILT_IN)
     matrix: Any = given.get("rewards")
     if hasattr(matrix, "iterrows") and matrix.index.tolist() != [*range(len(matrix))]:
         given["rewards"] = {as_text(name): row.tolist() for name, row in matrix.iterrows()}
@@ -91,7 +90,7 @@ def labelled(
     """Load a data set as `Classification` declares it, with contexts in a ``form``, or for None in its own."""
     if form == "dense" or (form == "sparse" and encoding.encoder == HASHING):  # most often that is its own
         own = labelled(data, label, digest, intercept, decimal, features, encoding, None)
-        if own.context.sparse == (form == "sparse"):
+        if own.context.sparse == (form == "sparse") and own.context.shape is None:
             return own
     notes: list[str | None] = []
     if data in BUILT_IN:
@@ -104,28 +103,26 @@ def labelled(
     elif not is_file(data):
         raise ValueError(f"data must be {', '.join(BUILT_IN)} or a file, such as flowers.csv, got '{data}'")
     elif (file := read_labelled(data, digest, label)) is not None and not _is_read_as_table(
-        file, features, encoding, form
+        file, label, features, encoding, form
     ):
+        if isinstance(file.table.frame[LABEL].iloc[0], list | dict):
+            raise ValueError(
+                f"{data} has several labels or costs in a row, expected one class: play it as environment('scored', "
+                "data=...), which rewards any of the labels"
+            )
         _refuse_columns(data, features, encoding)
         classes, labels = _choices(file.table, file.table.label_column(label, "classes"))
-        made = sparse_features(data, file.rows)
-        if form not in (None, "sparse") and file.rows.n_features <= MOST_COLUMNS:
-            made = column_features(data, file.rows.dense(), encoding, intercept, form)
+        made = file_features(data, file, encoding, intercept, form)
     else:
-        table = read_table(data, digest, decimal)
+        table = read_sparse_table(data, digest, decimal)
         label = table.label_column(label, "classes")
-        names = list(dict.fromkeys(map(table.find, features)))
-        notes.append(table.note)
-        if not names:
-            categories = [*map(table.find, encoding.categories), *table.schema.categories]
-            others = table.others(table.find(label))
-            if encoding.encoder == HASHING:
-                categories += numeric_ids(table, others)
-            names, left_out = without_identifiers(table, others, keep=categories, words=encoding.encoder is None)
-            notes.append(left_out)
+        names, left_out = feature_columns(table, [table.find(label)], features, encoding)
         classes, labels = _classes(table, label, names)
+        notes += [table.note, left_out, _note_on_several_labels(table.find(label), classes)]
         made = table_features(table, names, encoding, intercept, form)
     context = made.context
+    if encoding.shape and form is None and context.shape is None:
+        raise ValueError(f"shape needs dense rows, but those of '{data}' are sparse: leave it out")
     if isinstance(made.rows, np.ndarray):
         context = replace(context, feature_norm=longest(made.rows))
     note = " ".join(filter(None, (*notes, made.note))) or None
@@ -137,16 +134,22 @@ def _refuse_columns(data: str, features: tuple[str, ...], encoding: Encoding) ->
         raise ValueError(f"features, categories and text name columns of a file: leave them out for '{data}'")
 
 
-def _is_read_as_table(file: SparseFile, features: tuple[str, ...], encoding: Encoding, form: str | None) -> bool:
-    """Whether a LIBSVM file becomes a dense table: if its columns are named or few, or a dense agent can have them."""
-    if not file.is_libsvm:
-        return False
-    if features or encoding.categories:
-        return True
-    n_columns = len(np.unique(file.rows.entries["index"]))
-    if form is None:
-        return n_columns <= MOST_COLUMNS and encoding.encoder != HASHING
-    return form != "sparse" and (n_columns <= MOST_COLUMNS or n_columns * len(file.rows) <= MOST_CELLS)
+def _is_read_as_table(
+    file: SparseFile, label: str | None, features: tuple[str, ...], encoding: Encoding, form: str | None
+) -> bool:
+    """Whether a LIBSVM file needs what only tables have: columns by name, or imputation for a dense agent."""
+    has_gaps = form != "sparse" and np.isnan(file.rows.entries["value"]).any()
+    return file.is_libsvm and bool(features or encoding.categories or label not in (None, LABEL) or has_gaps)
+
+
+def _note_on_several_labels(label: str, classes: list[Any]) -> str | None:
+    """Point to `scored` if the classes are combinations of fewer labels, such as "comedy|drama"."""
+    labels = split_labels([*map(str, classes)])
+    if max(map(len, labels)) < 2 or len({name for row in labels for name in row}) >= len(classes):
+        return None
+    return (
+        f"Each combination in '{label}' is one class. To reward any of its labels, use scored with labels=['{label}']."
+    )
 
 
 def _from_scikit_learn(name: str) -> tuple[FloatArray, IntArray]:
@@ -187,12 +190,12 @@ def covertype_like(n_rows: int = 10_000) -> tuple[FloatArray, IntArray]:
 
 def _classes(table: Table, label: str, names: list[str]) -> tuple[list[Any], IntArray]:
     """Return the classes and the class of each row, after checking the label against the features ``names``."""
-    if table.find(label) in names:
-        raise ValueError(f"'{label}' is the label, which an agent must not see: remove it from features")
     if not names:
         raise ValueError(f"{table.name} has no column but '{label}'. Add at least one feature column.")
     classes, labels = _choices(table, label)
-    numeric = table.frame[names].select_dtypes("number").to_numpy(np.float64)
+    numeric = (
+        table.frame[[name for name in names if name not in table.sparse]].select_dtypes("number").to_numpy(np.float64)
+    )
     _refuse_log(table.name, label, names, any(_are_propensities(column, labels) for column in numeric.T))
     return classes, labels
 
@@ -200,7 +203,7 @@ def _classes(table: Table, label: str, names: list[str]) -> tuple[list[Any], Int
 def _choices(table: Table, label: str) -> tuple[list[Any], IntArray]:
     classes, labels = table.choices(label, "class")
     if len(classes) < 2:
-        raise ValueError(f"{table.name}: column '{label}' holds one class, {classes[0]!r}, expected at least two")
+        raise ValueError(f"{table.name}: column '{label}' holds one class, {classes[0]!r:.60}, expected at least two")
     return classes, labels
 
 

@@ -67,6 +67,7 @@ class Encoding:
     encoder: str | None = None
     embedding: str | None = None
     standardise: Standardise = "all"
+    shape: tuple[int, ...] = ()
 
 
 NUMBERS = Encoding()
@@ -92,6 +93,8 @@ def with_embedding(parameters: Mapping[str, Any]) -> dict[str, Any]:
     names = [*map(table.find, features)]
     if not names and "label" in given:
         names = table.others(given["label"])
+    elif not names and given.get("labels"):
+        names = table.others(*_names(given, "labels"))
     columns = text_columns(table, names, Encoding(categories, text))
     given["encoder"], digest = embed(encoder, _texts(table, columns))
     return given | {"embedding": _parameters_hash(given) + digest}

@@ -12,65 +12,132 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 
 from bandits.errors import BadParameter
 from bandits.io.tables.hashing import HASHING, hashed_table
+from bandits.io.tables.identifiers import may_be_codes, numeric_ids, without_identifiers
+from bandits.io.tables.sparse_columns import SparseColumn
 from bandits.io.tables.table import Table
 from bandits.numerics.sparse_rows import SparseRows
 from bandits.problem import Preparation, Source
 from bandits.protocol import Context, FloatArray
-from bandits.text.wording import some
+from bandits.text.wording import listed, some
 
 from ._features import Encoding, Standardise, assembled, numbers_of, prepared, text_columns, word_columns, words_of
 from ._rows import context_of, exact_moments, preparation_of
 from ._tokens import with_tokens
 
-__all__ = ["Features", "column_features", "hashed_features", "hashed_kinds", "sparse_features", "table_features"]
+__all__ = [
+    "Features",
+    "column_features",
+    "feature_columns",
+    "hashed_features",
+    "hashed_kinds",
+    "is_cheap_to_write_out",
+    "sparse_features",
+    "table_features",
+]
 
-Raw = Sequence[tuple[Source, FloatArray]]
+Raw = Sequence[tuple[Source, FloatArray | SparseColumn]]
+
+_FEW_CELLS = 2**20  # of a dense table that is prepared in about a second,
+_FEW_COLUMNS = 1000  # if it has no more columns than this
+_CELLS_PER_NONZERO = 10  # up to which a dense table of any size costs about as much as a sparse one
+_MOST_CODES = 12  # columns that a note names
 
 
 class Features(NamedTuple):
     """The contexts of the n rows of a table, in one form.
 
     Attributes:
-        rows: The contexts: dense, (n, d), or sparse.
+        rows: The contexts, as `Rows`: dense, (n, d), sparse, or pairs.
         context: Their description.
         preparation: How they were made from columns; None if they are as they were given.
         note: A sentence on columns that are no plain numbers; None if there are none.
     """
 
-    rows: FloatArray | SparseRows
+    rows: Any
     context: Context
     preparation: Preparation | None = None
     note: str | None = None
+
+
+def feature_columns(
+    table: Table, labels: Sequence[str], features: Sequence[str], encoding: Encoding
+) -> tuple[list[str], str | None]:
+    """Return the ``features``, or by default all columns but the labels and identifiers, and a note on the latter."""
+    if names := list(dict.fromkeys(map(table.find, features))):
+        if seen := [name for name in labels if name in names]:
+            raise ValueError(f"'{seen[0]}' is the label, which an agent must not see: remove it from features")
+        return names, None
+    categories = {*map(table.find, encoding.categories), *table.schema.categories}
+    if encoding.encoder == HASHING:
+        categories.update(numeric_ids(table, table.others(*labels)))
+    others = [name for name in table.columns if name not in labels]
+    return without_identifiers(table, others, keep=categories, words=encoding.encoder is None)
+
+
+def is_cheap_to_write_out(n_rows: int, n_columns: int, n_nonzeros: int) -> bool:
+    """Whether sparse data may as well be dense until an agent asks for a form."""
+    n_cells = n_rows * n_columns
+    return n_cells <= _CELLS_PER_NONZERO * n_nonzeros or (n_cells <= _FEW_CELLS and n_columns <= _FEW_COLUMNS)
 
 
 def table_features(
     table: Table, names: Sequence[str], encoding: Encoding, intercept: bool, form: str | None
 ) -> Features:
     """Make contexts from these columns, in the form that an agent reads, or for None in the table's own."""
+    sparse = [table.sparse[name] for name in names if name in table.sparse]
+    n_nonzeros = sum(len(column.rows) for column in sparse)
+    if form is None and not encoding.shape and not is_cheap_to_write_out(len(table), len(sparse), n_nonzeros):
+        form = "sparse"
+    table = table.with_columns((*encoding.categories, *encoding.text) if _is_sparse(encoding, form) else names)
+    if _is_tensor(encoding, form):
+        return _tensor_features(table.name, np.hstack([table.vectors(name) for name in names]), encoding.shape)
     if _is_sparse(encoding, form):
-        kinds = hashed_kinds(table, names, encoding)
-        raw = [part for name in names if name not in kinds for part in numbers_of(table, name)]
+        kinds = hashed_kinds(table, [name for name in names if name not in table.sparse], encoding)
+        raw = [part for name in names if name not in kinds for part in _raw_features(table, name)]
         cells = {name: words_of(table, name) for name in kinds}
-        return hashed_features(table.name, raw, cells, kinds, encoding.standardise)
+        return hashed_features(table.name, len(table), raw, cells, kinds, encoding.standardise)
     rows, preparation, note = prepared(table, names, encoding, intercept=intercept)
     if form == "tokens":
         rows, preparation = with_tokens(table, rows, preparation)
     return Features(rows, context_of(rows), preparation, note)
 
 
-def column_features(name: str, numbers: FloatArray, encoding: Encoding, intercept: bool, form: str | None) -> Features:
-    """Like `table_features`, for the columns of an array (n, d), which are called x0, x1 and so on."""
-    raw = [(Source(f"x{i}"), column) for i, column in enumerate(numbers.T)]
+def _raw_features(table: Table, name: str) -> Raw:
+    return [(Source(name), table.sparse[name])] if name in table.sparse else numbers_of(table, name)
+
+
+def column_features(
+    name: str, numbers: FloatArray, encoding: Encoding, intercept: bool, form: str | None, indices: Sequence[int] = ()
+) -> Features:
+    """Like `table_features`, for the columns of an array (n, d), called x0, x1 and so on, or by ``indices``."""
+    if _is_tensor(encoding, form):
+        return _tensor_features(name, numbers, encoding.shape)
+    raw = [(Source(f"x{i}"), column) for i, column in zip(indices or range(numbers.shape[1]), numbers.T, strict=True)]
     if _is_sparse(encoding, form):
-        return hashed_features(name, raw, {}, {}, encoding.standardise)
+        return hashed_features(name, len(numbers), raw, {}, {}, encoding.standardise)
     rows, preparation = assembled(name, raw, encoding.standardise, intercept=intercept)
     return Features(rows, context_of(rows), preparation)
+
+
+def _is_tensor(encoding: Encoding, form: str | None) -> bool:
+    return bool(encoding.shape) and form in (None, "tensor")
+
+
+def _tensor_features(name: str, numbers: FloatArray, shape: tuple[int, ...]) -> Features:
+    """Take rows (n, d) as arrays of a shape, such as images: nothing is scaled, left out or added."""
+    if min(shape) < 1 or math.prod(shape) != numbers.shape[1]:
+        raise BadParameter(
+            f"shape must multiply to the {numbers.shape[1]:,} numbers in a row of {name}, got {shape}: correct it, "
+            "or name the columns in features"
+        )
+    rows = np.ascontiguousarray(numbers)
+    return Features(rows, replace(context_of(rows), shape=shape))
 
 
 def _is_sparse(encoding: Encoding, form: str | None) -> bool:
@@ -86,33 +153,72 @@ def hashed_kinds(table: Table, names: Sequence[str], encoding: Encoding) -> dict
 
 
 def hashed_features(
-    name: str, raw: Raw, cells: Mapping[str, Sequence[str]], kinds: dict[str, str], standardise: Standardise
+    name: str,
+    n_rows: int,
+    raw: Raw,
+    cells: Mapping[str, Sequence[str]],
+    kinds: dict[str, str],
+    standardise: Standardise,
 ) -> Features:
-    """Make sparse contexts from raw numbers, each (n,), and the cells of hashed columns; ``name`` is their table's."""
+    """Make sparse contexts from columns of raw numbers, and the cells of hashed columns; ``name`` is their table's."""
     if not raw and not kinds:
         raise BadParameter(f"{name} has no feature with a value: an agent could learn nothing from it")
-    n_rows = len(raw[0][1] if raw else next(iter(cells.values())))
-    table = replace(preparation_of(raw, intercept=False, keeps=None), hashed=kinds)
-    numbers = np.empty((n_rows, len(raw)))
-    for i, (_, column) in enumerate(raw):
-        table.mean[i], table.sd[i] = (0.0, 1.0) if standardise == "none" else _shift_and_scale(column)
-        numbers[:, i] = (column - table.mean[i]) / table.sd[i]
+    numbers, table = _scaled(n_rows, raw, standardise)
     treatments = {
         "hashed": [column for column, kind in kinds.items() if kind == "category"],
         "hashed word by word": [column for column, kind in kinds.items() if kind == "text"],
         "missing numbers replaced by the mean, with an indicator": [s.column for s, _ in raw if s.kind == "missing"],
     }
     note = "".join(f"; {how}: {some(columns, 'and')}" for how, columns in treatments.items() if columns)
+    note = f"Sparse features{note}."
+    if codes := may_be_codes({s.column: x for s, x in raw if s.kind == "number" and isinstance(x, np.ndarray)}):
+        if len(codes) > _MOST_CODES:
+            codes[_MOST_CODES:] = [f"{len(codes) - _MOST_CODES:,} more"]
+        note += f" Whole numbers taken as quantities: {listed(codes, 'and')}."
+        note += " If they are codes, name them in categories, or write them as words."
     features = sparse_features(name, hashed_table(numbers, cells, kinds))
-    return features._replace(preparation=table, note=f"Sparse features{note}.")
+    return features._replace(preparation=replace(table, hashed=kinds), note=note)
+
+
+def _scaled(n_rows: int, raw: Raw, standardise: Standardise) -> tuple[SparseRows, Preparation]:
+    """Scale columns of raw numbers, in time that follows the non-zeros of sparse ones."""
+    dense = [(source, column) for source, column in raw if isinstance(column, np.ndarray)]
+    table = preparation_of(dense, intercept=False, keeps=None)  # for its lengths of lists and its imputed values
+    figures = np.empty((4, len(raw)))
+    rows = [np.empty(0, dtype=np.int64)]
+    values = [np.empty(0)]
+    for i, (source, column) in enumerate(raw):
+        shift, scale = 0.0, 1.0
+        if isinstance(column, SparseColumn):
+            if standardise != "none":
+                scale = _scale_of_nonzeros(column.values)
+            table.fills[source.column] = math.fsum(column.values.tolist()) / n_rows
+            figures[:, i] = shift, scale, column.values.min(initial=0), column.values.max(initial=0)
+            rows.append(column.rows)
+            values.append(column.values / scale)
+        else:
+            if standardise != "none":
+                shift, scale = _shift_and_scale(column)
+            figures[:, i] = shift, scale, column.min(), column.max()
+            rows.append(np.flatnonzero(column != shift))
+            values.append((column[rows[-1]] - shift) / scale)
+    indices = np.repeat(np.arange(len(raw)), [len(own) for own in rows[1:]])
+    numbers = SparseRows.of_entries((n_rows, len(raw)), np.concatenate(rows), indices, np.concatenate(values))
+    mean, sd, low, high = figures
+    return numbers, replace(table, sources=tuple(source for source, _ in raw), mean=mean, sd=sd, low=low, high=high)
+
+
+def _scale_of_nonzeros(nonzeros: FloatArray) -> float:
+    """Return their root mean square, but at least 1."""
+    mean_square = math.fsum((nonzeros * nonzeros).tolist()) / max(len(nonzeros), 1)
+    return math.sqrt(max(mean_square, 1.0))
 
 
 def _shift_and_scale(column: FloatArray) -> tuple[float, float]:
     """Return the numbers to subtract from a column and to divide it by, so that a sparse one stays sparse."""
     nonzeros = column[column != 0]
     if 2 * len(nonzeros) <= len(column) or (nonzeros == 1).all():
-        mean_square = math.fsum((nonzeros * nonzeros).tolist()) / max(len(nonzeros), 1)
-        return 0.0, math.sqrt(max(mean_square, 1.0))
+        return 0.0, _scale_of_nonzeros(nonzeros)
     if column.min() == column.max():
         return float(column[0]), max(abs(float(column[0])), 1.0)
     mean, sd = exact_moments(column)

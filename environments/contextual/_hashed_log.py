@@ -71,7 +71,7 @@ def hashed_log(
     kinds = hashed_kinds(table, without_times, Encoding(encoder=HASHING))
     numbers = [as_numbers(table, name, table.column(name)) for name in features if name not in kinds]
     raw = [part for column in numbers for parts in column.values() for part in parts.items()]
-    made = hashed_features(data, raw, {name: words_of(table, name) for name in kinds}, kinds, "all")
+    made = hashed_features(data, len(table), raw, {name: words_of(table, name) for name in kinds}, kinds, "all")
     if left_out:
         made = made._replace(note=f"{made.note} Left out: {some([f'{n} ({r})' for n, r in left_out.items()], 'and')}.")
     if few is not None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Callable, Iterable
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -20,7 +20,27 @@ from bandits.protocol import Context, FloatArray, IntArray, Problem
 from .._base import FromTable
 from ._row_order import RowOrder
 
-__all__ = ["DrawnRows", "TableRows", "context_of", "empty_context", "imputed", "show"]
+__all__ = ["DrawnRows", "Pairs", "Rows", "TableRows", "context_of", "empty_context", "imputed", "show"]
+
+
+class Pairs(NamedTuple):
+    """Features of each arm in each row: the products of those of a user, (n, u), and of an item, (K, v)."""
+
+    users: FloatArray
+    items: FloatArray
+
+
+Rows = FloatArray | SparseRows | Pairs  # the contexts of a table
+
+
+@kernel
+def show_pairs(users: FloatArray, items: FloatArray, row: IntArray, context: FloatArray) -> None:
+    """The products of each lane's user with all items into context (u v, K, B)."""
+    for i in range(users.shape[1]):
+        for j in range(items.shape[1]):
+            for k in range(len(items)):
+                for b in range(row.size):
+                    context[i * items.shape[1] + j, k, b] = users[row[b], i] * items[k, j]
 
 
 @kernel
@@ -91,17 +111,21 @@ def imputed(name: str, numbers: FloatArray) -> dict[Source, FloatArray]:
     return {Source(name): np.where(missing, mean, numbers), Source(name, "missing"): missing.astype(np.float64)}
 
 
-def empty_context(features: FloatArray | SparseRows, size: int) -> Any:
+def empty_context(features: Rows, size: int) -> Any:
     """Return the array that `show` fills for a batch of this size."""
     if isinstance(features, SparseRows):
         return np.zeros((features.longest, size), ENTRY)
+    if isinstance(features, Pairs):
+        return np.empty((features.users.shape[1] * features.items.shape[1], len(features.items), size))
     return np.empty((features.shape[1], size))
 
 
-def show(features: FloatArray | SparseRows, row: IntArray, context: Any) -> None:
+def show(features: Rows, row: IntArray, context: Any) -> None:
     """Write the dense or sparse features of each lane's row (B,) into the context."""
     if isinstance(features, np.ndarray):
         show_rows(features, row, context)
+    elif isinstance(features, Pairs):
+        show_pairs(features.users, features.items, row, context)
     else:
         show_sparse_rows(features.starts, features.entries, row, context)
 
@@ -115,9 +139,7 @@ class DrawnRows(FromTable):
         row: The row of each lane in the round that was observed last, (B,).
     """
 
-    def __init__(
-        self, streams: Streams, n_rows: int, features: FloatArray | SparseRows | None, replacement: bool = True
-    ) -> None:
+    def __init__(self, streams: Streams, n_rows: int, features: Rows | None, replacement: bool = True) -> None:
         self._stream = streams.context
         self._n_rows = n_rows
         self._features = features

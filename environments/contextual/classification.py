@@ -78,11 +78,14 @@ class Classification(TableRows):
             ``{"e": [0, 5], "p": [0, [5, -35]]}``. By default the arms are the classes, and the right one earns 1.
         replacement: Draw rows with replacement. If false, each replication passes over them once, in an order of its
             own, and the horizon is at most their number.
+        shape: The shape of a row as an array, such as (1, 8, 8) for the digits; by default that of ``X[0]``, if it has
+            several axes. Torch agents then get the arrays as they are, and other agents the usual features.
     """
 
     examples = ({"data": "breast_cancer"},)
     later_parameters = (
         "decimal", "features", "categories", "encoder", "text", "embedding", "standardise", "rewards", "replacement",
+        "shape",
     )  # fmt: skip  # a list of names
     resolve = staticmethod(with_arrays)
 
@@ -103,8 +106,9 @@ class Classification(TableRows):
         standardise: Standardise = "all",
         rewards: Sequence[Any] | Mapping[str, Any] | None = None,
         replacement: bool = True,
+        shape: Sequence[int] = (),
     ) -> None:
-        encoding = Encoding(tuple(categories), tuple(text), encoder, embedding, standardise)
+        encoding = Encoding(tuple(categories), tuple(text), encoder, embedding, standardise, tuple(shape))
         self._forms = partial(labelled, data, label, digest, intercept, decimal, tuple(features), encoding)
         dataset = self._forms(None)
         super().__init__(streams, len(dataset.labels), dataset.features, replacement)

@@ -8,14 +8,17 @@ other, and with the best single arm.
 An agent that declares ``shares_items``, such as `correlated_halving`, looks for the best single arm. For it the rows
 are items, drawn without replacement: the j-th pull of every arm is scored on the j-th row of one random order.
 
+A long table of user, item and rating is played with a row for each user and an arm for each item. Items that the user
+has not rated are absent (sleeping arms). Multi-label data have an arm for each label, and any label of a row scores 1.
+
 `classification` is the special case in which one arm scores 1 and all others 0.
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from functools import lru_cache, partial
 from pathlib import Path
 from typing import Any
@@ -23,46 +26,25 @@ from typing import Any
 import numpy as np
 
 from bandits.interfaces import SupportsPhases, SupportsRecommendation, supports
-from bandits.io.tables.files import is_file, read_table
+from bandits.io.tables.files import is_file, read_table, with_path
 from bandits.io.tables.hashing import HASHING
-from bandits.numerics.sparse_rows import SparseRows
 from bandits.numerics.streams import Streams
-from bandits.problem import Preparation
-from bandits.protocol import Abilities, Context, Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import Abilities, BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 from bandits.text.numbers import count_text
 
 from ._features import NUMBERS, Encoding, Standardise, with_embedding
 from ._forms import table_features
+from ._label_sets import label_table, labelled_file
+from ._ratings import Ratings, rating_table
 from ._row_order import RowOrder
 from ._rows import TableRows
+from ._score_table import ScoreTable
 
 __all__ = ["Scored"]
 
 BUILT_IN = "language_models"
 MODELS = ("calculator", "sentiment", "flan_t5_small", "flan_t5_base")  # its arms
-
-
-@dataclass(frozen=True, eq=False)
-class ScoreTable:
-    """The columns of a table that `Scored` plays.
-
-    Attributes:
-        features: Features of the rows, the last one always 1, (n, d), or sparse rows; None if there are none.
-        scores: Score of each arm in each row, (n, K).
-        costs: Cost of each arm in each row, (n, K); None if the table does not say.
-        arms: Names of the arms.
-        note: What was assumed while the file was read; None if nothing was.
-        preparation, context: How the features were made, and their description; None if there are none.
-    """
-
-    features: FloatArray | SparseRows | None
-    scores: FloatArray
-    costs: FloatArray | None
-    arms: tuple[str, ...]
-    note: str | None
-    preparation: Preparation | None = None
-    context: Context | None = None
 
 
 @lru_cache(maxsize=6)
@@ -79,8 +61,9 @@ def score_table(
     """Read a table, with contexts in a ``form`` or in its own. ``costs`` is empty unless it names columns."""
     if form == ("sparse" if encoding.encoder == HASHING else "dense"):
         return score_table(data, scores, features, costs, digest, decimal, encoding, None)
-    if data != BUILT_IN and not is_file(data):
-        raise ValueError(f"data must be a file, such as answers.csv, or {BUILT_IN}, got '{data}'")
+    names_columns = bool(scores or features or costs or encoding.categories or encoding.text)
+    if data != BUILT_IN and not names_columns and (labelled := labelled_file(data, digest, encoding, form)):
+        return labelled
     path = data
     if data == BUILT_IN:
         path = str(Path(__file__).parent / "data" / f"{data}.parquet")
@@ -91,19 +74,19 @@ def score_table(
         scores = scores or MODELS
         features = features or tuple(name for name in table.frame.columns if name not in MODELS)
     if len(set(scores)) < 2 or len(set(scores)) < len(scores):
-        raise ValueError(f"scores must name two or more different columns of {data}, one for each arm, got {[*scores]}")
+        raise ValueError(
+            f"scores must name two or more different columns of {data}, one for each arm, got {[*scores]}. Or name "
+            "labels, or user, item and rating"
+        )
     if both := sorted(set(features) & {*scores, *map(table.find, costs)}):
         raise ValueError(
             f"'{both[0]}' is a score or a cost, which is known only after the choice. Remove it from features."
         )
     if not features and (named := encoding.categories + encoding.text):
         raise ValueError(f"'{named[0]}' is not among the features: add it, as in features=['{named[0]}']")
-    contexts = context = preparation = encoded = None
-    if features:
-        contexts, context, preparation, encoded = table_features(table, features, encoding, True, form)
+    made = table_features(table, features, encoding, True, form) if features else None
     paid = table.matrix(costs, "costs") if costs else None
-    note = " ".join(filter(None, (table.note, encoded))) or None
-    return ScoreTable(contexts, table.matrix(scores, "scores"), paid, scores, note, preparation, context)
+    return replace(ScoreTable.of(table.matrix(scores, "scores"), scores, made, table.note), costs=paid)
 
 
 @register_environment("scored", source="this project")
@@ -112,10 +95,10 @@ class Scored(TableRows):
 
     Args:
         data: A CSV or Parquet file with a header, or "language_models": 2,400 requests, and which models answered them
-            correctly.
+            correctly. A file of LIBSVM or Vowpal Wabbit with several labels, or with costs, needs no other parameter.
         scores: Columns with the score of each arm, such as 1 for a right answer and 0 for a wrong one.
         features: Columns with the context: numbers, lists of numbers, words (one-hot encoded) or text. They must be
-            known before an arm is chosen.
+            known before an arm is chosen. Of a long table: those of the user. Beside ``labels`` the default is all.
         costs: Cost of choosing each arm, in the order of ``scores``: a number for each, or the column that has it for
             every row. Use null if all are free.
         cost_weight: Points of score that one unit of cost is worth.
@@ -130,13 +113,19 @@ class Scored(TableRows):
         standardise: The numbers that are centred and scaled: "all", "non_binary" (columns of 0 and 1 stay), or "none".
         replacement: Draw rows with replacement. If false, each replication passes over them once, in an order of its
             own, and the horizon is at most their number.
+        user: In place of ``scores``, the column of a long table with the user. Each round draws one user.
+        item: Its column with the item. Items are the arms, in ascending order; those without a rating are absent.
+        rating: Its column with the score.
+        item_features: Its columns with features of the item. Each arm then has the products of these and the user's.
+        labels: In place of ``scores``, one column with the labels of each row, as a list or as "comedy|drama"; or a
+            column of 0 and 1 for each label. Any label of a row scores 1.
     """
 
     examples = ({"costs": [0.0, 0.02, 0.02, 0.1]},)
     later_parameters = (
-        "decimal", "cost_weight", "categories", "encoder", "text", "embedding", "standardise", "replacement",
+        "decimal", "cost_weight", "categories", "encoder", "text", "embedding", "standardise", "replacement", "user",
+        "item", "rating", "item_features", "labels",
     )  # fmt: skip  # a list of names
-    resolve = staticmethod(with_embedding)
 
     def __init__(
         self,
@@ -155,10 +144,32 @@ class Scored(TableRows):
         embedding: str | None = None,
         standardise: Standardise = "all",
         replacement: bool = True,
+        user: str | None = None,
+        item: str | None = None,
+        rating: str | None = None,
+        item_features: Sequence[str] = (),
+        labels: Sequence[str] = (),
     ) -> None:
         encoding = Encoding(tuple(categories), tuple(text), encoder, embedding, standardise)
         named = tuple(entry for entry in costs or () if isinstance(entry, str))
-        self._forms = partial(score_table, data, tuple(scores), tuple(features), named, digest, decimal, encoding)
+        if data != BUILT_IN and not is_file(data):
+            raise ValueError(f"data must be a file, such as answers.csv, or {BUILT_IN}, got '{data}'")
+        is_long = bool(user or item or rating or item_features)
+        if bool(scores or named) + bool(labels) + is_long > 1:
+            raise ValueError(
+                "give scores with any columns of costs, or labels, or user, item and rating: only one of these"
+            )
+        if is_long:
+            if user is None or item is None or rating is None:
+                raise ValueError(
+                    "a long table needs three columns, as in user='userId', item='movieId', rating='rating'"
+                )
+            columns = Ratings(user, item, rating, tuple(features), tuple(item_features))
+            self._forms = partial(rating_table, data, columns, digest, decimal, encoding)
+        elif labels:
+            self._forms = partial(label_table, data, tuple(labels), tuple(features), digest, decimal, encoding)
+        else:
+            self._forms = partial(score_table, data, tuple(scores), tuple(features), named, digest, decimal, encoding)
         table = self._forms(None)
         n_arms = table.scores.shape[1]
         cost = table.costs
@@ -172,22 +183,30 @@ class Scored(TableRows):
             raise ValueError(f"cost_weight must be a finite number, got {cost_weight}")
         cost = cost * cost_weight
         super().__init__(streams, len(table.scores), table.features, replacement)
-        self._values = table.scores - cost
-        self._best = self._values.max(axis=1)
-        alone = self._values.mean(axis=0)
-        self.uniform_regret = math.fsum(self._best) / len(self._best) - math.fsum(alone) / n_arms
+        self._values = table.scores - cost  # NaN where an arm is absent
+        self._absent = np.isnan(self._values)
+        self._is_complete = not self._absent.any()
+        self._best = np.nanmax(self._values, axis=1)
+        if self._is_complete:
+            alone = self._values.mean(axis=0)
+            self.uniform_regret = math.fsum(self._best) / len(self._best) - math.fsum(alone) / n_arms
+        else:
+            alone = np.nanmean(self._values, axis=0)
+            self.uniform_regret = math.fsum(self._best - np.nanmean(self._values, axis=1)) / len(self._best)
         single = int(alone.argmax())
-        best = f"The best single arm is {table.arms[single]}, with {count_text(alone[single])} a round."
-        self._add_to_note(table.note, best)
+        self._add_to_note(table.note)
+        if self._is_complete:
+            self._add_to_note(f"The best single arm is {table.arms[single]}, with {count_text(alone[single])} a round.")
         self._single = np.full(streams.size, single)
         self._gaps = alone[single] - alone
         # any arm can get any score once it is live, also those that it has not got in the table
-        reward_range = float(table.scores.min() - cost.max()), float(table.scores.max() - cost.min())
+        reward_range = float(np.nanmin(table.scores) - cost.max()), float(np.nanmax(table.scores) - cost.min())
         self.problem = Problem(
             n_arms=n_arms,
             arm_names=table.arms,
             reward_range=reward_range,
-            n_items=len(table.scores),
+            n_items=len(table.scores) if self._is_complete else None,
+            absent=None if self._is_complete else self._absent_arms,
             context=table.context,
             preparation=table.preparation,
         )
@@ -195,6 +214,14 @@ class Scored(TableRows):
         self._lane = np.arange(streams.size)
         self._pulls: IntArray | None = None  # (K, B), if the agent shares items
         self._halves_unpaired = False
+
+    @staticmethod
+    def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
+        """Fill in ``digest``, and with an ``encoder`` also ``embedding``."""
+        return with_embedding(with_path(parameters, [BUILT_IN]))
+
+    def _absent_arms(self, t: int) -> BoolArray:
+        return np.ascontiguousarray(self._absent[self.row].T)
 
     def watch(self, agent: Any) -> None:
         """Give all arms the same rows, if the agent asks for that."""
@@ -220,12 +247,15 @@ class Scored(TableRows):
 
     def best_action(self, t: int) -> IntArray:
         """For the oracle: the best arm for the row that was observed last, the lowest of equals, shape (B,)."""
-        best: IntArray = self._values[self.row].argmax(axis=1)
+        best: IntArray = np.nanargmax(self._values[self.row], axis=1)
         return best
 
     def best_single_arm(self, t: int) -> IntArray:
-        """The arm with the best mean over all rows, shape (B,)."""
-        return self._single
+        """The arm with the best mean over all rows, shape (B,); of sleeping arms, the best that is there."""
+        if self._is_complete:
+            return self._single
+        best: IntArray = np.where(self._absent[self.row], np.inf, self._gaps).argmin(axis=1)
+        return best
 
     def gap_of(self, t: int, action: IntArray) -> FloatArray:
         """The gap between the best mean over all rows and that of each lane's arm, shape (B,)."""

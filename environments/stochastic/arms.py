@@ -9,14 +9,13 @@ from typing import Any
 import numpy as np
 
 from bandits.errors import BadParameter
-from bandits.io.tables.files import with_digest
 from bandits.numerics.streams import Streams
 from bandits.protocol import Bound, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 from bandits.simulation.specs import Spec, environment
 
 from .._base import BaseEnvironment
-from .._reward_tables import reward_columns, reward_range
+from .._reward_tables import reward_columns, reward_range, with_reward_table
 from ._arms import lai_robbins_bound
 from ._bounded_gaussians import Clipped, Truncated
 from ._distributions import Distributions, Quantiles, Samples
@@ -144,7 +143,7 @@ class AnyArms(_Stationary):
         distributions = parameters.get("distributions")
         if isinstance(distributions, list | tuple):
             parameters = {**parameters, "distributions": [format_distribution(arm) for arm in distributions]}
-        return with_digest(parameters)
+        return with_reward_table(parameters)
 
 
 def _choose_way(

@@ -86,18 +86,34 @@ def test_a_wide_matrix_of_few_cells_becomes_a_table_as_in_release_0_3_0():
     assert as_frame({"data": (x, [0, 1])})["data"].shape == (2, 5002)  # with the label
 
 
-def test_a_wide_matrix_refuses_dense_agents_but_not_controls():
+def test_a_wide_matrix_gives_dense_agents_the_columns_in_use():
     x = sparse.coo_array(([1.0, 2.0, 3.0], ([0, 1, 1], [5, 999_999, 999_999])), shape=(2, 10**6))
     spec = environment("classification", data=(x, ["a", "b"]), replacement=False)
     assert rows_of(spec, 2) == [{5: 1.0}, {999_999: 5.0}]
     assert built(spec, agent("uniform")).problem.arm_names == ("a", "b")
-    with pytest.raises(UnsupportedProblem, match="needs dense contexts, but these are sparse: use hashed_ucb"):
-        built(spec, agent("linucb_auto"))
+    dense = built(spec, agent("linucb_auto"))
+    narrow = environment("classification", data=([[1, 0], [0, 5]], ["a", "b"]), replacement=False)
+    assert dense.observe(1).tolist() == built(narrow, agent("linucb_auto")).observe(1).tolist()
+    assert [source.column for source in dense.problem.preparation().sources] == ["x5", "x999999"]
     with pytest.raises(BadParameter, match="y is empty in row 2"):
         built(environment("classification", data=(x, ["a", None])))
     x.data[0] = np.nan
     with pytest.raises(BadParameter, match="row 1 has the value nan, expected finite"):
         built(environment("classification", data=(x, ["a", "b"])))
+
+
+def test_a_matrix_without_room_for_its_zeros_refuses_dense_agents():
+    spec = environment("classification", data=(sparse.eye_array(20_000), np.arange(20_000) % 2))
+    with pytest.raises(UnsupportedProblem, match=r"dense contexts.*hashed_ucb"):
+        built(spec, agent("linucb_auto"))
+
+
+def test_hashing_names_the_whole_numbers_that_it_takes_as_quantities():
+    rows = np.arange(40)
+    frame = pd.DataFrame({"age": 20 + rows % 9, "DEPT_CODE": 1 + rows % 5, "weight": rows / 7, "y": rows % 2})
+    spec = environment("classification", data=frame, label="y", encoder="hashing")
+    assert "Whole numbers taken as quantities: DEPT_CODE and age." in built(spec).note
+    assert "quantities: age." in built(spec.with_parameters(categories=["DEPT_CODE"])).note
 
 
 def test_dicts_and_files_give_their_features(tmp_path):
@@ -110,7 +126,6 @@ def test_dicts_and_files_give_their_features(tmp_path):
         rows_of(environment("classification", data=(dicts, [1, 2]), encoder="hashing", replacement=False), 2)
         == expected
     )
-    pytest.importorskip("sklearn")
     libsvm = environment("classification", data="a.svm", replacement=False)
     assert rows_of(libsvm, 2) == [{3: 0.5, 999_999: 1.0}, {2: 1.0, 3: 2.0}]
     assert built(libsvm, agent("linucb_auto")).problem.context.n_features == 4

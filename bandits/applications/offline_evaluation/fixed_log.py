@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -12,7 +12,7 @@ import numpy as np
 
 from ...errors import BadParameter
 from ...io.tables.alignment import index_of
-from ...io.tables.files import is_file, read_table
+from ...io.tables.files import is_file, read_log_table
 from ...io.tables.frames import is_frame, pandas_frame
 from ...io.tables.logs import frame_of_feedback
 from ...io.tables.sparse_files import has_events, read_events
@@ -42,6 +42,7 @@ class FixedLog:
         design: Its units and strata; None if they were not looked for.
         kept: Which of the rows count, if strata leave some out. ``about`` and ``feedback`` then are of these alone.
         index: The index of the user's pandas frame; None for any other log.
+        is_shuffled: Whether the arms of each pool are in another order than in the file.
     """
 
     about: Mapping[str, Any]
@@ -54,6 +55,7 @@ class FixedLog:
     design: Design | None = None
     kept: IntArray | None = None
     index: Any = None
+    is_shuffled: bool = False
 
     @property
     def arms(self) -> list[str]:
@@ -66,6 +68,20 @@ class FixedLog:
         if self.design is None or self.design.unit is None:
             return None
         return np.unique(self.counted(self.design.unit.number), return_inverse=True)[1]
+
+    def with_features(self, names: Iterable[str]) -> Any:
+        """Return `rows` with these columns, where the log keeps them sparse or omits them since they are always 0."""
+        import pandas as pd
+
+        table = self.table
+        if table is None or not table.schema.omits_zeros:
+            return self.rows
+        added = {
+            name: table.sparse[name].dense(len(table)) if name in table.sparse else np.zeros(len(table))
+            for name in names
+            if name not in self.rows
+        }
+        return pd.concat([self.rows, pd.DataFrame(added, self.rows.index)], axis=1)
 
     def counted(self, values: Any) -> Any:
         """The entries of the rows that count."""
@@ -113,7 +129,10 @@ def read_log(parameters: Mapping[str, Any], numbered: bool) -> FixedLog:
         rows = pd.DataFrame(feedback["context"][:, :-1], columns=about["features"])
         return FixedLog(about, feedback, rows, rows, feedback["context"], numbered=True)
     events = read_events(data) if isinstance(data, str) and parameters.get("encoder") else None
-    table = read_table(data, decimal=parameters.get("decimal")) if events is None else events.table
+    if events is None:
+        table = read_log_table(data, None, parameters.get("decimal"), parameters.get("features"))
+    else:
+        table = events.table
     if "action" not in parameters and "action" not in table.frame.columns:
         ask_for_action(table, table.find(about["action"]))
     if np.ptp(feedback["reward"]) == 0:
@@ -130,7 +149,10 @@ def read_log(parameters: Mapping[str, Any], numbered: bool) -> FixedLog:
     contexts: FloatArray | SparseRows | None = table.matrix(names) if names else None
     if events is not None:
         contexts = events.rows
-    return FixedLog(about, feedback, rows, raw, contexts, numbered, table, index=index_of(data))
+    is_shuffled = events is not None and events.is_shuffled
+    return FixedLog(
+        about, feedback, rows, raw, contexts, numbered, table, index=index_of(data), is_shuffled=is_shuffled
+    )
 
 
 def _holds_codes(table: Table, name: str) -> bool:

@@ -55,6 +55,7 @@ def log_design(table: Table, about: Mapping[str, Any], reading: Reading) -> Desi
     """The design of a log, of which `Logged.about` or `LoggedPages.about` says this."""
     given = {role: reading.columns.get(role) or "none" for role in ("unit", "date")}
     named = {role: table.find(name) for role, name in given.items() if name != "none"}
+    table = table.with_columns(named.values())
     columns = {"variant": table.find(about["action"]), "conversions": table.find(about["reward"]), **named}
     logged = {role: table.find(about[role]) for role in ("propensity", "position") if about.get(role)}
     rows = labelled_rows(table, columns | logged, reading)

@@ -9,7 +9,7 @@ from typing import Any, Literal
 
 from ...analysis.results.log import Log
 from ...errors import BadParameter
-from ...io.tables.files import is_file, read_table
+from ...io.tables.files import is_file, read_log_table
 from ...io.tables.logs import frame_of_feedback
 from ...io.tables.table import Table
 from ...numerics.streams import Streams
@@ -160,7 +160,9 @@ class ClickStudy:
         self.replay, self.about = self._open({"data": data, **parameters})
         reading = reading or Reading()
         if not isinstance(data, str) or is_file(data):
-            self._find_design(read_table(data, decimal=columns.get("decimal")), {"data": data, **parameters}, reading)
+            self._find_design(
+                read_log_table(data, None, columns.get("decimal"), features), {"data": data, **parameters}, reading
+            )
         elif reading != Reading():
             raise BadParameter(f"{data} is built in, and its design is known: leave out --goal and --columns")
         self._knows_visitors = bool(self.about["features"])

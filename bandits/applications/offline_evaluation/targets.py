@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence, Sized
+from collections.abc import Container, Mapping, Sequence, Sized
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -59,6 +59,11 @@ def target_of(
 ) -> Target:
     """The probabilities of a policy in any form that `evaluate_policy` takes."""
     n = len(log.rows)
+    if log.is_shuffled and (not isinstance(policy, Policy) or contexts is not None or absent is not None):
+        raise BadParameter(
+            "every event of the log lists the arm that was shown first, so positions in its pools mean nothing: "
+            "evaluate a Policy that reads the features of arms, without contexts and absent"
+        )
     if isinstance(policy, Policy):
         return _target_of_policy(policy, log, arms, contexts, draws, absent)
     if absent is not None:
@@ -73,8 +78,7 @@ def target_of(
             f"{policy.label} is no fixed policy: train a Policy with it, or replay it as it learns with bandits.clicks"
         )
     if callable(policy):
-        rows = log.raw.to_dict("records") if len(log.raw.columns) else [{}] * n
-        policy = [policy(_Row(row)) for row in rows]
+        policy = [*map(policy, _rows_for_rule(log))]
     elif isinstance(policy, str | int | np.number | Mapping):
         policy = [policy] * n
     policy, remarks = _in_log_order(policy, log, "policy")
@@ -91,11 +95,30 @@ def target_of(
 
 
 class _Row(dict[str, Any]):
-    """A row for a rule, which says what it has if the rule asks for more."""
+    """A row for a rule, which says what it has if the rule asks for more. Sparse columns that it lacks are 0."""
+
+    def __init__(self, cells: Mapping[str, Any], sparse: Container[str]) -> None:
+        super().__init__(cells)
+        self._sparse = sparse
+
+    def get(self, name: str, default: Any = None, /) -> Any:
+        return super().get(name, 0.0 if name in self._sparse else default)
 
     def __missing__(self, name: str) -> Any:
+        if name in self._sparse:
+            return 0.0
         known = some([*map(repr, self)], "and") if self else "nothing"
         raise BadParameter(f"the rule reads {name!r}, but a row has only what was known before the choice: {known}")
+
+
+def _rows_for_rule(log: FixedLog) -> list[_Row]:
+    sparse = {} if log.table is None else log.table.sparse
+    records = log.raw.to_dict("records") if len(log.raw.columns) else [{}] * len(log.rows)
+    rows = [_Row(record, sparse) for record in records]
+    for name, column in sparse.items():
+        for row, value in zip(column.rows.tolist(), column.values.tolist(), strict=True):
+            rows[row][name] = value
+    return rows
 
 
 def _target_of_table(table: Any, log: FixedLog, arms: Sequence[Any] | None) -> Target:
@@ -219,7 +242,8 @@ def _contexts_for(policy: Policy, log: FixedLog) -> Any:
     if context is None or context.features is not None:
         return len(log.rows)
     if policy.problem.preparation is not None:
-        return log.rows
+        sources = policy.problem.preparation().sources
+        return log.with_features(source.column for source in sources if source.kind == "number")
     if isinstance(log.contexts, SparseRows) and context.sparse:
         return log.contexts
     if isinstance(log.contexts, np.ndarray) and log.contexts.shape[1] == context.n_features and not context.per_arm:
@@ -252,8 +276,10 @@ def _arm_names(
     numbers = [_number(arm) for arm in log.arms]
     if own and sum(_find(arm, log.arms) is not None for arm in own) == min(n_arms, len(log.arms)):
         return own
-    if not own and n_arms == len(log.arms) and (log.numbered or None not in numbers):
+    if not own and n_arms == len(log.arms) and log.numbered:
         return log.arms
+    if not own and n_arms == len(log.arms) and None not in numbers:  # as words, they are sorted 1, 10, 2
+        return sorted(log.arms, key=lambda arm: _number(arm) or 0.0)
     if 0 in numbers and {*numbers} <= {*range(n_arms)}:
         return range(n_arms)
     named = f", {some([*map(repr, own)], 'and')}," if own else ""

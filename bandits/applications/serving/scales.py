@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from functools import partial
 
 import numpy as np
@@ -33,25 +33,40 @@ def rescaler(mine: Preparation | None, other: Problem, label: str, warn: Warn) -
         warn(f"hashed {label}", f"{label} hashes other columns than the policy's table, or in another way")
     at = {source: i for i, source in enumerate(theirs.sources)}
     encoded = {(source.column, source.kind) for source in at if source.kind in INDICATORS}
+    encoded |= {(column, "missing") for column in theirs.fills}
     encoded |= {(source.column, "missing") for source in at if source.kind == "number"}
-    if not all(source in at or (source.column, source.kind) in encoded for source in mine.sources):
+    constants = {source: _constant(theirs, source, encoded) for source in mine.sources if source not in at}
+    if None in constants.values():
         warn(label, f"{label} has other features than the policy's table: they are taken by position")
         return np.asarray
     same = np.array_equal([mine.mean, mine.sd], [theirs.mean, theirs.sd])
     if same and (mine.sources, mine.intercept) == (theirs.sources, theirs.intercept):
         return np.asarray
-    own = np.array([at.get(source, -1) for source in mine.sources])  # an indicator that their table lacks is 0
+    own = np.array([at.get(source, -1) for source in mine.sources])
+    lacking = np.array([constants.get(source, 0.0) for source in mine.sources])
     gaps = np.array([at.get(Source(source.column, "missing"), -1) for source in mine.sources])
     gaps[[source.kind != "number" or source.column not in mine.fills for source in mine.sources]] = -1
     fills = np.array([mine.fills.get(source.column, 0.0) for source in mine.sources])
 
     def rescaled(x: FloatArray) -> FloatArray:
         raw = np.append(x[: len(at)] * theirs.sd + theirs.mean, 0.0)
-        return standardised(mine, np.where(raw[gaps] > 0.5, fills, raw[own]))
+        return standardised(mine, np.where(raw[gaps] > 0.5, fills, raw[own] + lacking))
 
     if other.context is not None and other.context.sparse:
         return partial(_rescaled_entries, rescaled, len(at))
     return rescaled
+
+
+def _constant(table: Preparation, source: Source, encoded: Collection[tuple[str, str]]) -> float | None:
+    """Return the value in all rows of a table that lacks this feature; None if it lacks the information, too.
+
+    ``encoded`` has the columns and kinds of its indicators: of these, one that it lacks is 0.
+    """
+    if (source.column, source.kind) in encoded:
+        return 0.0
+    if source.kind == "number":  # a column that does not vary is no feature, but has its mean
+        return table.fills.get(source.column, 0.0 if table.omits_zeros else None)
+    return None
 
 
 def _rescaled_entries(rescaled: Callable[[FloatArray], FloatArray], n_numbers: int, entries: Entries) -> Entries:

@@ -1,50 +1,65 @@
 """ARFF, the format of Weka and OpenML: declared attributes, and below them rows as in CSV, or sparse ones.
 
-pandas parses the rows. ``scipy.io.arff`` is not used, for it rejects string attributes, sparse rows, and quotes that
-the first row does not have, all of which are common on OpenML.
+pandas parses the dense columns. ``scipy.io.arff`` is not used, for it rejects string attributes, sparse rows, and
+quotes that the first row does not have, all of which are common on OpenML.
 """
 
 from __future__ import annotations
 
 import io
+import math
 import re
+from collections import defaultdict
+from collections.abc import Sequence
 from typing import Any, NamedTuple
 
+import numpy as np
+
+from .cells import DECIMAL, quoted
 from .layout import unique
 from .size import check_size
+from .sparse_columns import SparseColumn
+from .table import YES, Schema
 
-QUOTED = r"""'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*\""""
-START = re.compile(rb"(?:\s*%[^\n]*\n)*+\s*@relation\s", re.IGNORECASE)
-DATA = re.compile(r"^[ \t]*@data\b.*", re.IGNORECASE | re.MULTILINE)
-ATTRIBUTE = re.compile(rf"^[ \t]*@attribute\s+({QUOTED}|[^\s{{]+)\s*(.*)", re.IGNORECASE | re.MULTILINE)
-FIRST_VALUE = re.compile(rf"\{{\s*({QUOTED}|[^,}}]*)")
-SPARSE_CELL = re.compile(rf"(\d+)\s+({QUOTED}|[^,}}]+)")
-QUOTED_CELL = re.compile(rf"(?:^|(?<=,))\s*({QUOTED})")
+QUOTED = r"""'(?:[^'\\]|\\.)*+'|"(?:[^"\\]|\\.)*+\""""
+START = re.compile(rb"(?:\s*+%[^\n]*\n)*+\s*+@relation\s", re.IGNORECASE)
+DATA = re.compile(r"^[ \t]*+@data\b.*", re.IGNORECASE | re.MULTILINE)
+ATTRIBUTE = re.compile(rf"^[ \t]*+@attribute\s+({QUOTED}|[^\s{{]+)[ \t]*(.*)", re.IGNORECASE | re.MULTILINE)
+COMMENT = re.compile(rf"(?<![^\s,{{])({QUOTED})|(?<![^\s'\"}}])%.*")  # but not the sign in 50%
+CELL = re.compile(rf"\s*+({QUOTED}|[^,]*+)\s*+,")
+SPARSE_CELL = re.compile(rf"\s*+(\d{{1,9}})\s++({QUOTED}|[^,}}]++)\s*+,")
+SPARSE_ROW = re.compile(rf"(?:{SPARSE_CELL.pattern})*+[\s,]*+")
+QUOTED_CELL = re.compile(rf"(?:^|(?<=,))\s*+({QUOTED})")
 ESCAPES = {"n": "\n", "r": "\r", "t": "\t"}
+MISSING = "?"
+TRUTH = YES | {"0": 0.0, "1": 1.0}
+
+Cells = dict[int, str]  # of a column by row, as they are written
 
 
 class Attribute(NamedTuple):
-    """A declared column: its name, and its type as written, such as ``numeric`` or ``{red,blue}``."""
+    """A declared column: its name, its type in lower case, and its categories if it is nominal."""
 
     name: str
     type: str
+    categories: Sequence[str] = ()
 
     @property
     def is_numeric(self) -> bool:
         """Whether it holds quantities."""
-        return self.type.lower().startswith(("numeric", "real", "integer"))
+        return self.type.startswith(("numeric", "real", "integer"))
 
     @property
-    def is_nominal(self) -> bool:
-        """Whether it holds categories."""
-        return self.type.startswith("{")
+    def is_indicator(self) -> bool:
+        """Whether its categories are 0 and 1, or no and yes, as those of a word or a label are."""
+        return [TRUTH.get(category.lower()) for category in self.categories] == [0, 1]
 
     @property
     def default(self) -> str:
-        """The cell that a sparse row omits: 0, or the first category."""
-        if first := FIRST_VALUE.match(self.type):
-            return first[1]
-        return "0" if self.is_numeric else "?"
+        """The cell that a sparse row omits, as in CSV: 0, or the first category."""
+        if self.categories:
+            return _in_quotes(self.categories[0])
+        return "0" if self.is_numeric else MISSING
 
 
 def is_arff(content: bytes) -> bool:
@@ -52,56 +67,158 @@ def is_arff(content: bytes) -> bool:
     return START.match(content) is not None
 
 
-def frame_of_arff(content: bytes) -> tuple[Any, list[str]]:
-    """Read a file in UTF-8, and return its table and the names of its nominal columns.
+def read_arff(content: bytes, *, former: bool = False) -> tuple[Any, dict[str, SparseColumn], Schema]:
+    """Read a file in UTF-8, and return a frame of its dense columns, its sparse ones, and its declarations.
+
+    ``former`` is explained in `revisions`.
 
     Raises:
         ValueError: The header is incomplete, or a row does not fit it.
     """
-    import pandas as pd
-
     header, *body = DATA.split(content.decode(), maxsplit=1)
-    attributes = [Attribute(_unquoted(name).strip(), kind) for name, kind in ATTRIBUTE.findall(header)]
+    attributes = _attributes_in(header)
     if not body or not attributes:
         raise ValueError("it begins as an ARFF file, but lacks the lines @attribute or @data: check that it is whole")
-    if any(attribute.type.lower().startswith("relational") for attribute in attributes):
-        raise ValueError("it is an ARFF file with a relational attribute: flatten it to one row for each example")
-    names = unique([attribute.name for attribute in attributes])
     lines = [line for line in map(str.strip, body[0].split("\n")) if line and not line.startswith("%")]
-    check_size(len(content), len(lines) * len(names))
-
-    defaults = [attribute.default for attribute in attributes]
-    rows = [_as_csv(line, defaults, number) for number, line in enumerate(lines, start=1)]
-    texts = {name: str for name, attribute in zip(names, attributes, strict=True) if not attribute.is_numeric}
-    frame = pd.read_csv(
-        io.StringIO("\n".join(rows)),
-        names=names,
-        dtype=texts,
-        skipinitialspace=True,
-        keep_default_na=False,
-        na_values=["?"],
-        low_memory=False,
+    if not former:
+        lines = [*map(_without_comment, lines)]
+    dense = attributes
+    sparse: dict[str, SparseColumn] = {}
+    if any(line.startswith("{") for line in lines):
+        cells = _cells_by_attribute(lines, len(attributes))
+        for attribute, own in zip(attributes, cells, strict=True):
+            if not former and (column := _as_sparse(attribute, own, len(lines))) is not None:
+                sparse[attribute.name] = column
+        dense = [attribute for attribute in attributes if attribute.name not in sparse]
+        check_size(len(content), len(lines) * len(dense))
+        kept = [(own, a.default) for own, a in zip(cells, attributes, strict=True) if a.name not in sparse]
+        lines = [",".join(own.get(row, default) for own, default in kept) for row in range(len(lines))]
+    else:
+        check_size(len(content), len(lines) * len(dense))
+        for number, line in enumerate(lines, start=1):
+            _check_width(QUOTED_CELL.sub("", line).count(",") + 1, len(dense), number)
+        lines = [QUOTED_CELL.sub(lambda cell: _in_quotes(_unquoted(cell[1])), line) for line in lines]
+    schema = Schema(
+        categories=tuple(attribute.name for attribute in attributes if attribute.categories),
+        columns=tuple(attribute.name for attribute in attributes),
+        numbered=not former,
     )
-    return frame, [name for name, attribute in zip(names, attributes, strict=True) if attribute.is_nominal]
+    return _frame(lines, dense), sparse, schema
 
 
-def _as_csv(line: str, defaults: list[str], number: int) -> str:
-    """Rewrite a row with a cell for each attribute, quoted as in CSV; ``number`` is the row's, for messages."""
-    if line.startswith("{"):
-        given = {int(index): cell for index, cell in SPARSE_CELL.findall(line)}
-        if max(given, default=0) >= len(defaults):
-            raise ValueError(f"ARFF row {number} has the index {max(given)}, expected 0 to {len(defaults) - 1}")
-        line = ",".join(given.get(index, default) for index, default in enumerate(defaults))
-    n_cells = QUOTED_CELL.sub("", line).count(",") + 1
-    if n_cells != len(defaults):
+def _attributes_in(header: str) -> list[Attribute]:
+    declared = [(_unquoted(name).strip(), _without_comment(kind)) for name, kind in ATTRIBUTE.findall(header)]
+    attributes = []
+    for name, (_, kind) in zip(unique([name for name, _ in declared]), declared, strict=True):
+        if kind.lower().startswith("relational"):
+            raise ValueError("it is an ARFF file with a relational attribute: flatten it to one row for each example")
+        categories = []
+        if kind.startswith("{"):
+            categories = [_unquoted(cell.strip()) for cell in CELL.findall(kind[1:].rsplit("}", 1)[0] + ",")]
+        attributes.append(Attribute(name, kind.lower(), categories))
+    return attributes
+
+
+def _without_comment(line: str) -> str:
+    if "%" not in line:
+        return line
+    return COMMENT.sub(r"\1", line).strip()
+
+
+def _cells_by_attribute(lines: Sequence[str], n_attributes: int) -> list[Cells]:
+    """Return the cells that rows list for each attribute, quoted as in CSV."""
+    columns: dict[int, Cells] = defaultdict(dict)
+    for row, line in enumerate(lines):
+        for index, cell in _cells_in(line, n_attributes, row + 1):
+            if index >= n_attributes or row in columns[index]:
+                raise ValueError(
+                    f"ARFF row {row + 1} has the index {index}, expected 0 to {n_attributes - 1}, each at most once"
+                )
+            cell = cell.strip()
+            columns[index][row] = _in_quotes(_unquoted(cell)) if cell.startswith(("'", '"')) else cell
+    return [columns[index] for index in range(n_attributes)]
+
+
+def _cells_in(line: str, n_attributes: int, number: int) -> list[tuple[int, str]]:
+    """Split a dense or sparse row into the indices of attributes and their cells."""
+    if not line.startswith("{"):
+        cells = CELL.findall(f"{line},")
+        _check_width(len(cells), n_attributes, number)
+        return list(enumerate(cells))
+    inside = f"{line[1:-1]},"
+    if not line.endswith("}") or not SPARSE_ROW.fullmatch(inside):
         raise ValueError(
-            f"ARFF row {number} has {n_cells} cells, expected one for each of the {len(defaults)} attributes, with "
+            f"ARFF row {number} is {quoted(line)}, expected {{index value, index value}} and no weight: correct it, or "
+            "remove it"
+        )
+    return [(int(index), cell) for index, cell in SPARSE_CELL.findall(inside.rstrip(", \t") + ",")]
+
+
+def _check_width(n_cells: int, n_attributes: int, number: int) -> None:
+    if n_cells != n_attributes:
+        raise ValueError(
+            f"ARFF row {number} has {n_cells} cells, expected one for each of the {n_attributes} attributes, with "
             "commas between them and no weight"
         )
-    return QUOTED_CELL.sub(lambda cell: '"' + _unquoted(cell[1]).replace('"', '""') + '"', line)
+
+
+def _as_sparse(attribute: Attribute, cells: Cells, n_rows: int) -> SparseColumn | None:
+    """Return a column that is mostly 0, or an indicator, by its non-zeros; None for any other, or one with gaps."""
+    words = [cell.strip('"') for cell in cells.values()]
+    if attribute.is_indicator and set(words) <= set(attribute.categories):
+        values = np.array([TRUTH[word.lower()] for word in words])
+    elif attribute.is_numeric and all(re.fullmatch(DECIMAL, word) and math.isfinite(float(word)) for word in words):
+        values = np.array([*map(float, words)])
+        if 2 * np.count_nonzero(values) > n_rows:
+            return None
+    else:
+        return None
+    rows = np.array([*cells], dtype=np.int64)
+    return SparseColumn(rows[values != 0], values[values != 0], attribute.categories)
+
+
+def _frame(lines: Sequence[str], attributes: Sequence[Attribute]) -> Any:
+    """Parse rows of CSV, and check their categories."""
+    import pandas as pd
+
+    if not attributes:
+        return pd.DataFrame(index=range(len(lines)))
+    try:
+        frame = pd.read_csv(
+            io.StringIO("".join(f"{line}\n" for line in lines)),
+            names=[attribute.name for attribute in attributes],
+            dtype={attribute.name: str for attribute in attributes if not attribute.is_numeric},
+            lineterminator="\n",
+            skipinitialspace=True,
+            keep_default_na=False,
+            na_values=[MISSING],
+            low_memory=False,
+        )
+    except pd.errors.ParserError:
+        frame = None
+    if frame is None or len(frame) != len(lines):
+        raise ValueError("an ARFF row has a quotation mark that none closes: remove it, or put a backslash before it")
+    for attribute in attributes:
+        if attribute.categories:
+            _check_categories(attribute, frame[attribute.name])
+    return frame
+
+
+def _check_categories(attribute: Attribute, column: Any) -> None:
+    declared = {"", MISSING, *map(str.strip, attribute.categories)}
+    for cell in column.dropna().unique():
+        if cell.strip() not in declared:
+            raise ValueError(
+                f"ARFF row {(column == cell).argmax() + 1} has {quoted(cell)} for {quoted(attribute.name)}, which its "
+                "@attribute does not list: correct the row, or declare the value"
+            )
+
+
+def _in_quotes(text: str) -> str:
+    return '"' + text.replace('"', '""') + '"'
 
 
 def _unquoted(text: str) -> str:
-    if not text.startswith(("'", '"')):
+    if not re.fullmatch(QUOTED, text):
         return text
     return re.sub(r"\\(.)", lambda escape: ESCAPES.get(escape[1], escape[1]), text[1:-1])

@@ -11,6 +11,8 @@ import unicodedata
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
+from ...text.wording import visible
+
 # Words for a missing number. In a column of words they are words: an arm may be called None.
 MISSING = {
     "", "-", "--", "–", "—", "?", "na", "n/a", "n.a.", "nan", "null", "none", "nil", "(null)", r"\n", "#n/a", "#na",
@@ -25,6 +27,9 @@ NUMBER = re.compile(
     (?:\s*(?P<percent>%) | \s*{MONEY} | \s+(?P<unit>[^\W\d_]{{1,12}}))? \s* (?P<last>[-)]?)""",
     re.VERBOSE,
 )
+DECIMAL = r"[-+]?(?:\d++(?:\.\d*+)?|\.\d++)(?:[eE][-+]?\d++)?"  # a number as programs write it
+LONGEST_NUMBER = 400  # characters; written out, the largest float has 309 digits
+LONGEST_SHOWN = 60  # characters of a cell in a message
 UNCLEAR = re.compile(r"[1-9]\d{0,2}[.,]\d{3}")
 GROUPED = re.compile(r"\d{1,3}(?P<mark>[., '])(?:\d{2,3}(?P=mark))*\d{3}")  # Indian thousands are groups of two
 TYPED = str.maketrans({"\N{MINUS SIGN}": "-", "\N{RIGHT SINGLE QUOTATION MARK}": "'", "\N{FIGURE DASH}": "-"})
@@ -53,6 +58,12 @@ class Number(NamedTuple):
 def is_missing(cell: Any) -> bool:
     """Whether a cell among numbers says that there is none."""
     return cell is None or cell != cell or (isinstance(cell, str) and cell.strip().lower() in MISSING)
+
+
+def quoted(cell: Any) -> str:
+    """Show a cell or a line of a file in a message: in quotes, and of a long one only the start."""
+    text = visible(str(cell)[: LONGEST_SHOWN + 1])
+    return f"'{text}'" if len(text) <= LONGEST_SHOWN else f"'{text[:LONGEST_SHOWN]}...'"
 
 
 def numbers_in(cells: Iterable[str]) -> dict[str, Number] | None:
@@ -87,7 +98,8 @@ def value_of(number: Number, decimal: str) -> float:
 
 def _number(cell: str) -> Number | None:
     """Parse one cell; None if it is no number."""
-    match = NUMBER.fullmatch(unicodedata.normalize("NFKC", cell).translate(TYPED).strip())
+    text = unicodedata.normalize("NFKC", cell).translate(TYPED).strip()
+    match = NUMBER.fullmatch(text) if len(text) <= LONGEST_NUMBER else None
     if match is None or (match["first"] == "(") != (match["last"] == ")"):
         return None
     if match["digits"].isdecimal() and len(match["digits"]) > 15:  # an id, of which a float would lose the end

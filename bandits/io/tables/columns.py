@@ -9,7 +9,7 @@ from typing import Any
 
 import numpy as np
 
-from .cells import FACTORS, Number, is_missing, numbers_in, value_of
+from .cells import FACTORS, Number, is_missing, numbers_in, quoted, value_of
 
 MOST_CHOICES = 1000  # different words of a column, which are told apart
 PLAIN = r"[+-]?(?:[0-9]{1,15}|[0-9]{0,15}[.,][0-9]+)"  # most cells of a long column; one of each kind shows all
@@ -90,7 +90,7 @@ def cleaned(
         if numbers is not None and not (typed and numbers.plain.all() and all(map(str.isdecimal, numbers.read))):
             numeric[name] = numbers
         elif pair is not None:
-            remarks.append(f"column '{name}' has '{pair[0]}' and '{pair[1]}', which count as two")
+            remarks.append(f"column {quoted(name)} has {quoted(pair[0])} and {quoted(pair[1])}, which count as two")
     marks = {numbers.mark for numbers in numeric.values()} - {None}
     elsewhere = marks.pop() if len(marks) == 1 else None
     written = {}

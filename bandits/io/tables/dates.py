@@ -14,6 +14,7 @@ from typing import Any
 import numpy as np
 
 ORDERS = ("dmy", "mdy", "ymd")
+LONGEST = 200  # characters of a date, or of a time zone; patterns take long to fail on longer texts
 # English, German, French, Spanish, Italian, Portuguese and Dutch, without accents. Three letters may stand for a name.
 MONTH_NAMES = (
     "january januar janvier enero gennaio janeiro januari",
@@ -61,7 +62,7 @@ def readings_of(cells: Any) -> list[Any]:
     (before, starts), (after, ends) = (pd.factorize(parts.field(name).to_pandas()) for name in ("before", "after"))
     codes, pairs = pd.factorize(before * len(ends) + after)
     starts = list(starts)
-    ends = [ZONE.sub("", end) for end in ends]
+    ends = [ZONE.sub("", end[:LONGEST]) for end in ends]
     dates = [_dates(f"{starts[pair // len(ends)]} {ends[pair % len(ends)]}") for pair in pairs]
     days = {order: np.array([one.get(order) for one in dates], "datetime64[D]") for order in ORDERS}
     unread = {order: int(np.isnat(days[order]).sum()) for order in ORDERS}
@@ -93,13 +94,15 @@ def _time_of_day(parts: Any) -> Any:
 
 def _dates(text: str) -> dict[str, date]:
     """The date that a text is in each of the `ORDERS` in which it is one."""
+    if len(text) > LONGEST:
+        return {}
     plain = "".join(c for c in unicodedata.normalize("NFKD", text) if not unicodedata.combining(c))
     plain = WEEKDAY.sub("", " ".join(unicodedata.normalize("NFC", plain).lower().split()))
     if not plain:  # a time of day alone
         return dict.fromkeys(ORDERS, date(1970, 1, 1))
     dates = {}
     for order in ORDERS:
-        with suppress(ValueError):
+        with suppress(ValueError, OverflowError):
             dates[order] = _date(plain, order)
     return dates
 

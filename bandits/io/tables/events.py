@@ -11,6 +11,10 @@ import numpy as np
 
 from ...numerics.streams import Streams
 from ...text.wording import count
+from .sparse_columns import SparseColumn
+
+RARE = 0.1  # share of the events below which a feature, such as a word, takes less memory as a sparse column
+DENSE_RARE = 50  # the first so many of these stay dense: default features are the first ten suitable columns
 
 
 class Feature(NamedTuple):
@@ -49,7 +53,23 @@ class Event(NamedTuple):
     pdrop: float = 0.0
 
 
-def frame_of_events(read: Callable[[], Iterator[Event | str]], costs: bool) -> tuple[Any, list[str]]:
+class EventTable(NamedTuple):
+    """The events of a log as a table.
+
+    Attributes:
+        frame: The action, reward and propensity of each, and its dense features.
+        sparse: The other features.
+        columns: The names of both, in their order.
+        remarks: What was left out.
+    """
+
+    frame: Any
+    sparse: dict[str, SparseColumn]
+    columns: tuple[str, ...]
+    remarks: list[str]
+
+
+def table_of_events(read: Callable[[], Iterator[Event | str]], costs: bool) -> EventTable:
     """A row for each event that offered the most common set of arms, and remarks on all that was left out.
 
     Args:
@@ -93,15 +113,23 @@ def frame_of_events(read: Callable[[], Iterator[Event | str]], costs: bool) -> t
     frame = pd.DataFrame(rows, columns=["action", "reward", "propensity", "pdrop"])
     pdrop = frame.pop("pdrop").to_numpy()
     frame["reward"] = rewards_of(frame["reward"], costs, remarks)
-    context = {}
+    columns = {**frame}
     for name, column in features.named().items():
-        if name in frame:  # a feature may be called "reward"
-            name = f"{name}_of_visitor"
-        context[name] = column
-    frame = pd.DataFrame({**frame, **context})
+        columns[f"{name}_of_visitor" if name in frame else name] = column  # a feature may be called "reward"
+    numbers = {name: column for name, column in columns.items() if isinstance(column, SparseColumn)}
+    rare = [
+        name for name, column in numbers.items() if len(column.rows) < RARE * n and np.isfinite(column.values).all()
+    ]
+    sparse = {name: numbers.pop(name) for name in rare[DENSE_RARE:]}
+    dense = columns | {name: column.dense(n) for name, column in numbers.items()}
+    frame = pd.DataFrame({name: column for name, column in dense.items() if name not in sparse})
+    if sparse:
+        remarks.append(f"left out {count(len(sparse), 'rare feature')}, unless named")
     if not (kept := thinned(pdrop, frame["action"], remarks)).all():
         frame = frame[kept].reset_index(drop=True)
-    return frame, remarks
+        renumbered = kept.cumsum() - 1
+        sparse = {name: column.of_rows(kept, renumbered) for name, column in sparse.items()}
+    return EventTable(frame, sparse, tuple(columns), remarks)
 
 
 def rewards_of(outcomes: Any, costs: bool, remarks: list[str]) -> Any:
@@ -149,20 +177,30 @@ class _Columns:
             values.append(value)
 
     def named(self) -> dict[str, Any]:
-        """Columns by name, with the namespace in front where several have the name."""
+        """Columns by name, with the namespace in front where several have the name. Those of numbers are sparse."""
         columns: dict[str, Any] = {}
         uses = Counter(name for _, name in self.entries)
         for (namespace, name), (rows, values) in self.entries.items():
             full = f"{namespace}.{name}" if namespace and uses[name] > 1 else name
             if (namespace, name) in self.words:  # several categories in one event: a column for each
+                rows_of = defaultdict(list)
                 for row, value in zip(rows, values, strict=True):
-                    columns.setdefault(f"{full}={value}", np.zeros(self.n))[row] += 1
+                    rows_of[f"{full}={value}"].append(row)
+                columns |= {word: _summed(own, [1.0] * len(own)) for word, own in rows_of.items()}
             elif any(isinstance(value, str) for value in values):
                 texts = dict(zip(rows, values, strict=True))
                 columns[full] = [str(texts.get(row, "")) for row in range(self.n)]
             else:
-                columns[full] = np.bincount(rows, np.array(values, np.float64), self.n)
+                columns[full] = _summed(rows, values)
         return columns
+
+
+def _summed(rows: Sequence[int], values: Sequence[Any]) -> SparseColumn:
+    """Add up the values of each row; the rows are in ascending order."""
+    totals: dict[int, float] = defaultdict(float)
+    for row, value in zip(rows, values, strict=True):
+        totals[row] += value
+    return SparseColumn(np.array([*totals], dtype=np.int64), np.array([*totals.values()]))
 
 
 def _name(features: Sequence[Feature]) -> str:

@@ -7,11 +7,13 @@ table.remarks    # what was assumed, a sentence each
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from functools import cache, partial
 from pathlib import Path
 from typing import Any
+
+import numpy as np
 
 from ...errors import BadParameter, in_one_line
 from ..store.driver_files import read_on_driver
@@ -20,6 +22,7 @@ from .formats import Raw, raw_table, unpacked
 from .frames import digest_of, is_frame, keep, pandas_frame, path_in_cache
 from .labels import labels_of
 from .layout import numbers_rows, only_rows, rows_of_data, unique
+from .revisions import REVISED, is_former, revised_digest
 from .size import check_size, out_of_memory
 from .table import Table, as_text
 
@@ -27,6 +30,14 @@ from .table import Table, as_text
 def is_file(data: Any) -> bool:
     """Whether the name is that of a table, not of a built-in set."""
     return isinstance(data, str) and any(mark in data for mark in "./\\")
+
+
+def with_path(parameters: Mapping[str, Any], built_in: Collection[str]) -> dict[str, Any]:
+    """Mark ``data`` as a file if one has that name, although it has no suffix, as LIBSVM's a9a."""
+    data = parameters.get("data")
+    if isinstance(data, str | Path) and str(data) not in built_in and not is_file(str(data)) and Path(data).is_file():
+        return {**parameters, "data": f"./{data}"}
+    return dict(parameters)
 
 
 def with_digest(parameters: Mapping[str, Any]) -> dict[str, Any]:
@@ -44,7 +55,7 @@ def with_digest(parameters: Mapping[str, Any]) -> dict[str, Any]:
         data = str(data)
     if not is_file(data) or parameters.get("digest") is not None:
         return {**parameters, "data": data}
-    return {**parameters, "data": data, "digest": digest_of(content_of(str(data)))}
+    return {**parameters, "data": data, "digest": revised_digest(content_of(str(data)))}
 
 
 @read_on_driver
@@ -90,6 +101,18 @@ def read_table(data: Any, digest: str | None = None, decimal: str | None = None)
     Raises:
         BadParameter: It cannot be read, has no rows, or its digest is another one.
     """
+    table = read_sparse_table(data, digest, decimal)
+    return table.with_columns(table.sparse)
+
+
+def read_log_table(data: Any, digest: str | None, decimal: str | None, named: Iterable[str] | None) -> Table:
+    """Like `read_table`, but rare features of events, such as words, stay sparse unless they are ``named``."""
+    table = read_sparse_table(data, digest, decimal)
+    return table.with_columns(named or () if table.schema.omits_zeros else table.sparse)
+
+
+def read_sparse_table(data: Any, digest: str | None = None, decimal: str | None = None) -> Table:
+    """Like `read_table`, but the zeros that ARFF files and logs omit are not written out: see `Table.sparse`."""
     if decimal not in (None, ",", "."):
         raise BadParameter(f"decimal must be ',' or '.', got {decimal!r}")
     if is_frame(data):
@@ -104,7 +127,7 @@ def read_table(data: Any, digest: str | None = None, decimal: str | None = None)
 def checked_content(path: str, digest: str | None) -> bytes:
     """Read a file, and refuse it if it is empty or has another digest."""
     content = content_of(path)
-    if digest is not None and digest_of(content) != digest:
+    if digest is not None and digest_of(content) != digest.removesuffix(REVISED):
         raise BadParameter(
             f"{path} has changed: its digest is {digest_of(content)}, expected {digest}; restore the file, or declare "
             "the environment again"
@@ -117,7 +140,7 @@ def checked_content(path: str, digest: str | None) -> bytes:
 def _read(path: str, digest: str | None, decimal: str | None) -> Table:
     content = checked_content(path, digest)
     with reading(path):
-        return clean_table(path, raw_table(unpacked(content), decimal), decimal)
+        return clean_table(path, raw_table(unpacked(content), decimal, former=is_former(digest)), decimal)
 
 
 def clean_table(name: str, raw: Raw, decimal: str | None) -> Table:
@@ -126,6 +149,8 @@ def clean_table(name: str, raw: Raw, decimal: str | None) -> Table:
     names = [str(column).strip() for column in frame.columns] if head is None else head.names
     columns = unique([*names, *[""] * (frame.shape[1] - len(names))])
     rows, foot = rows_of_data(frame)
+    if raw.sparse:  # rows that look empty have their values there
+        rows, foot = np.ones(len(frame), dtype=np.bool_), []
     frame = only_rows(frame.set_axis(columns, axis=1), rows)
     empty = [column for column in frame.columns if len(frame) and frame[column].isna().all()]
     if names[:1] == [""] and numbers_rows(frame.iloc[:, 0]):
@@ -152,6 +177,7 @@ def clean_table(name: str, raw: Raw, decimal: str | None) -> Table:
         named=head is None or head.named,
         labels=labels,
         schema=raw.schema,
+        sparse=dict(raw.sparse),
     )
 
 

@@ -12,19 +12,21 @@ import lzma
 import re
 import zipfile
 from collections.abc import Callable, Mapping, Sequence
+from types import MappingProxyType
 from typing import Any, NamedTuple
 
 import numpy as np
 
-from .arff import frame_of_arff, is_arff
+from .arff import is_arff, read_arff
 from .frames import pandas_frame
 from .json_files import frame_of_json
 from .layout import Head, head_of, is_empty
 from .libsvm import LABEL, frame_of_libsvm, is_libsvm
-from .logs import frame_of_log, is_arrays
+from .logs import frame_of_arrays, is_arrays, is_log, table_of_log
 from .size import check_size
+from .sparse_columns import SparseColumn
 from .table import Schema
-from .text import parse_text, rows_of_text
+from .text import layout_of, parse_text, rows_of_text
 from .text_encodings import in_utf8
 from .workbooks import ZIP, Sheet, is_workbook, sheets_of
 
@@ -47,6 +49,7 @@ class Raw(NamedTuple):
     texts: Callable[[int], Any] | None = None  # reads the column of this number again, as texts
     percent: Any = None  # whether a spreadsheet shows each cell as a percentage
     schema: Schema = Schema()
+    sparse: Mapping[str, SparseColumn] = MappingProxyType({})  # columns beside the frame
 
 
 def unpacked(content: bytes) -> bytes:
@@ -75,37 +78,47 @@ def unpacked(content: bytes) -> bytes:
     return content
 
 
-def raw_table(content: bytes, decimal: str | None) -> Raw:
-    """Read a file that is not packed."""
+def raw_table(content: bytes, decimal: str | None, *, former: bool = False) -> Raw:
+    """Read a file that is not packed; ``former`` is explained in `revisions`."""
     if is_arrays(content) and len((archive := zipfile.ZipFile(io.BytesIO(content))).namelist()) == 1:
         check_size(archive.infolist()[0].file_size)
         return _saved_array(archive.read(archive.namelist()[0]))
-    if is_arrays(content) and (log := frame_of_log(content)) is not None:
-        return Raw(log[0])
+    if is_arrays(content):
+        return Raw(frame_of_arrays(content))
     if content.startswith(NPY):
         return _saved_array(content)
     if (frame := _columnar(content)) is not None:
         return Raw(pandas_frame(frame))
     if is_workbook(content):
-        return _first_sheet(content)
+        return _first_sheet(content, former)
     content, encoding = in_utf8(content)
     remarks = []
     if encoding is not None:
         remarks.append(f"read its letters as {encoding}")
     if is_arff(content):
-        frame, nominal = frame_of_arff(content)
-        return Raw(frame, remarks=remarks, schema=Schema(categories=tuple(nominal)))
+        frame, sparse, schema = read_arff(content, former=former)
+        return Raw(frame, remarks=remarks, schema=schema, sparse=sparse)
     if is_libsvm(content):
-        return Raw(frame_of_libsvm(content), schema=Schema(label=LABEL))
-    if (log := frame_of_log(content)) is not None:
-        return Raw(log[0], remarks=[*remarks, *log[1]])
+        return Raw(frame_of_libsvm(content), schema=Schema(label=LABEL, omits_zeros=True))
+    if (log := table_of_log(content, former=former)) is not None:
+        schema = Schema(columns=log.columns, numbered=not former, omits_zeros=True)
+        return Raw(log.frame, remarks=[*remarks, *log.remarks], schema=schema, sparse=log.sparse)
     if MARKUP.match(content):
         raise ValueError("it is a web page: open it in a spreadsheet, and save it as a workbook or CSV")
     if JSON.match(content):
         frame, left_out = frame_of_json(content)
         return Raw(frame, remarks=[*remarks, *left_out])
-    frame, head, separator, texts = parse_text(content, decimal)
+    frame, head, separator, texts = parse_text(content, decimal, former=former)
     return Raw(frame, head, separator, remarks, texts)
+
+
+def headers_in(content: bytes, *, former: bool) -> list[list[str]]:
+    """Return the names of the columns of each table in a workbook or in delimited text, which is in UTF-8."""
+    if is_workbook(content):
+        return [raw.head.names for raw in raw_sheets(sheets_of(content)[0], former=former).values() if raw.head]
+    if is_libsvm(content) or is_log(content) or JSON.match(content):
+        return []
+    return [layout_of(content, former=former).head.names]
 
 
 def rows_in(content: bytes) -> list[tuple[int, list[Any]]]:
@@ -155,13 +168,13 @@ def _columnar(content: bytes) -> Any:
     return pd.read_parquet(pa.BufferReader(content))  # Arrow's own file, as in `RunFolder.cells`
 
 
-def raw_sheets(sheets: Mapping[str, Sheet]) -> dict[str, Raw]:
+def raw_sheets(sheets: Mapping[str, Sheet], *, former: bool = False) -> dict[str, Raw]:
     """The tables of the sheets that have one; a column of notes is none."""
     tables = {}
     for name, (cells, percent) in sheets.items():
         filled = [not all(map(is_empty, cells[c])) for c in cells.columns]
         cells = cells.loc[:, filled].dropna(how="all")
-        head = head_of(cells.iloc[:100].to_numpy(dtype=object).tolist())
+        head = head_of(cells.iloc[:100].to_numpy(dtype=object).tolist(), former=former)
         if head is None:
             continue
         frame = cells.iloc[head.first :].infer_objects().set_axis(range(cells.shape[1]), axis=1)
@@ -175,10 +188,10 @@ def raw_sheets(sheets: Mapping[str, Sheet]) -> dict[str, Raw]:
     return tables
 
 
-def _first_sheet(content: bytes) -> Raw:
+def _first_sheet(content: bytes, former: bool) -> Raw:
     """The first visible sheet with a table, of several columns if there is one. A remark names the others."""
     sheets, hidden = sheets_of(content)
-    tables = raw_sheets(sheets)
+    tables = raw_sheets(sheets, former=former)
     if not tables and hidden:
         raise ValueError(f"no sheet holds a table, unless the hidden '{hidden[0]}': unhide it")
     if not tables:

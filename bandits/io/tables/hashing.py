@@ -53,7 +53,9 @@ def hashed_texts(texts: Sequence[str]) -> FloatArray:
     return np.asarray(vectors / np.sqrt(np.maximum(vectors.sum(axis=1, keepdims=True), 1.0)))
 
 
-def hashed_table(numbers: FloatArray, cells: Mapping[str, Sequence[str]], kinds: Mapping[str, str]) -> SparseRows:
+def hashed_table(
+    numbers: FloatArray | SparseRows, cells: Mapping[str, Sequence[str]], kinds: Mapping[str, str]
+) -> SparseRows:
     """The sparse contexts of n rows of a table, or of n requests.
 
     Args:
@@ -68,10 +70,10 @@ def hashed_table(numbers: FloatArray, cells: Mapping[str, Sequence[str]], kinds:
             for word in words_in(cell) if kind == "text" else (cell,):
                 rows.append(row)
                 indices.append(index_of_name(f"{column}={word}"))
-    row_of_number, index_of_number = np.nonzero(numbers)
+    listed = numbers if isinstance(numbers, SparseRows) else SparseRows.of_matrix(numbers)
     return SparseRows.of_entries(
         (len(numbers), MOST_FEATURES),
-        np.append(row_of_number, rows),
-        np.append(index_of_number, indices),
-        np.append(numbers[row_of_number, index_of_number], np.ones(len(rows))),
+        np.append(listed.row, rows),
+        np.append(listed.entries["index"], indices),
+        np.append(listed.entries["value"], np.ones(len(rows))),
     )

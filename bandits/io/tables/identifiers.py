@@ -7,24 +7,28 @@ or a dose that counts the rows, it stays a feature, and a note says so.
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
 import numpy as np
 
 from ...errors import BadParameter
+from ...numerics.arrays import FloatArray
 from ...text.wording import some
 from .columns import is_lists, is_words
 from .layout import numbers_rows, phrase
 from .table import Table
 
 FEW_ROWS = 20  # in which measurements may well be all different
+LEAST_SORTED = 8  # rows, which are in ascending order by chance once in 40,320
 
 # These match the `phrase` of a name.
 ID_NAME = re.compile(
     r"(?:.* )?(?:id|uid|identifier)(?: (?:number|no|nr))?|id .*"
     r"|(?:row|user|customer|client|patient|passenger|subject|sample|record|order|item|product|session)id"
 )
+KEY_NAME = re.compile(r"(?:user|customer|client|visitor|subject|participant|patient|person|item|movie|product)s?")
+CODE_NAME = re.compile(r"(?:code|zip|key|type|category|\bno|\bnr|\bnumber)\b")
 ROW_NUMBER_NAME = re.compile(r"row ?(?:names?|number|num|no|nr|index)|index|idx|level 0|unnamed 0(?: \d+)?|sl? no")
 NO_NAME = re.compile(r"|1|no|nr")  # such as "#", R's "...1", or the first column of a file without a header
 
@@ -46,7 +50,7 @@ def without_identifiers(
     Raises:
         BadParameter: All columns are identifiers.
     """
-    candidates = [name for name in names if name not in keep]
+    candidates = [name for name in names if name not in keep and name not in table.sparse]
     identifiers = [name for name in candidates if is_identifier(table, name) or (words and _names_rows(table, name))]
     features = [name for name in names if name not in identifiers]
     if identifiers and not features:
@@ -69,6 +73,16 @@ def without_identifiers(
 def numeric_ids(table: Table, names: Sequence[str]) -> list[str]:
     """Return the columns of whole numbers that are called an id, such as user_id: hashing takes them as words."""
     return [name for name in names if ID_NAME.fullmatch(phrase(name)) and _holds_whole_numbers(table.frame[name])]
+
+
+def may_be_codes(columns: Mapping[str, FloatArray]) -> list[str]:
+    """Return the columns of whole numbers that repeat, as codes do. Those that are called one, or large, come first."""
+    codes = [
+        name
+        for name, column in columns.items()
+        if not (column % 1).any() and 2 < len(np.unique(column)) < len(column) < 2 * np.count_nonzero(column)
+    ]
+    return sorted(codes, key=lambda name: (not CODE_NAME.search(phrase(name)), -columns[name].min()))
 
 
 def counts_up(column: Any) -> bool:
@@ -94,6 +108,21 @@ def is_identifier(table: Table, name: str) -> bool:
     if ROW_NUMBER_NAME.fullmatch(words):
         return bool(column.is_unique)
     return bool(NO_NAME.fullmatch(words)) and _is_first(table, name) and numbers_rows(column)
+
+
+def is_key(table: Table, name: str) -> bool:
+    """Whether a column has another whole number in each row, like the index of a pivot table, and unlike a sample.
+
+    It is called a user or the like, or it is the first column and the only one that is sorted.
+    """
+    column = table.frame[name]
+    if not _holds_whole_numbers(column) or not column.is_unique:
+        return False
+    if KEY_NAME.fullmatch(phrase(name)):
+        return True
+    if not _is_first(table, name) or len(column) < LEAST_SORTED or not column.is_monotonic_increasing:
+        return False
+    return not any(table.frame[other].is_monotonic_increasing for other in table.others(name))
 
 
 def _names_rows(table: Table, name: str) -> bool:

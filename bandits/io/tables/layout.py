@@ -6,18 +6,20 @@ Rows are lists of cells, as a spreadsheet shows them.
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
 import numpy as np
 
-from ...text.wording import count, shortened
-from .cells import is_missing, numbers_in
+from ...text.wording import count, shortened, some
+from .cells import is_missing, numbers_in, quoted, value_of
 
 Row = Sequence[Any]
 
 MORE_CELLS = "rows have more cells than the table has columns: put cells with a comma, such as 1,250, in quotes"
+FIRST_YEAR = 1900  # that names a column
 TOTALS = {
     "total", "totals", "grand total", "sum", "summe", "gesamt", "insgesamt", "gesamtsumme", "totale", "somme", "suma",
     "totaal", "totalt", "razem", "итого", "всего", "合計", "合计", "总计", "總計", "합계",
@@ -48,8 +50,11 @@ def is_empty(cell: Any) -> bool:
     return cell is None or bool(cell != cell)
 
 
-def head_of(rows: Sequence[Row]) -> Head | None:
-    """Find the names of the columns in the first rows of a file; None if there is no row."""
+def head_of(rows: Sequence[Row], *, former: bool = False) -> Head | None:
+    """Find the names of the columns in the first rows of a file; None if there is no row.
+
+    ``former`` is explained in `revisions`.
+    """
     rows = [_trimmed(row) for row in rows]
     filled = [r for r, row in enumerate(rows) if row]
     if not filled:
@@ -67,7 +72,12 @@ def head_of(rows: Sequence[Row]) -> Head | None:
         top = filled[above]
         rows[top] = ["", *rows[top]]  # as R writes the names of rows
     remarks = [f"left out {count(above, 'line')} above the table"] if above else []
-    if _is_data(rows[top], below):
+    is_data = _is_data(rows[top], below)
+    if not is_data and (numbers := _uncounted_numbers(rows[top])):
+        is_data = not former and _are_like_rows(numbers, below)
+        if not is_data:
+            remarks.append(f"read the first line, {_shown(rows[top])}, as the names of the columns")
+    if is_data:
         return Head([str(c + 1) for c in range(width)], top, False, tuple(remarks))
     first = top + 1
     if len(below) > 1 and (_are_units(below[0], below[1:]) or all(map(is_missing, below[0]))):
@@ -80,16 +90,16 @@ def head_of(rows: Sequence[Row]) -> Head | None:
 
 def unique(names: Sequence[str]) -> list[str]:
     """Names for all columns, each a different one: a, a.1, Unnamed: 2."""
-    taken: list[str] = []
+    taken: dict[str, None] = {}
+    again = Counter[str]()
     for c, name in enumerate(names):
         name = name or f"Unnamed: {c}"
         candidate = name
-        again = 0
         while candidate in taken:
-            again += 1
-            candidate = f"{name}.{again}"
-        taken.append(candidate)
-    return taken
+            again[name] += 1
+            candidate = f"{name}.{again[name]}"
+        taken[candidate] = None
+    return list(taken)
 
 
 def words_of(name: str) -> list[str]:
@@ -186,7 +196,44 @@ def _is_data(row: Row, below: Sequence[Row]) -> bool:
         return True
     first, *rest = map(int, cells)
     counted = rest == [first + c for c in range(1, len(cells))]
-    return bool(words) and not (counted and (rest or first == 0 or first >= 1900))
+    return bool(words) and not (counted and (rest or first == 0 or first >= FIRST_YEAR))
+
+
+def _uncounted_numbers(row: Row) -> list[int]:
+    """Return a row of whole numbers, unless they count columns or years, as names do; else an empty list."""
+    cells = [str(cell).strip() for cell in row]
+    if not all(cell.isdecimal() and _is_number(cell) for cell in cells):
+        return []
+    numbers = [*map(int, cells)]
+    first = numbers[0]
+    counts = numbers == [*range(first, first + len(numbers))]
+    if counts and (first == 0 or (len(numbers) > 1 and (first == 1 or first >= FIRST_YEAR))):
+        return []
+    return numbers
+
+
+def _are_like_rows(numbers: Sequence[int], below: Sequence[Row]) -> bool:
+    """Whether different whole numbers are a row like those below, and not names, such as doses or numbers of items.
+
+    Names are most often sorted, so sorted numbers must all fit their columns, and not rise in equal steps. Small ones
+    may: as names, they would be mistaken for the positions of other columns.
+    """
+    fits = [_fits(number, [row[c] for row in below if c < len(row)]) for c, number in enumerate(numbers)]
+    steps = set(np.diff(numbers).tolist())
+    if min(steps, default=1) < 0:
+        return 2 * sum(fits) >= len(fits)
+    is_grid = len(numbers) > 2 and len(steps) == 1 and numbers[0] > len(numbers)
+    return all(fits) and not is_grid
+
+
+def _fits(number: int, cells: Sequence[Any]) -> bool:
+    """Whether a column has whole numbers, and a range from which this one is no farther than the range is wide."""
+    read = numbers_in(map(str, cells)) or {}
+    values = [value_of(parsed, ".") for parsed in read.values()]
+    if not any(value.is_integer() for value in values):
+        return False
+    width = max(max(values) - min(values), 1)
+    return min(values) - width <= number <= max(values) + width
 
 
 def _are_units(row: Row, below: Sequence[Row]) -> bool:
@@ -202,4 +249,5 @@ def _in_brackets(cell: Any) -> bool:
 
 
 def _shown(row: Row) -> str:
-    return " ".join(f"'{cell}'" for cell in row if not is_empty(cell))
+    cells = [quoted(cell) for cell in row if not is_empty(cell)]
+    return " ".join(cells) if len(cells) <= 10 else some(cells, "and")

@@ -1,54 +1,118 @@
-"""LIBSVM (svmlight) files, read by scikit-learn: each line is a label, then ``index:value`` for nonzero features."""
+"""LIBSVM (svmlight) files: each line is a label, then ``index:value`` for the features that are not 0.
+
+Tests compare with scikit-learn's reader. That one is not used, for it takes no index of 2**31 or more.
+"""
 
 from __future__ import annotations
 
-import io
 import re
-from typing import Any
+from array import array
+from itertools import pairwise
+from typing import Any, NamedTuple
 
 import numpy as np
 
-from ...text.installing import install_command
+from ...numerics.arrays import IntArray
+from ...numerics.sparse_rows import MOST_FEATURES, SparseRows
+from .cells import DECIMAL, quoted
 from .size import check_size
 
 LABEL = "label"  # name of the column of labels; feature 7 is called x7
+SEVERAL_LABELS = "its rows have several labels: play it with the environment 'scored', which rewards any of them"
 SAMPLE = 1 << 16  # bytes that show the format
-NUMBER = r"[-+]?(?:\d+\.?\d*|\.\d+)(?:[eE][-+]?\d+)?"
-LINE = re.compile(rf"{NUMBER}(?:,{NUMBER})*(?:\s+qid:\d+)?(?P<features>(?:\s+(?:0|[1-9]\d*):{NUMBER})*+)")
+SAMPLE_LINES = 20  # which do so, too: a broken line after them is reported as one
+LABELS = rf"{DECIMAL}(?:,{DECIMAL})*+"
+LINE = re.compile(rf"(?:{LABELS}(?!\S))?(?:\s*+qid:\d++)?(?P<features>(?:\s*+(?<!\S)(?:0|[1-9]\d*+):{DECIMAL})*+)")
+TIME_OF_DAY = re.compile(r"\s*\d\d?:\d\d")
 
 
-def is_libsvm(content: bytes) -> bool:
-    """Whether the first lines have this format, one of them with several features: ``5 12:30`` may hold a time."""
+class Libsvm(NamedTuple):
+    """The n rows of a file.
+
+    Attributes:
+        rows: Their features, whose indices are the file's.
+        labels: Their labels (n,); or a list of lists, unless each row has one.
+        indices: The indices that occur, in ascending order.
+    """
+
+    rows: SparseRows
+    labels: Any
+    indices: IntArray
+
+
+def is_libsvm(content: bytes, *, expected: bool = False) -> bool:
+    """Whether the first lines have this format, and one of them several features: ``5 12:30`` may hold a time.
+
+    Where a file is ``expected`` to declare its labels, one feature that is no time will do.
+    """
     sample = content[:SAMPLE].decode(errors="replace")
     if len(content) > SAMPLE:
         sample = sample.rpartition(" ")[0]  # its last word may be cut
     lines = [line.partition("#")[0].strip() for line in sample.splitlines()]
-    most_features = 0
-    for line in filter(None, lines):
+    is_certain = False
+    has_labels = False
+    for number, line in enumerate(filter(None, lines)):
         if (match := LINE.fullmatch(line)) is None:
-            return False
-        most_features = max(most_features, match["features"].count(":"))
-    return most_features > 1
+            return is_certain and has_labels and (expected or number >= SAMPLE_LINES)
+        features = match["features"]
+        has_labels |= ":" not in line.split(maxsplit=1)[0]
+        is_certain |= features.count(":") > 1 or (expected and bool(features) and not TIME_OF_DAY.fullmatch(features))
+    return is_certain and has_labels
 
 
-def matrix_of_libsvm(content: bytes) -> tuple[Any, Any]:
-    """Return the features as a matrix of SciPy, whose columns are the file's indices, and the labels.
+def read_libsvm(content: bytes) -> Libsvm:
+    """Read a file, in time and memory that follow its non-zeros.
 
     Raises:
-        ValueError: scikit-learn is missing, or a line is broken.
+        ValueError: A line is broken.
     """
-    try:
-        from sklearn.datasets import load_svmlight_file
-    except ImportError as error:
-        raise ValueError(f"it is a LIBSVM file, which needs scikit-learn: {install_command('data')}") from error
-    if re.search(rb"^[^\s#]*,", content, re.MULTILINE):
-        raise ValueError("it is a LIBSVM file with several labels in a row: keep one label for each row")
-    try:
-        features, labels = load_svmlight_file(io.BytesIO(content), zero_based=True)  # keeps the file's indices
-    except ValueError as error:
-        raise ValueError(f"it is a LIBSVM file with a broken line: {error}") from error
-    are_classes = (labels % 1 == 0).all() and np.abs(labels).max() < 2**53
-    return features, labels.astype(np.int64) if are_classes else labels
+    labels = []
+    lengths = []
+    indices = array("q")
+    values = array("d")
+    for number, line in enumerate(content.splitlines(), start=1):
+        if not (words := line.partition(b"#")[0].split()):
+            continue
+        try:
+            own_labels, own_indices, own_values = _parse_line(words)
+        except ValueError:
+            raise ValueError(
+                f"line {number} of this LIBSVM file is {quoted(line.decode(errors='replace'))}, expected a label and "
+                "index:value with rising indices below 2**32: correct it, or remove it"
+            ) from None
+        labels.append(own_labels)
+        lengths.append(len(own_indices))
+        indices.extend(own_indices)
+        values.extend(own_values)
+    used = np.unique(indices)
+    shape = (len(labels), int(used.max(initial=0)) + 1)
+    rows = SparseRows.of_entries(shape, np.repeat(np.arange(len(labels)), lengths), indices, values)
+    return Libsvm(rows, _typed(labels), used)
+
+
+def _parse_line(words: list[bytes]) -> tuple[list[float], list[int], list[float]]:
+    """Return the labels, the indices and the values of a line; a bare ValueError if it is broken."""
+    labels = [] if b":" in words[0] else [*map(float, words.pop(0).split(b","))]
+    if words and words[0].startswith(b"qid:"):
+        del words[0]
+    indices = []
+    values = []
+    for word in words:
+        index, value = word.split(b":")
+        indices.append(int(index))
+        values.append(float(value))
+    if not all(left < right for left, right in pairwise([-1, *indices, MOST_FEATURES])):
+        raise ValueError
+    return labels, indices, values
+
+
+def _typed(labels: list[list[float]]) -> Any:
+    """Return the labels of all rows as integers if all are whole, and as an array if each row has one."""
+    flat = np.array([label for row in labels for label in row])
+    are_classes = bool((np.abs(flat) < 2**53).all() and (flat % 1 == 0).all())
+    if all(len(row) == 1 for row in labels):
+        return flat.astype(np.int64) if are_classes else flat
+    return [[*map(int, row)] for row in labels] if are_classes else labels
 
 
 def frame_of_libsvm(content: bytes) -> Any:
@@ -59,9 +123,10 @@ def frame_of_libsvm(content: bytes) -> Any:
     """
     import pandas as pd
 
-    features, labels = matrix_of_libsvm(content)
-    used = np.unique(features.indices)
-    check_size(len(content), len(labels) * len(used))
-    frame = pd.DataFrame(features[:, used].toarray(), columns=[f"x{index}" for index in used])
+    rows, labels, indices = read_libsvm(content)
+    if isinstance(labels, list):
+        raise ValueError(SEVERAL_LABELS)
+    check_size(len(content), len(labels) * len(indices))
+    frame = pd.DataFrame(rows.dense(indices), columns=[f"x{index}" for index in indices])
     frame.insert(0, LABEL, labels)
     return frame

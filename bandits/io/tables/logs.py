@@ -20,15 +20,17 @@ import io
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 import numpy as np
 
-from .events import Arm, Event, frame_of_events
+from .events import Arm, Event, EventTable, table_of_events
 from .size import LOG_TIMES, check_size
-from .wabbit import features_in, is_wabbit, read_dsjson, read_wabbit
+from .table import Schema, Table
+from .wabbit import features_in, is_wabbit, lines_of, read_dsjson, read_wabbit
 
-YAHOO = re.compile(r"\d+ \S+ [01] \|user ")
+YAHOO = re.compile(r"\d++ \S++ [01] \|user ")
 SAMPLE = 1 << 16
 
 
@@ -38,31 +40,46 @@ def is_arrays(content: bytes) -> bool:
 
 
 def frame_of_log(content: bytes) -> tuple[Any, list[str]] | None:
-    """A table and remarks from a log of another program; None if it is a table, or something else."""
+    """A dense table and remarks from a log of another program; None if it is a table, or something else."""
     if is_arrays(content):
-        return _from_arrays(content), []
-    log = events_of(content)
-    return None if log is None else frame_of_events(*log)
+        return frame_of_arrays(content), []
+    if (log := table_of_log(content)) is None:
+        return None
+    table = Table("the log", log.frame, schema=Schema(columns=log.columns), sparse=log.sparse)
+    return table.with_columns(log.sparse).frame, log.remarks
 
 
-def events_of(content: bytes) -> tuple[Callable[[], Iterator[Event | str]], bool] | None:
-    """A function that reads the events of a log, and whether their outcomes are costs; None for any other file."""
-    begin = content[:SAMPLE].decode(errors="replace").lstrip()
-    reader: Callable[[Sequence[str]], Iterator[Event | str]]
-    if YAHOO.match(begin):
-        reader = _yahoo
-        costs = False
-    elif begin.startswith("{") and ('"_label_cost"' in begin or '"_multi"' in begin):
-        reader = read_dsjson
-        costs = True
-    elif is_wabbit(begin.split("\n")):
-        reader = read_wabbit
-        costs = True
-    else:
+def table_of_log(content: bytes, *, former: bool = False) -> EventTable | None:
+    """The table of a log of Vowpal Wabbit or Yahoo; None for any other file."""
+    log = events_of(content, former=former)
+    return None if log is None else table_of_events(*log)
+
+
+def is_log(content: bytes) -> bool:
+    """Whether a file is a log of Vowpal Wabbit or Yahoo."""
+    return _reader_of(content, False) is not None
+
+
+def events_of(content: bytes, *, former: bool = False) -> tuple[Callable[[], Iterator[Event | str]], bool] | None:
+    """A function that reads the events of a log, and whether their outcomes are costs; None for any other file.
+
+    ``former`` is explained in `revisions`.
+    """
+    if (reader := _reader_of(content, former)) is None:
         return None
     check_size(LOG_TIMES * len(content))
-    lines = [line.decode() for line in content.splitlines()]
-    return lambda: reader(lines), costs
+    return partial(reader, lines_of(content)), reader is not _yahoo
+
+
+def _reader_of(content: bytes, former: bool) -> Callable[[Sequence[str]], Iterator[Event | str]] | None:
+    begin = content[:SAMPLE].decode("utf-8-sig", errors="replace").lstrip()
+    if YAHOO.match(begin):
+        return _yahoo
+    if begin.startswith("{") and ('"_label_cost"' in begin or '"_multi"' in begin):
+        return read_dsjson
+    if is_wabbit(begin.split("\n")):
+        return partial(read_wabbit, former=former)
+    return None
 
 
 def _yahoo(lines: Sequence[str]) -> Iterator[Event | str]:
@@ -72,14 +89,14 @@ def _yahoo(lines: Sequence[str]) -> Iterator[Event | str]:
         user, *pool = rest.split("|")
         arms = tuple(Arm(tag=words[0]) for article in pool if (words := article.split()))
         time_arm_click = head.split()
-        if len(time_arm_click) != 3 or Arm(tag=time_arm_click[1]) not in arms:
+        if time_arm_click[2:] not in (["0"], ["1"]) or Arm(tag=time_arm_click[1]) not in arms:
             yield "whose line is broken"  # as some of R6A are
             continue
         features = [f._replace(name=f"feature {f.name}") for f in features_in(user) if f.name != "1"]  # always 1
         yield Event(features, time_arm_click[1], float(time_arm_click[2]), 1 / len(arms), arms)
 
 
-def _from_arrays(content: bytes) -> Any:
+def frame_of_arrays(content: bytes) -> Any:
     """Arrays of ``numpy.savez``; those that are objects, such as None, are not opened."""
     arrays = {}
     with np.load(io.BytesIO(content), allow_pickle=False) as archive:

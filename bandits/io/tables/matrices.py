@@ -259,7 +259,7 @@ def _aligned(table: Cells) -> Matrix:
 
 def _sorted(labels: list[str]) -> list[str]:
     """Sort labels that are whole numbers; leave names in their order."""
-    return sorted(labels, key=int) if all(map(str.isdecimal, labels)) else labels
+    return sorted(labels, key=float) if all(map(str.isdecimal, labels)) else labels
 
 
 def _label(cell: Any) -> str:

@@ -59,12 +59,12 @@ def named_in_wabbit(features: Iterable[Feature]) -> Iterator[tuple[str, float]]:
 
 def named_in_request(text: str, per_arm: bool) -> tuple[Named, list[Named]]:
     """Return the features of the round and of each arm in an example of Vowpal Wabbit. Its label is ignored."""
-    lines = [(number, line) for number, line in enumerate(text.splitlines(), start=1) if line.strip()]
+    lines = [(number, line) for number, line in enumerate(text.split("\n"), start=1) if line.strip()]
     if not per_arm and len(lines) > 1:
         raise BadParameter("context has a line for each arm, but the problem does not: declare Context(per_arm=True)")
     try:
         if not per_arm:
-            return named_in_wabbit(features_in(text.partition("|")[2])), []
+            return named_in_wabbit(features_in(text.partition("|")[2].rstrip("\n"))), []
         shared, arms, _ = parts_of_block(lines)
     except ValueError as error:
         raise BadParameter(f"context is no example of Vowpal Wabbit: {error}") from None

@@ -6,7 +6,7 @@ import os
 from typing import Any
 
 from ...errors import in_one_line
-from .cells import numbers_in, value_of
+from .cells import numbers_in, quoted, value_of
 from .files import content_of
 from .formats import rows_in
 
@@ -41,10 +41,10 @@ def number_in(cell: Any, where: str, rule: str) -> float | None:
         return None
     try:
         return float(cell)
-    except (TypeError, ValueError):
+    except (TypeError, ValueError, OverflowError):
         numbers = numbers_in([cell]) if isinstance(cell, str) else None
     if not numbers:
-        raise ValueError(f"{where}: {str(cell)!r} is not a number; {rule}")
+        raise ValueError(f"{where}: {quoted(cell)} is not a number; {rule}")
     number = numbers[cell]
     if number.unclear:
         raise ValueError(

@@ -2,43 +2,47 @@
 
 from __future__ import annotations
 
+import codecs
 import io
-import re
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 import numpy as np
 
-from ...numerics.sparse_rows import SparseRows
+from ...numerics.sparse_rows import SHARED, SparseRows
+from ...numerics.streams import Streams
 from ...text.wording import count
 from ..store.cache import write_whole
 from .events import Arm, Event, rewards_of, thinned
 from .files import checked_content, clean_table, reading
 from .formats import Raw, unpacked
 from .frames import digest_of, path_in_cache
-from .libsvm import LABEL, SAMPLE, is_libsvm, matrix_of_libsvm
-from .logs import events_of
+from .libsvm import LABEL, is_libsvm, read_libsvm
+from .logs import events_of, is_log
 from .named_features import RowBuilder, named_in_pool, named_in_wabbit
-from .table import Schema, Table
-from .wabbit import features_in
+from .revisions import is_former
+from .table import Schema, Table, in_numeric_order
+from .wabbit_labels import is_labelled, read_labelled_lines
 
 _KEPT = b"\x93SPARSE ROWS 1\n"  # the first bytes of a matrix in the cache; arrays in NumPy's format follow
-_MULTICLASS = re.compile(r"\s*(?P<label>[-+]?\w+)\s+(?:'\S*\s*|[^\s|]*)\|(?P<features>.*)")  # a label and a tag
 
 
 class SparseFile(NamedTuple):
     """A file with sparse features.
 
     Attributes:
-        table: Its other columns: the label, or the action, reward and propensity.
+        table: Its other columns: the action, reward and propensity, or the label. That may be a list of classes, or a
+            dict of their costs.
         rows: The features of each row.
         is_libsvm: Whether `read_table` can also read it, as a dense table.
+        is_shuffled: Whether the arms of each pool are in another order than in the file.
     """
 
     table: Table
     rows: SparseRows
     is_libsvm: bool = False
+    is_shuffled: bool = False
 
 
 def keep_rows(rows: SparseRows, labels: Any) -> tuple[str, str]:
@@ -57,57 +61,43 @@ def keep_rows(rows: SparseRows, labels: Any) -> tuple[str, str]:
 
 
 def read_labelled(path: str, digest: str | None, label: str | None) -> SparseFile | None:
-    """Read a kept matrix, a LIBSVM file or Vowpal Wabbit's multiclass format; None for any other file.
+    """Read a kept matrix, a LIBSVM file or one of Vowpal Wabbit's supervised formats; None for any other file.
 
     A table without a header whose separator is a bar looks like the last. It is known by its ``label``, a column.
     """
     content = checked_content(path, digest)
     with reading(path):
-        content = unpacked(content)
+        content = unpacked(content).removeprefix(codecs.BOM_UTF8)
         if content.startswith(_KEPT):
             file = io.BytesIO(content[len(_KEPT) :])
             starts, entries, n_features, labels = (np.load(file, allow_pickle=False) for _ in range(4))
             return SparseFile(_label_table(path, labels), SparseRows(starts, entries, int(n_features)))
-        if is_libsvm(content):
-            matrix, labels = matrix_of_libsvm(content)
-            return SparseFile(_label_table(path, labels), SparseRows.of_matrix(matrix), is_libsvm=True)
-        if label in (None, LABEL) and _is_multiclass(content):
-            return _read_multiclass(path, content)
+        if is_libsvm(content, expected=label is None):
+            rows, labels, _ = read_libsvm(content)
+            is_table = is_libsvm(content) and not isinstance(labels, list)
+            return SparseFile(_label_table(path, labels), rows, is_libsvm=is_table)
+        if label in (None, LABEL) and is_labelled(content):
+            former = is_former(digest)
+            rows, labels = read_labelled_lines(content, former=former)
+            return SparseFile(_label_table(path, labels, numbered=not former), rows)
     return None
 
 
-def _label_table(path: str, labels: Any) -> Table:
+def _label_table(path: str, labels: Any, *, numbered: bool = False) -> Table:
     import pandas as pd
 
-    return clean_table(path, Raw(pd.DataFrame({LABEL: labels}), schema=Schema(label=LABEL)), None)
-
-
-def _is_multiclass(content: bytes) -> bool:
-    """Whether the first lines are a number and features, as in ``3 | free prize``; a table's first line has names."""
-    lines = [line for line in content[:SAMPLE].decode(errors="replace").splitlines()[:20] if line.strip()]
-    matches = [_MULTICLASS.match(line) for line in lines[:-1] or lines]  # the last one may be cut
-    return bool(matches) and all(match and match["label"].lstrip("-+").isdecimal() for match in matches)
-
-
-def _read_multiclass(path: str, content: bytes) -> SparseFile:
-    builder = RowBuilder()
-    labels = []
-    for number, line in enumerate(content.splitlines(), start=1):
-        if not line.strip():
-            continue
-        match = _MULTICLASS.match(line.decode())
-        if match is None:
-            raise ValueError(f"line {number} must be one class and its features, such as '3 | a b:0.5'")
-        labels.append(match["label"])
-        builder.add(named_in_wabbit(features_in(match["features"])))
-    return SparseFile(_label_table(path, labels), builder.rows())
+    frame = pd.DataFrame({LABEL: labels})
+    schema = Schema(label=LABEL, numbered=numbered)
+    if len(frame) and isinstance(labels[0], list | dict):
+        return Table(path, frame, schema=schema)
+    return clean_table(path, Raw(frame, schema=schema), None)
 
 
 def has_events(path: str) -> bool:
     """Whether `read_events` can read a file."""
     content = checked_content(path, None)
     with reading(path):
-        return events_of(unpacked(content)) is not None
+        return is_log(unpacked(content))
 
 
 def read_events(path: str, digest: str | None = None) -> SparseFile | None:
@@ -119,13 +109,14 @@ def read_events(path: str, digest: str | None = None) -> SparseFile | None:
 
     content = checked_content(path, digest)
     with reading(path):
-        if (log := events_of(unpacked(content))) is None:
+        former = is_former(digest)
+        if (log := events_of(unpacked(content), former=former)) is None:
             return None
         read, costs = log
         skipped = Counter[str]()
         builder = RowBuilder()
         outcomes = []
-        for event in _with_pools(read, skipped):
+        for event in _with_pools(read, skipped, former):
             shared = (feature for feature in event.context if feature[:2] != ("", "Timestamp"))
             builder.add(named_in_wabbit(shared), named_in_pool(event.arms))
             outcomes.append((event.shown, event.outcome, event.propensity, event.pdrop))
@@ -135,11 +126,34 @@ def read_events(path: str, digest: str | None = None) -> SparseFile | None:
         remarks = [f"left out {count(times, 'event')} {why}" for why, times in skipped.items()]
         frame["reward"] = rewards_of(frame["reward"], costs, remarks)
         kept = thinned(frame.pop("pdrop").to_numpy(), frame["action"], remarks)
-        table = clean_table(path, Raw(frame[kept].reset_index(drop=True), remarks=remarks), None)
-        return SparseFile(table, builder.rows()[kept])
+        frame = frame[kept].reset_index(drop=True)
+        rows = builder.rows()[kept]
+        is_shuffled = _lists_shown_arm_first(frame, rows)
+        if is_shuffled:
+            rows, frame["action"] = _rotate_pools(rows)
+            remarks.append("every event lists the arm that was shown first, so pools are rotated at random")
+        table = clean_table(path, Raw(frame, remarks=remarks, schema=Schema(numbered=not former)), None)
+        return SparseFile(table, rows, is_shuffled=is_shuffled)
 
 
-def _with_pools(read: Callable[[], Iterator[Event | str]], skipped: Counter[str]) -> Iterator[Event]:
+def _lists_shown_arm_first(frame: Any, rows: SparseRows) -> bool:
+    """Whether the position in a pool gives away the arm that was drawn, as in Criteo's log."""
+    has_choice = (rows.pool_sizes() > 1) & (frame["propensity"] < 1)
+    return bool(has_choice.any() and (frame["action"] == 0).all())
+
+
+def _rotate_pools(rows: SparseRows) -> tuple[SparseRows, Any]:
+    """Move the first arm of each pool to a seeded random position; return the rows, and these positions (n,)."""
+    sizes = rows.pool_sizes()
+    position = (Streams(seed=0xF125, size=len(rows)).instance.uniform(0) * sizes).astype(np.int64)
+    row = rows.row
+    arm = rows.entries["arm"]
+    moved = np.where(arm == SHARED, SHARED, (arm + position[row]) % sizes[row])
+    shape = (len(rows), rows.n_features)
+    return SparseRows.of_entries(shape, row, rows.entries["index"], rows.entries["value"], moved), position
+
+
+def _with_pools(read: Callable[[], Iterator[Event | str]], skipped: Counter[str], former: bool) -> Iterator[Event]:
     """Yield the usable events, and count the others. If any has a pool, all get one, and show a position in it."""
     names: set[str] = set()
     has_pools = False
@@ -149,7 +163,8 @@ def _with_pools(read: Callable[[], Iterator[Event | str]], skipped: Counter[str]
         elif isinstance(event.shown, str):
             names.update((event.shown, *(arm.tag for arm in event.arms)))
         has_pools |= not isinstance(event, str) and bool(event.arms)
-    all_arms: Sequence[Arm] = [Arm(tag=name) for name in sorted(names)]
+    ordered = sorted(names) if former else in_numeric_order(sorted(names))
+    all_arms: Sequence[Arm] = [Arm(tag=name) for name in ordered]
     for event in read():
         if isinstance(event, str):
             continue

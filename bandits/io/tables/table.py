@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import unicodedata
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, NamedTuple
@@ -13,8 +13,10 @@ import numpy as np
 
 from ...errors import BadParameter
 from ...protocol import FloatArray, IntArray
-from .cells import is_missing, numbers_in
+from .cells import is_missing, numbers_in, quoted
 from .columns import MOST_CHOICES, cleaned, is_lists, is_words
+from .size import check_size
+from .sparse_columns import SparseColumn
 from .times import time_readings, times_in
 
 REMEDIES = {"features": ": encode it, or leave the column out", "rewards": ", such as 1 for a click and 0 for none"}
@@ -27,10 +29,16 @@ class Schema(NamedTuple):
     Attributes:
         label: The column with the labels, as in LIBSVM; None if the format has none.
         categories: Columns of categories, even if these are numbers, as ARFF's nominal attributes.
+        columns: All columns in the order of the file, if some may be sparse.
+        numbered: Whether labels of digits are numbers, so that 10 comes after 2, although they are stored as words.
+        omits_zeros: Whether a column that the file lacks is 0 in every row, as in LIBSVM.
     """
 
     label: str | None = None
     categories: tuple[str, ...] = ()
+    columns: tuple[str, ...] = ()
+    numbered: bool = False
+    omits_zeros: bool = False
 
 
 @dataclass(frozen=True, eq=False)
@@ -46,6 +54,7 @@ class Table:
         named: Whether the file names its columns. Else they are called 1, 2, 3 and so on.
         labels: For columns of numbers that were texts, a function that gives them `as_written`. Few are needed.
         schema: Roles of columns that the file declares.
+        sparse: Further columns, which are 0 in most rows. `with_columns` puts them into the frame.
     """
 
     name: str
@@ -56,6 +65,7 @@ class Table:
     named: bool = True
     labels: Mapping[str, Callable[[], Any]] = field(default_factory=dict)
     schema: Schema = field(default_factory=Schema)
+    sparse: Mapping[str, SparseColumn] = field(default_factory=dict)
 
     def __len__(self) -> int:
         return len(self.frame)
@@ -65,8 +75,33 @@ class Table:
         """The remarks as one sentence; None if there are none."""
         return f"{self.name}: {'; '.join(self.remarks)}." if self.remarks else None
 
+    @property
+    def columns(self) -> list[str]:
+        """Names of all columns, dense or sparse."""
+        dense = self.frame.columns.tolist()
+        if not self.sparse:
+            return list(dense)
+        known = {*dense, *self.sparse}
+        return [name for name in dict.fromkeys([*self.schema.columns, *dense, *self.sparse]) if name in known]
+
+    def with_columns(self, names: Iterable[str]) -> Table:
+        """Return the table with those of these columns that are sparse in its frame."""
+        import pandas as pd
+
+        if not self.sparse:
+            return self
+        moved = dict.fromkeys(name for name in map(self.find, names) if name in self.sparse)
+        try:
+            check_size(0, len(self) * len(moved))
+        except ValueError as error:
+            raise BadParameter(f"cannot write out the zeros of {self.name}: {error}") from error
+        added = pd.DataFrame({name: self.sparse[name].dense(len(self)) for name in moved}, self.frame.index)
+        sparse = {name: column for name, column in self.sparse.items() if name not in moved}
+        frame = pd.concat([self.frame, added], axis=1)[[name for name in self.columns if name not in sparse]]
+        return replace(self, frame=frame, sparse=sparse)
+
     def others(self, *names: str | None) -> list[str]:
-        """Names of all columns but these."""
+        """Names of all columns of the frame but these."""
         columns = self.frame.columns
         left_out = {name for name in names if name in columns}
         alike = {_match_key(name) for name in names if name is not None and name not in left_out}
@@ -78,22 +113,24 @@ class Table:
 
     def find(self, name: str) -> str:
         """The name of a column as the frame has it; letter case, spaces and underscores may differ."""
-        if name in self.frame.columns:
+        if name in self.frame.columns or name in self.sparse:
             return name
         if self.is_empty(name):
-            raise BadParameter(f"{self.name}: column '{name}' is empty")
-        matches = [str(column) for column in self.frame.columns if _match_key(column) == _match_key(name)]
+            raise BadParameter(f"{self.name}: column {quoted(name)} is empty")
+        columns = self.columns
+        key = _match_key(name)
+        matches = [column for column in columns if _match_key(column) == key]
         if len(matches) == 1:
             return matches[0]
-        names = ", ".join(map(str, self.frame.columns[:10]))
-        if len(self.frame.columns) > 10:
+        names = ", ".join(quoted(column)[1:-1] for column in columns[:10])
+        if len(columns) > 10:
             names += ", ..."
         if not self.named:
             raise BadParameter(
-                f"{self.name} has no column '{name}': its first line holds data, not names. Put a line of names above "
-                f"it, or call the columns by their numbers: {names}"
+                f"{self.name} has no column {quoted(name)}: its first line holds data, not names. Put a line of "
+                f"names above it, or call the columns by their numbers: {names}"
             )
-        raise BadParameter(f"{self.name} has no column '{name}': it has {names}")
+        raise BadParameter(f"{self.name} has no column {quoted(name)}: it has {names}")
 
     def label_column(self, name: str | None, what: str) -> str:
         """Return the name that the user gave, or else the one that the format declares; it holds ``what``."""
@@ -101,13 +138,14 @@ class Table:
         if name is None:
             raise BadParameter(
                 f"label is missing: name the column of {self.name} that holds the {what}, such as "
-                f"label='{self.frame.columns[-1]}'"
+                f"label={quoted(self.columns[-1])}"
             )
         return name
 
     def column(self, name: str) -> Any:
         """A column as it is."""
-        return self.frame[self.find(name)]
+        name = self.find(name)
+        return self.with_columns([name]).frame[name] if name in self.sparse else self.frame[name]
 
     def as_written(self, name: str) -> Any:
         """A column whose cells are labels: 10 %, 007 and 2.10 stay texts."""
@@ -116,11 +154,12 @@ class Table:
             return self.written[name]
         if name in self.labels:
             return self.labels[name]()
-        return self.frame[name]
+        return self.column(name)
 
     def rows(self, wanted: Any) -> Table:
         """The table with only the rows where ``wanted`` is true."""
         wanted = np.asarray(wanted, dtype=bool)
+        renumbered = wanted.cumsum() - 1
 
         def kept(whole: Any) -> Any:
             return whole[wanted].reset_index(drop=True)
@@ -130,6 +169,7 @@ class Table:
             frame=kept(self.frame),
             written={name: kept(column) for name, column in self.written.items()},
             labels={name: partial(lambda read: kept(read()), read) for name, read in self.labels.items()},
+            sparse={name: column.of_rows(wanted, renumbered) for name, column in self.sparse.items()},
         )
 
     def numbers(
@@ -146,7 +186,7 @@ class Table:
         if empty is not None and self.is_empty(name):
             return np.full(len(self), empty)
         column = self.column(name)
-        where = f"{self.name}: column '{name}'"
+        where = f"{self.name}: column {quoted(name)}"
         if is_words(column):
             decimal = None
             if whole and (unclear := _unclear(column)):  # its mark stands between thousands
@@ -159,7 +199,7 @@ class Table:
             column = column.astype(str).str.lower().map(YES)
         try:
             values: FloatArray = column.to_numpy(dtype=np.float64, na_value=np.nan)
-        except (TypeError, ValueError) as error:
+        except (TypeError, ValueError, OverflowError) as error:
             raise BadParameter(f"{where} is not made of numbers; {what} are numbers{REMEDIES.get(what, '')}") from error
         if empty is None:
             bad = np.flatnonzero(~np.isfinite(values))
@@ -180,12 +220,12 @@ class Table:
             return self.numbers(name)[:, None]
         try:
             vectors = np.array(column.tolist(), dtype=np.float64)
-        except (TypeError, ValueError):
+        except (TypeError, ValueError, OverflowError):
             vectors = np.empty(0)
         if vectors.ndim != 2 or not np.isfinite(vectors).all():
             raise BadParameter(
-                f"{self.name}: column '{name}' holds lists, which must have the same length and only finite numbers. "
-                "Correct it, or leave it out of the features"
+                f"{self.name}: column {quoted(name)} holds lists, which must have the same length and only "
+                "finite numbers. Correct it, or leave it out of the features"
             )
         return vectors
 
@@ -215,21 +255,28 @@ class Table:
         except ValueError as error:
             raise BadParameter(f"{self.name}: {error}") from error
 
-    def choices(self, name: str, what: str) -> tuple[list[Any], IntArray]:
+    def choices(self, name: str, what: str, most: float = MOST_CHOICES) -> tuple[list[Any], IntArray]:
         """The different values of a column in order, and the index of each row's; ``what`` says what they are."""
         column = self.as_written(name)
-        where = f"{self.name}: column '{name}'"
+        where = f"{self.name}: column {quoted(name)}"
         expected = f"an {what}" if what[0] in "aeiou" else f"a {what}"
         missing = np.flatnonzero(column.isna().to_numpy())
         if missing.size:
             raise BadParameter(f"{where}, row {missing[0] + 1} is empty, expected {expected}")
-        codes, different = column.factorize()
-        if len(different) > MOST_CHOICES:
+        if is_lists(column):
             raise BadParameter(
-                f"{where} holds {len(different)} different values, too many for {expected} (at most {MOST_CHOICES}): "
+                f"{where} holds lists, expected {expected} in each row. Rows with several labels play in the "
+                f"environment 'scored', with labels=[{quoted(name)}]"
+            )
+        codes, different = column.factorize()
+        if len(different) > most:
+            raise BadParameter(
+                f"{where} holds {len(different)} different values, too many for {expected} (at most {most}): "
                 "check that it is the right column"
             )
         values = sorted(different.tolist(), key=lambda value: (isinstance(value, str), value))
+        if self.schema.numbered:
+            values = in_numeric_order(values)
         if self.find(name) in self.labels:  # 9 before 010
             size = dict(zip(different.tolist(), self.column(name).groupby(codes).first(), strict=True))
             values.sort(key=size.__getitem__)
@@ -252,6 +299,13 @@ def standardised(features: FloatArray, name: str) -> FloatArray:
     if not columns:
         raise BadParameter(f"{name} has no feature that varies: an agent could learn nothing from it")
     return np.ascontiguousarray(np.array(columns).T)
+
+
+def in_numeric_order(labels: list[Any]) -> list[Any]:
+    """Sort labels by their value if all are digits, so that 10 comes after 2; else leave their order."""
+    if not all(isinstance(label, str) and label.isdecimal() for label in labels):
+        return labels
+    return sorted(labels, key=float)
 
 
 def as_text(cell: Any) -> str:
@@ -285,5 +339,5 @@ def _what_is_wrong(column: Any, what: str) -> str:
         return "has decimal points and decimal commas, or several units: write all its numbers in one way"
     if 0 < len(words) < len(cells) / 2:
         row = int(np.flatnonzero((column == words[0]).to_numpy())[0])
-        return f"is not made of numbers; row {row + 1} is '{words[0]}'"
+        return f"is not made of numbers; row {row + 1} is {quoted(words[0])}"
     return f"is not made of numbers; {what} are numbers{REMEDIES.get(what, '')}"

@@ -8,7 +8,7 @@ import re
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
 
 from .layout import MORE_CELLS, Head, head_of
 from .size import check_size
@@ -27,7 +27,60 @@ def frame_of_text(content: bytes, decimal: str | None) -> tuple[Any, Head, str]:
     return parse_text(content, decimal)[:3]
 
 
-def parse_text(content: bytes, decimal: str | None) -> tuple[Any, Head, str, Callable[[int], Any] | None]:
+class Layout(NamedTuple):
+    """How a table is written.
+
+    Attributes:
+        content: The text from the table's first line on, with single separators.
+        lines: Its first lines.
+        rows, ends: Their cells by row, and the number of lines up to the end of each row.
+        head: What stands above the data.
+        separator, quote: The marks between cells, and around them.
+    """
+
+    content: bytes
+    lines: list[str]
+    rows: list[list[str]]
+    ends: list[int]
+    head: Head
+    separator: str
+    quote: str
+
+
+def layout_of(content: bytes, *, former: bool = False) -> Layout:
+    """Detect the separator and the header of a table in UTF-8; ``former`` is explained in `revisions`.
+
+    Raises:
+        ValueError: There is nothing in it.
+    """
+    hint = re.match(rb"sep=([ -~\t])\s*?\r?\n", content)  # a first line for Excel
+    if hint:
+        content = content[hint.end() :]
+    if notes := re.match(rb"(#.*\r?\n){2,}\s*", content):  # of Google Analytics: more lines than many a table has
+        below = layout_of(content[notes.end() :], former=former)
+        remark = f"left out {len(re.findall(rb'^#', notes[0], re.M))} lines above the table"
+        return below._replace(head=replace(below.head, remarks=(remark, *below.head.remarks)))
+    sample = content[:SAMPLE].decode(errors="ignore")
+    lines = list(io.StringIO(sample, newline=""))
+    if len(content) > SAMPLE and len(lines) > 1:
+        lines.pop()  # the sample ends inside it
+    lines = lines[:MOST_ROWS]
+    if not former and _has_double_colons(lines):
+        return layout_of(b"sep=\t\n" + content.replace(b"::", b"\t"))
+    quote = "'" if sample.lstrip().startswith("'") and '"' not in sample else '"'
+    separator = hint[1].decode() if hint else _separator(lines, quote)
+    rows, ends = _rows(lines, separator, quote)
+    if _are_quoted(rows) and (unquoted := _without_quotes(content)) != content:
+        return layout_of(unquoted, former=former)
+    head = head_of(rows, former=former)
+    if head is None:
+        raise ValueError("it is empty")
+    return Layout(content, lines, rows, ends, head, separator, quote)
+
+
+def parse_text(
+    content: bytes, decimal: str | None, *, former: bool = False
+) -> tuple[Any, Head, str, Callable[[int], Any] | None]:
     """Return the result of `frame_of_text`, and a function that reads a column again as texts, by its number.
 
     Cells are numbers where they can be nothing else. Beside commas, a point is a decimal point.
@@ -37,26 +90,7 @@ def parse_text(content: bytes, decimal: str | None) -> tuple[Any, Head, str, Cal
     """
     import pandas as pd
 
-    hint = re.match(rb"sep=(.)\s*?\r?\n", content)  # a first line for Excel
-    if hint:
-        content = content[hint.end() :]
-    if notes := re.match(rb"(#.*\r?\n){2,}\s*", content):  # of Google Analytics: more lines than many a table has
-        frame, below, separator, again = parse_text(content[notes.end() :], decimal)
-        remark = f"left out {len(re.findall(rb'^#', notes[0], re.M))} lines above the table"
-        return frame, replace(below, remarks=(remark, *below.remarks)), separator, again
-    sample = content[:SAMPLE].decode(errors="ignore")
-    lines = list(io.StringIO(sample, newline=""))
-    if len(content) > SAMPLE and len(lines) > 1:
-        lines.pop()  # the sample ends inside it
-    lines = lines[:MOST_ROWS]
-    quote = "'" if sample.lstrip().startswith("'") and '"' not in sample else '"'
-    separator = hint[1].decode() if hint else _separator(lines, quote)
-    rows, ends = _rows(lines, separator, quote)
-    if _are_quoted(rows):
-        return parse_text(_without_quotes(content), decimal)
-    head = head_of(rows)
-    if head is None:
-        raise ValueError("it is empty")
+    content, lines, rows, ends, head, separator, quote = layout_of(content, former=former)
     lines_above = ends[head.first - 1] if head.first else 0
     begin = len("".join(lines[:lines_above]).encode())
     width = max(len(head.names), *(len(row) for row in rows[head.first :]), 0) + 1
@@ -129,10 +163,23 @@ def _rows(lines: Iterable[str], separator: str, quote: str) -> tuple[list[list[s
     reader = csv.reader(lines, delimiter=separator, quotechar=quote, skipinitialspace=True)
     rows = []
     ends = []
-    for row in reader:
-        rows.append(row)
-        ends.append(reader.line_num)
+    try:
+        for row in reader:
+            rows.append(row)
+            ends.append(reader.line_num)
+    except csv.Error:
+        raise ValueError(
+            f"line {reader.line_num} has a cell of over {csv.field_size_limit():,} characters: check its separators "
+            "and quotation marks"
+        ) from None
     return rows, ends
+
+
+def _has_double_colons(lines: Sequence[str]) -> bool:
+    """Whether "::" cuts every line into three or more cells, always as many, as in the files of MovieLens."""
+    filled = [line for line in lines if line.strip()]
+    counts = {line.count("::") for line in filled}
+    return len(counts) == 1 and min(counts) > 1 and all(re.match(r"\w+::", line) for line in filled)
 
 
 def _are_quoted(rows: Sequence[Sequence[str]]) -> bool:

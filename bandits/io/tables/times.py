@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 
 from ...protocol import FloatArray
-from .cells import is_missing
+from .cells import is_missing, quoted
 from .dates import looks_like_date, readings_of
 
 SAMPLE = 200  # different cells that show whether a column holds dates
@@ -23,18 +23,33 @@ DATED = re.compile(
 )
 
 
+class UnreadableTimes(ValueError):
+    """A column holds times, but they cannot all be read.
+
+    Attributes:
+        column: Its name.
+        reason: The cell, what is wrong with it, and the remedy.
+    """
+
+    def __init__(self, column: str, problem: str) -> None:
+        super().__init__(column, problem)
+        self.column = column
+        self.reason = f"{problem} Write dates like 2026-03-31"
+
+    def __str__(self) -> str:
+        return f"column {quoted(self.column)} holds {self.reason}"
+
+
 def times_in(column: Any) -> Any:
     """The times that a column holds, by the local clock; None if it holds others.
 
     Raises:
-        ValueError: Nothing tells whether the day or the month comes first, or a cell among dates is none.
+        UnreadableTimes: Nothing tells whether the day or the month comes first, or a cell among dates is none.
     """
     readings = time_readings(column)
     if len(readings) > 1:
         cell = column[readings[0].notna() & (readings[0] != readings[1])].iloc[0]
-        raise ValueError(
-            f"column '{column.name}' holds {cell}: is the day first, or the month? Write dates like 2026-03-31"
-        )
+        raise UnreadableTimes(column.name, f"{cell}: is the day first, or the month?")
     return readings[0] if readings else None
 
 
@@ -44,7 +59,7 @@ def time_readings(column: Any, *, dated: bool = False) -> list[Any]:
     ``dated`` says that the column holds times whatever its name, as where the user said so.
 
     Raises:
-        ValueError: Most cells are dates, but one is not.
+        UnreadableTimes: Most cells are dates, but one is not.
     """
     import pandas as pd
 
@@ -69,10 +84,8 @@ def time_readings(column: Any, *, dated: bool = False) -> list[Any]:
     if (k := next(unread, None)) is not None:
         if not all(map(looks_like_date, sample)) and not dated:
             return []
-        raise ValueError(
-            f"column '{column.name}' holds '{texts[k]}' in row {np.argmax(codes == k) + 1}, which is no date like "
-            "the others. Write dates like 2026-03-31"
-        )
+        row = np.argmax(codes == k) + 1
+        raise UnreadableTimes(column.name, f"{quoted(texts[k])} in row {row}, which is no date like the others.")
     never = np.datetime64("NaT", "us")
     rows = [np.append(np.where(blank, never, times), never)[codes] for times in readings]
     return sorted((pd.Series(times, column.index, name=column.name) for times in rows), key=lambda t: t.max() - t.min())

@@ -2,21 +2,30 @@
 
 from __future__ import annotations
 
+import codecs
 import json
 import re
 from collections.abc import Iterator, Sequence
-from itertools import groupby
+from itertools import count, groupby
 from typing import Any
 
+from ...text.wording import shortened
+from .cells import DECIMAL, LONGEST_SHOWN, quoted
 from .events import Arm, Event, Feature
 from .labels import SPELT_BY_NUMBER
 
-SHOWN = re.compile(r"(?<!\S)\d+:[-+.\deE]+:(0?\.\d+|1(\.0*)?|\d(\.\d+)?[eE]-\d+)(?!\S)")  # arm:cost:probability
-LABEL = re.compile(r"\d+(:[^\s:]+){0,2}")
-HEAD = re.compile(rf"\s*((shared|{LABEL.pattern})\s+)*([^\s|]*|'\S*\s+)\|")  # labels, a tag, and the first bar
+SHOWN = re.compile(rf"(?<!\S)\d++:{DECIMAL}:\+?(0?\.\d++|1(\.0*+)?|\d(\.\d++)?[eE]-\d++)(?!\S)")  # arm:cost:probability
+LABEL = re.compile(r"\d++(:[^\s:|]++){0,2}+")
+HEAD = re.compile(rf"\s*+((shared|{LABEL.pattern})\s++)*([^\s|]*+|'\S*+\s++)\|")  # labels, a tag, and the first bar
+WORD = re.compile(r"[^ \t\r]+")  # other spaces of Unicode are letters to Vowpal Wabbit
 UNLABELLED = "without a label"
 
 Line = tuple[int, str]  # with its number
+
+
+def lines_of(content: bytes) -> list[str]:
+    """Split a file into lines. Vowpal Wabbit hashes bytes, so those that are no UTF-8 stay different."""
+    return [line.decode(errors="backslashreplace") for line in content.removeprefix(codecs.BOM_UTF8).splitlines()]
 
 
 def is_wabbit(lines: Sequence[str]) -> bool:
@@ -24,14 +33,14 @@ def is_wabbit(lines: Sequence[str]) -> bool:
     return bool(HEAD.match(lines[0])) and any(SHOWN.search(line.partition("|")[0]) for line in lines if "|" in line)
 
 
-def read_wabbit(lines: Sequence[str]) -> Iterator[Event | str]:
+def read_wabbit(lines: Sequence[str], *, former: bool = False) -> Iterator[Event | str]:
     """Single lines ``arm:cost:probability | features``, or a line for each arm, with an empty one between events."""
     several = _has_line_for_each_arm(lines)
     for block in _blocks(lines):
         if several:
-            yield _event_of_block(block)
+            yield _event_of_block(block, former)
         else:
-            yield from map(_event_of_line, block)
+            yield from (_event_of_line(line, former) for line in block)
 
 
 def _blocks(lines: Sequence[str]) -> Iterator[list[Line]]:
@@ -54,24 +63,32 @@ def _is_shared(text: str) -> bool:
     return text.partition("|")[0].split()[:1] == ["shared"]
 
 
+def labels_and_tag(line: str) -> tuple[list[str], str]:
+    """Split the part before the features. Its last word is a tag if it begins with ' or touches the bar."""
+    head = line.partition("|")[0]
+    words = head.split()
+    if words and (words[-1].startswith("'") or not (head[-1].isspace() or SHOWN.fullmatch(words[-1]))):
+        return words[:-1], words[-1].removeprefix("'")
+    return words, ""
+
+
 def _head(line: Line) -> tuple[list[str], list[tuple[str, float, float]], str]:
     """Parse the part before the features: the arms listed, (arm, cost, probability) of those shown, and the tag."""
-    head = line[1].partition("|")[0]
-    words = head.split()
-    tag = ""
-    if words and (words[-1].startswith("'") or not (head[-1].isspace() or SHOWN.fullmatch(words[-1]))):
-        tag = words.pop().removeprefix("'")
+    words, tag = labels_and_tag(line[1])
+    listed = []
     shown = []
     for word in words:
+        arm, *outcome = word.split(":")
         try:
+            listed.append(str(int(arm)))
             if not word.isdecimal():
-                arm, cost, probability = word.split(":")
-                shown.append((str(int(arm)), float(cost), float(probability)))
+                cost, probability = map(float, outcome)
+                shown.append((listed[-1], cost, probability))
         except ValueError:
-            raise ValueError(f"line {line[0]} has the label '{word}', expected action:cost:probability") from None
+            raise ValueError(f"line {line[0]} has the label {quoted(word)}, expected action:cost:probability") from None
     if "|" not in line[1] and not shown:
         raise ValueError(f"line {line[0]} has no '|' and no label: complete it, or remove it")
-    return [str(int(word.partition(":")[0])) for word in words], shown, tag
+    return listed, shown, tag
 
 
 def _single_label(shown: Sequence[Any], line: Line) -> Any:
@@ -84,22 +101,24 @@ def _single_label(shown: Sequence[Any], line: Line) -> Any:
     return shown[0]
 
 
-def _event_of_line(line: Line) -> Event | str:
+def _event_of_line(line: Line, former: bool) -> Event | str:
     listed, shown, _ = _head(line)
     if not shown:
         return UNLABELLED
     arms = tuple(Arm(tag=arm) for arm in listed) if len(listed) > 1 else ()
     arm, cost, probability = _single_label(shown, line)
-    return Event(features_in(line[1].partition("|")[2]), arm, cost, probability, arms)
+    return Event(features_in(line[1].partition("|")[2], former=former), arm, cost, probability, arms)
 
 
-def parts_of_block(block: Sequence[Line]) -> tuple[list[Feature], list[Arm], list[tuple[int, float, float]]]:
+def parts_of_block(
+    block: Sequence[Line], *, former: bool = False
+) -> tuple[list[Feature], list[Arm], list[tuple[int, float, float]]]:
     """Return the shared features of an event with a line for each arm, its arms, and its labels."""
     context: list[Feature] = []
     arms: list[Arm] = []
     shown: list[tuple[int, float, float]] = []
     for line in block:
-        features = features_in(line[1].partition("|")[2])
+        features = features_in(line[1].partition("|")[2], former=former)
         if _is_shared(line[1]):
             context += features
             continue
@@ -109,23 +128,34 @@ def parts_of_block(block: Sequence[Line]) -> tuple[list[Feature], list[Arm], lis
     return context, arms, shown
 
 
-def _event_of_block(block: Sequence[Line]) -> Event | str:
-    context, arms, shown = parts_of_block(block)
+def _event_of_block(block: Sequence[Line], former: bool) -> Event | str:
+    context, arms, shown = parts_of_block(block, former=former)
     if not shown:
         return UNLABELLED
     index, cost, probability = _single_label(shown, block[0])
     return Event(context, index, cost, probability, tuple(arms))
 
 
-def features_in(text: str) -> list[Feature]:
-    """Features after the first bar: ``age:33``, ``city=paris``, or a word alone. ``|user:2`` doubles its values."""
+def features_in(text: str, *, former: bool = False) -> list[Feature]:
+    """Features after the first bar: ``age:33``, ``city=paris``, or a word alone. ``|user:2`` doubles its values.
+
+    Those without a name, as in ``|e :0.9 :0.1``, are called 0, 1 and so on. ``former`` is explained in `revisions`.
+
+    Raises:
+        ValueError: The factor of a namespace is no number.
+    """
     features = []
     for part in text.split("|"):
-        words = part.split()
+        words = part.split() if former else WORD.findall(part)
         namespace = factor = ""
-        if words and not part[0].isspace():  # a namespace stands right behind its bar
+        if words and part.startswith(words[0]):  # a namespace stands right behind its bar
             namespace, _, factor = words.pop(0).partition(":")
+        if factor and not re.fullmatch(DECIMAL, factor):
+            raise ValueError(
+                f"the namespace {quoted(f'{namespace}:{factor}')} has no number behind its colon: remove it"
+            )
         scale = float(factor or 1)
+        position = count()
         for word in words:
             name, colon, value = word.partition(":")
             try:
@@ -133,6 +163,8 @@ def features_in(text: str) -> list[Feature]:
             except ValueError:
                 features.append(Feature(namespace, name, value, True))
                 continue
+            if not name and not former:
+                name = str(next(position))
             if colon or factor:
                 features.append(Feature(namespace, name, number, False))
             else:
@@ -156,13 +188,13 @@ def read_dsjson(lines: Sequence[str]) -> Iterator[Event | str]:
         try:
             if line.strip():
                 yield _event_of_json(json.loads(line))
-        except (ValueError, LookupError, TypeError, AttributeError) as error:
+        except (ValueError, LookupError, TypeError, AttributeError, OverflowError, RecursionError) as error:
             if isinstance(error, json.JSONDecodeError):
                 why = error.msg
             elif isinstance(error, KeyError):
                 why = f"{error} is missing"
             else:
-                why = str(error)
+                why = shortened(str(error), LONGEST_SHOWN)
             raise ValueError(f"line {number} is no event in dsjson ({why}): correct it, or remove it") from error
 
 
@@ -186,7 +218,7 @@ def _event_of_json(event: dict[str, Any]) -> Event | str:
         return Event(features, str(event["_label_Action"]), cost, probability, pdrop=pdrop)
     arms = tuple(map(_arm_of_json, context["_multi"]))
     index = event["_labelIndex"] if "_labelIndex" in event else event["_label_Action"] - 1
-    if not 0 <= index < len(arms):
+    if not isinstance(index, int) or not 0 <= index < len(arms):
         raise ValueError(f"it shows the arm with index {index} of {len(arms)}")
     return Event(features, index, cost, probability, arms, pdrop)
 

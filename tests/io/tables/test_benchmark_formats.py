@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import gzip
 import io
-import sys
 
 import numpy as np
 import pandas as pd
@@ -72,27 +71,19 @@ def test_arff_strings_have_either_quote(saved):
 
 
 def test_libsvm_has_a_label_and_a_column_for_each_index(saved):
-    pytest.importorskip("sklearn")
     file = saved("# by hand\n+1 1:0.5 7:-2 \n-1 2:1e-3 # second\n-1\n")
     frame = read_table(file).frame
     assert frame.to_dict("list") == {"label": [1, -1, -1], "x1": [0.5, 0, 0], "x2": [0, 0.001, 0], "x7": [-2, 0, 0]}
-    with pytest.raises(BadParameter, match="LIBSVM file with a broken line"):
+    with pytest.raises(BadParameter, match="line 1 of this LIBSVM file is '1 3:1 2:1'"):
         read_table(saved("1 3:1 2:1\n"))
     with pytest.raises(BadParameter, match="several labels"):
         read_table(saved("1,2 1:1 2:1\n"))
 
 
 def test_libsvm_plays_without_a_suffix_or_a_label(saved, tmp_path, monkeypatch):
-    pytest.importorskip("sklearn")
     saved("+1 1:0.5 7:-2\n-1 2:1\n")
     monkeypatch.chdir(tmp_path)
     assert built("classification", data="table").problem.arm_names == ("-1", "1")
-
-
-def test_libsvm_says_what_to_install(saved, monkeypatch):
-    monkeypatch.setitem(sys.modules, "sklearn.datasets", None)
-    with pytest.raises(BadParameter, match=r"LIBSVM file, which needs scikit-learn: pip install.*\[data\]"):
-        read_table(saved("1 1:1 2:1\n"))
 
 
 def test_times_of_day_are_not_libsvm(saved):

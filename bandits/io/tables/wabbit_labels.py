@@ -1,0 +1,126 @@
+"""Vowpal Wabbit's supervised formats: multiclass, multi-label and cost-sensitive. Tests compare with its own parser."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Iterator
+from typing import Any, NamedTuple
+
+from ...numerics.sparse_rows import SparseRows
+from .cells import DECIMAL, quoted
+from .named_features import RowBuilder, named_in_wabbit
+from .wabbit import features_in, labels_and_tag, lines_of
+
+SAMPLE = 1 << 16  # bytes that show the format
+SAMPLE_LINES = 20
+CLASS = r"[-+]?[^\s:,|]++"
+NUMBERED = re.compile(r"[-+]?\d++")
+CLASSES = re.compile(rf"(?P<classes>{CLASS}(?:,{CLASS})*+)(?: (?P<weight>{DECIMAL}))?")  # 3, or 3 0.5, or 1,3
+COSTS = re.compile(rf"(?:{CLASS}:{DECIMAL}(?: |$))++")  # 1:0.5 3:2
+
+
+class LabelledLines(NamedTuple):
+    """The n rows of a file.
+
+    Attributes:
+        rows: Their features.
+        labels: For each row a class; or a list of classes; or a dict with the cost of each class that it allows.
+    """
+
+    rows: SparseRows
+    labels: list[Any]
+
+
+def is_labelled(content: bytes) -> bool:
+    """Whether the first lines are labels and features, as in ``3 | free prize``.
+
+    The first line of a table with bars has the names of columns: a word there must come again to be a class.
+    """
+    lines = [line for line in content[:SAMPLE].decode(errors="replace").splitlines()[:SAMPLE_LINES] if line.strip()]
+    lines = lines[:-1] or lines  # the last one may be cut
+    if not lines or not all("|" in line for line in lines):
+        return False
+    heads = [" ".join(labels_and_tag(line)[0]) for line in lines]
+    filled = [head for head in heads if head]
+    if 2 * len(filled) <= len(heads) or not all(CLASSES.fullmatch(head) or COSTS.fullmatch(head) for head in filled):
+        return False
+    first = re.split("[ :,]", filled[0])[0]
+    if re.fullmatch(DECIMAL, first):
+        return True
+    words = [word for line in lines for word in line.partition("|")[2].replace("|", " ").split()]
+    has_names = 2 * sum(re.fullmatch(DECIMAL, word) is None for word in words) > len(words)
+    return has_names and re.search(rb"\n[^|\n]*(?<![^\s,])%b[\s:,]" % re.escape(first.encode()), content) is not None
+
+
+def read_labelled_lines(content: bytes, *, former: bool = False) -> LabelledLines:
+    """Read a file; ``former`` is explained in `revisions`.
+
+    Raises:
+        ValueError: A line is broken, or the importance weights differ.
+    """
+    builder = RowBuilder()
+    heads = {}
+    for number, line in enumerate(lines_of(content), start=1):
+        if not line.strip():
+            continue
+        if "|" not in line:
+            raise ValueError(
+                f"line {number} has no '|', expected Vowpal Wabbit's labels and features, as in '3 | a b:2'"
+            )
+        heads[number] = " ".join(labels_and_tag(line)[0])
+        builder.add(named_in_wabbit(features_in(line.partition("|")[2], former=former)))
+    if any(":" in head for head in heads.values()):
+        return LabelledLines(builder.rows(), [_costs(head, number, former) for number, head in heads.items()])
+    labels = [*_classes(heads, former)]
+    if all(len(row) <= 1 for row in labels):
+        if [] in labels:
+            number = [*heads][labels.index([])]
+            raise ValueError(f"line {number} of Vowpal Wabbit's format has no class: give it one, or remove it")
+        return LabelledLines(builder.rows(), [row[0] for row in labels])
+    return LabelledLines(builder.rows(), labels)
+
+
+def _classes(heads: dict[int, str], former: bool) -> Iterator[list[str]]:
+    """Yield the classes of each line, by whose number ``heads`` has what stands before its features."""
+    weights = set()
+    for number, head in heads.items():
+        if not head:
+            yield []
+            continue
+        if (match := CLASSES.fullmatch(head)) is None:
+            raise ValueError(
+                f"line {number} has the label {quoted(head)}, expected a class of Vowpal Wabbit, as in '3 | a b:2'"
+            )
+        weight = float(match["weight"] or 1)
+        weights.add(weight)
+        if len(weights) > 1 or weight <= 0:
+            raise ValueError(
+                f"line {number} has the importance weight {weight:g}, but rows are drawn uniformly: "
+                "remove Vowpal Wabbit's weights, and repeat the rows that count more"
+            )
+        yield [_class(name, number, former) for name in match["classes"].split(",")]
+
+
+def _costs(head: str, number: int, former: bool) -> dict[str, float]:
+    if COSTS.fullmatch(head):
+        pairs = [word.split(":") for word in head.split(" ")]
+        costs = {_class(name, number, former): float(cost) for name, cost in pairs}
+        if len(costs) == len(pairs) and all(map(math.isfinite, costs.values())):
+            return costs
+    raise ValueError(
+        f"line {number} has the label {quoted(head)}, expected one cost for each class, as in Vowpal Wabbit's "
+        "'1:0 2:1.5 | a b:2'"
+    )
+
+
+def _class(name: str, number: int, former: bool) -> str:
+    """Return the name of a class: 01 is 1, and 0.5 is none."""
+    if NUMBERED.fullmatch(name):
+        return name if former else re.sub(r"^\+?0*(?=\d)", "", name)
+    if re.fullmatch(DECIMAL, name):
+        raise ValueError(
+            f"line {number} has the label {quoted(name)}, as for regression in Vowpal Wabbit, expected a class: a "
+            "whole number or a word"
+        )
+    return name

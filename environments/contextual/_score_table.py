@@ -1,0 +1,62 @@
+"""The table that `scored` plays, however its file is laid out."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+import numpy as np
+
+from bandits.errors import BadParameter
+from bandits.io.tables.size import PER_CELL
+from bandits.numerics.memory import memory
+from bandits.problem import Preparation
+from bandits.protocol import Context, FloatArray
+from bandits.text.wording import file_size
+
+from ._forms import Features
+from ._rows import Rows
+
+__all__ = ["ScoreTable", "empty_scores"]
+
+
+@dataclass(frozen=True, eq=False)
+class ScoreTable:
+    """The n rows and K arms that `Scored` plays.
+
+    Attributes:
+        features: Features of the rows, dense ones with a last 1; None if there are none.
+        scores: Score of each arm in each row, (n, K); NaN where an arm is absent.
+        costs: Cost of each arm in each row, (n, K); None if the table does not say.
+        arms: Names of the arms.
+        note: What was assumed while the file was read; None if nothing was.
+        preparation, context: How the features were made, and their description; None if there are none.
+    """
+
+    features: Rows | None
+    scores: FloatArray
+    costs: FloatArray | None
+    arms: tuple[str, ...]
+    note: str | None
+    preparation: Preparation | None = None
+    context: Context | None = None
+
+    @classmethod
+    def of(cls, scores: FloatArray, arms: tuple[str, ...], made: Features | None, *notes: str | None) -> ScoreTable:
+        """Build a table without costs, from its contexts if any were ``made``."""
+        note = " ".join(filter(None, (*notes, made and made.note))) or None
+        if made is None:
+            return cls(None, scores, None, arms, note)
+        return cls(made.rows, scores, None, arms, note, made.preparation, made.context)
+
+
+def empty_scores(name: str, shape: tuple[int, int], fill: float) -> FloatArray:
+    """Return scores (n, K) that are all ``fill``, if they fit into the memory; ``name`` is that of their table."""
+    n_rows, n_arms = shape
+    if n_arms < 2:
+        raise BadParameter(f"{name} has {n_arms} different items or labels, expected at least two: check their column")
+    if (needed := PER_CELL * n_rows * n_arms) > memory():
+        raise BadParameter(
+            f"{name} needs about {file_size(needed)} for {n_rows:,} rows and {n_arms:,} arms, but "
+            f"{file_size(memory())} are available: keep the most frequent items or labels"
+        )
+    return np.full(shape, fill)

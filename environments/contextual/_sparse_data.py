@@ -1,0 +1,42 @@
+"""Contexts from sparse rows, of a file or a matrix: as they are, or for dense agents the columns that are in use."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import numpy as np
+
+from bandits.io.tables.hashing import HASHING
+from bandits.io.tables.size import PER_CELL
+from bandits.io.tables.sparse_files import SparseFile
+from bandits.numerics.memory import memory
+from bandits.numerics.sparse_rows import MOST_FEATURES
+
+from ._arrays import MOST_COLUMNS
+from ._features import Encoding
+from ._forms import Features, column_features, is_cheap_to_write_out, sparse_features
+
+__all__ = ["file_features"]
+
+MOST_DENSE_CELLS = 2**27  # of a dense view with more than `MOST_COLUMNS`: a gigabyte, which takes a minute to prepare
+
+
+def file_features(name: str, file: SparseFile, encoding: Encoding, intercept: bool, form: str | None) -> Features:
+    """Make contexts in the form that an agent reads, if the rows have it, or for None in their own."""
+    rows = file.rows
+    sparse = sparse_features(name, rows)
+    if form == "sparse" or rows.n_features == MOST_FEATURES:  # hashed names are no columns
+        return sparse
+    used = np.unique(rows.entries["index"])
+    if form is None:
+        is_cheap = len(used) <= MOST_COLUMNS and is_cheap_to_write_out(len(rows), len(used), len(rows.entries))
+        is_dense = file.is_libsvm and encoding.encoder != HASHING and is_cheap
+    else:
+        n_cells = len(rows) * len(used)
+        is_dense = (len(used) <= MOST_COLUMNS or n_cells <= MOST_DENSE_CELLS) and PER_CELL * n_cells <= memory()
+    if not is_dense:
+        return sparse
+    dense = column_features(name, rows.dense(used), encoding, intercept, form, used.tolist())
+    if dense.preparation is None:
+        return dense
+    return dense._replace(preparation=replace(dense.preparation, omits_zeros=True))

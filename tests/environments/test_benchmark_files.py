@@ -1,0 +1,226 @@
+"""Files of Vowpal Wabbit, LIBSVM and Weka, and tables without a header, as environments and as logs."""
+
+from __future__ import annotations
+
+import random
+from pathlib import Path
+
+import numpy as np
+import pandas as pd
+import pytest
+
+from bandits import Context, Policy, Problem, Streams, agent, environment, evaluate_policy
+from bandits.errors import BadParameter
+from bandits.io.tables.files import read_log_table, read_sparse_table, read_table
+from bandits.io.tables.frames import digest_of
+
+NUMBERS = tuple(str(k) for k in range(1, 13))
+NUMBERED = {
+    "multiclass": "".join(f"{k} | a{k}\n" for k in NUMBERS),
+    "arff": f"@relation r\n@attribute a real\n@attribute label {{{','.join(NUMBERS)}}}\n@data\n"
+    + "".join(f"{k}.5,{k}\n" for k in NUMBERS),
+}
+WORDS = "@relation r\n@attribute a {0,1}\n@attribute n real\n@attribute b {no,yes}\n@attribute label {x,y}\n@data\n"
+SPARSE_ARFF = WORDS + "{0 1, 3 y}\n{1 3}\n{2 yes}\n{0 1, 1 0, 2 no} % seen\n"
+
+
+@pytest.fixture(autouse=True)
+def _in_a_folder_of_its_own(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def saved(text, name="./data"):
+    Path(name).write_text(text)
+    return name
+
+
+def built(name="classification", **parameters):
+    return environment(name, **parameters).build(Streams(0, 2))
+
+
+def sparse_rows(world, n):
+    """The features by index of each row, as one pass shows them to a sparse agent."""
+    world.show_contexts("sparse")
+    rows = {}
+    for t in range(1, n + 1):
+        entries = world.observe(t)[:, 0].tolist()
+        rows[world.row[0]] = {index: value for _, index, value in entries if value}
+    return [rows[i] for i in range(n)]
+
+
+def hashed_policy(n_arms, per_arm=False):
+    context = Context(n_features=2**32, per_arm=per_arm, sparse=True)
+    return Policy(agent("hashed_ucb", bits=10), Problem(n_arms=n_arms, context=context))
+
+
+@pytest.mark.parametrize("kind", NUMBERED)
+def test_numbered_classes_are_in_the_order_of_their_numbers(kind):
+    assert built(data=saved(NUMBERED[kind]), label="label").problem.arm_names == NUMBERS
+
+
+def test_a_policy_is_evaluated_on_the_numbered_action_that_it_chooses():
+    log = saved("".join(f"{a}:{int(a != '3')}:{1 / 12} | visitor\n" for a in NUMBERS * 20))
+    policy = hashed_policy(12)
+    policy.learn_log(log)
+    assert evaluate_policy(policy, log).values["ips"].value == pytest.approx(1)
+
+
+def test_probabilities_meet_actions_that_are_digits_in_a_data_frame():
+    log = pd.DataFrame({"action": NUMBERS * 20, "propensity": 1 / 12}).assign(reward=lambda log: log["action"] == "3")
+    assert evaluate_policy(np.eye(12)[[2] * len(log)], log).values["ips"].value == pytest.approx(1)
+
+
+@pytest.mark.parametrize(
+    ("text", "label", "former_arms"),
+    [
+        (NUMBERED["multiclass"], "label", tuple(sorted(NUMBERS))),
+        (NUMBERED["arff"], "label", tuple(sorted(NUMBERS))),
+        ("3,17,1\n4,20,0\n2,30,1\n", "3", ("2", "4")),
+    ],
+)
+def test_a_stored_declaration_plays_as_it_did_and_a_new_one_has_another_key(text, label, former_arms):
+    new = environment("classification", data=saved(text), label=label)
+    stored = new.with_parameters(digest=digest_of(text.encode()))
+    assert stored.identity != new.identity
+    assert stored.build(Streams(0, 2)).problem.arm_names == former_arms != new.build(Streams(0, 2)).problem.arm_names
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "1 |e :0.5 :0.25\n2 |e :1\n",
+        "1 | a\u00a0b\n2 | c\n",
+        SPARSE_ARFF,
+        WORDS + "0,1,no,x % seen\n",
+        "1::2::3\n4::5::6\n",
+    ],
+)
+def test_a_file_that_is_read_otherwise_has_another_digest(text):
+    assert environment("classification", data=saved(text)).given["digest"] != digest_of(text.encode())
+
+
+@pytest.mark.parametrize(
+    "text",
+    ["a,b\n10,2\n3,4\n", "0,1\n5,6\n", "1 | a:10.5\n2 | c\n", "10 1:1 20:1\n", "% 10 %\n" + WORDS + "0,10,no,x\n"],
+)
+def test_a_file_that_is_read_as_before_keeps_its_digest(text):
+    assert environment("classification", data=saved(text)).given["digest"] == digest_of(text.encode())
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "196\t242\t3\t881250949\n186\t302\t3\t891717742\n22\t377\t1\t878887116\n",
+        "196::242::3::881250949\n186::302::3::891717742\n22::377::1::878887116\n",
+        "2,3,4,5\n1,2,9,7\n5,6,1,2\n",
+    ],
+)
+def test_a_first_row_of_whole_numbers_like_the_others_is_data(text):
+    table = read_table(saved(text))
+    assert (table.columns, len(table)) == (["1", "2", "3", "4"], 3)
+
+
+@pytest.mark.parametrize(
+    "text", ["10,20,30\n12,25,28\n8,11,40\n", "1,50,181\n4,5,3\n2,1,1\n", "2,0,1\n0.5,1.5,0.2\n2.5,-0.1,1.1\n"]
+)
+def test_doses_items_and_numbered_columns_stay_names_with_a_remark(text):
+    table = read_table(saved(text))
+    assert table.columns == text.split()[0].split(",")
+    assert table.remarks[0].endswith("as the names of the columns")
+
+
+def test_the_users_of_a_pivot_table_are_no_arm():
+    users = pd.Index([3, 4, 8, 9, 15, 16, 23, 42], name="person number")
+    ratings = pd.DataFrame({"comedy": [1, 5] * 4, "drama": [2, 3] * 4}, users)
+    assert built("reward_sequence", data=ratings).problem.n_arms == 2
+    ratings.to_csv("pivot.csv")
+    with pytest.raises(BadParameter, match="column 'person number' may number the rows"):
+        built("arms", data="pivot.csv")
+
+
+def test_features_without_names_are_told_apart_by_position():
+    nameless = built(data=saved("1 |e :0.9 :0.1\n2 |e :0 :0.5\n"), replacement=False)
+    named = built(data=saved("1 |e 0:0.9 1:0.1\n2 |e 1:0.5\n", "./named"), replacement=False)
+    assert sparse_rows(nameless, 2) == sparse_rows(named, 2)
+
+
+def test_classes_may_have_names_and_equal_weights():
+    assert built(data=saved("dog 2 | bark\ncat 2 | purr\ndog 2 | fetch\n")).problem.arm_names == ("cat", "dog")
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ("1 1.0 | a\n2 0.5 | b\n", "line 2 has the importance weight 0.5"),
+        ("1:0 2:1 | a\n1:1 2:0 | b\n", "several labels or costs.*'scored'"),
+        ("1,2 1:1 2:1\n3 1:1\n", "several labels or costs.*'scored'"),
+        ("0.5 | a\n1.5 | b\n", "as for regression"),
+        ("1 | a\n2 | b\n1 | c\n| d\n", "line 4 .* has no class"),
+        ("kind | colour\ncat | red\ndog | blue\ncat | red\n", "label is missing"),
+    ],
+)
+def test_labels_that_are_no_classes_are_refused_as_what_they_are(text, message):
+    with pytest.raises(BadParameter, match=message):
+        built(data=saved(text))
+
+
+def test_a_log_that_lists_the_shown_arm_first_values_a_policy_by_its_features():
+    draw = random.Random(0)
+    events = []
+    for _ in range(400):
+        topics = draw.sample(["sport", "arts", "food", "travel"], 4)
+        events.append(f"shared | reader\n0:{-int(topics[0] == 'food')}:0.25 " + "".join(f"| {t}\n" for t in topics))
+    log = saved("\n".join(events))
+    policy = hashed_policy(4, per_arm=True)
+    assert evaluate_policy(policy, log).value.value == pytest.approx(0.25, abs=0.05)
+    policy.learn_log(log)
+    assert evaluate_policy(policy, log).values["snips"].value == 1
+    with pytest.raises(BadParameter, match="positions in its pools mean nothing"):
+        evaluate_policy(0, environment("logged", data=log, encoder="hashing"))
+
+
+def test_sparse_arff_has_a_feature_for_each_non_zero_and_a_dense_view():
+    table = read_sparse_table(saved(SPARSE_ARFF))
+    assert (table.frame.columns.tolist(), table.columns) == (["label"], ["a", "n", "b", "label"])
+    assert sparse_rows(built(data="./data", label="label", replacement=False), 4) == [{0: 1}, {1: 1}, {2: 1}, {0: 1}]
+    written_out = saved(WORDS + "1,0,no,y\n0,3,no,x\n0,0,yes,x\n1,0,no,x\n", "./dense")
+    assert (
+        built(data="./data", label="label").observe(1).tolist()
+        == built(data=written_out, label="label").observe(1).tolist()
+    )
+
+
+def test_a_comment_after_an_arff_row_is_no_part_of_it():
+    text = "@relation r\n@attribute t string\n@attribute c {5%,no} % rates\n@data\n'a % b',5% % seen\nc,no % it's 1,2\n"
+    assert read_table(saved(text)).as_written("c").tolist() == ["5%", "no"]
+    assert read_table("./data").column("t").tolist() == ["a % b", "c"]
+
+
+def test_rare_words_of_a_log_stay_sparse_but_can_be_named_and_read_by_a_rule():
+    log = saved("".join(f"{1 + i % 2}:{-(i % 2)}:0.5 | w{i // 2}\n" for i in range(400)))
+    assert read_log_table(log, None, None, None).frame.shape == (400, 3 + 50)
+    assert built("logged", data=log, features=["w150"]).about()["features"] == ["w150"]
+    rule = evaluate_policy(lambda row: 2 if row["w150"] or row.get("w151") else 1, log)
+    assert rule.values["ips"].value == pytest.approx(2 / 200)
+
+
+def test_libsvm_takes_any_index_below_2_to_the_32():
+    world = built(data=saved("1 1:1 4000000000:2\n0 1:2 2:1\n"), replacement=False)
+    assert world.problem.context.n_features == 3 + 1
+    assert sparse_rows(world, 2) == [{1: 1, 4_000_000_000: 2}, {1: 2, 2: 1}]
+
+
+def test_libsvm_with_one_feature_in_each_row_needs_no_label():
+    assert built(data=saved("1 3:1\n0 5:1\n")).problem.arm_names == ("0", "1")
+
+
+@pytest.mark.parametrize("rare", [[1], [1, 3], [3, 4]])
+def test_a_feature_that_a_libsvm_test_file_lacks_is_zero(rare):
+    def file(name, others):
+        lines = [f"{k} {j}:1 {5 + k}:1\n" for k in range(3) for j in others]
+        return environment("classification", data=saved("".join(lines), name))
+
+    training = file("./training", [1, 2])
+    policy = Policy(agent("linucb_disjoint", alpha=0.1), training)
+    policy.play(training, 200)
+    assert policy.play(file("./test", rare), 20).mean() == 1

@@ -1,0 +1,144 @@
+"""Long tables of ratings, and rows with several labels, in `scored`."""
+
+from __future__ import annotations
+
+import numpy as np
+import pandas as pd
+import pytest
+
+from bandits import Policy, Streams, agent, environment, simulate
+from bandits.errors import BadParameter
+
+COLUMNS = {"user": "user", "item": "film", "rating": "stars"}
+FEW = pd.DataFrame(
+    [("bo", 10, 1, 40, 0), ("al", 2, 5, 20, 1), ("al", 10, 3, 20, 0), ("bo", 7, 4, 40, 1), ("bo", 2, None, 40, 1)],
+    columns=["user", "film", "stars", "age", "new"],
+)
+
+
+def built(**parameters):
+    return environment("scored", **parameters).build(Streams(0, 2))
+
+
+def scores_of(**parameters):
+    """The reward of each arm in each row, and None where it is absent."""
+    world = built(replacement=False, **parameters)
+    rows = {}
+    for t in range(1, world.most_rounds + 1):
+        world.observe(t)
+        absent = np.zeros(world.problem.n_arms) if world.problem.absent is None else world.problem.absent(t)[:, 0]
+        rewards = [None if away else world.step(t, np.full(2, k)).reward[0] for k, away in enumerate(absent)]
+        rows[world.row[0]] = dict(zip(world.problem.arm_names, rewards, strict=True))
+    return [rows[i] for i in sorted(rows)]
+
+
+def tastes():
+    """Users of two groups like the films of one genre each, and have rated two thirds of all."""
+    rows = [
+        (u, f, "ab"[u % 2], "xy"[f % 2], 1 + 4 * (u % 2 == f % 2)) for u in range(30) for f in range(12) if (u + f) % 3
+    ]
+    return pd.DataFrame(rows, columns=["user", "film", "group", "genre", "stars"]).sample(frac=1, random_state=0)
+
+
+def test_each_user_is_a_row_and_unrated_items_are_absent():
+    assert scores_of(data=FEW, **COLUMNS) == [{"2": 5, "7": None, "10": 3}, {"2": None, "7": 4, "10": 1}]
+    world = built(data=FEW, **COLUMNS)
+    assert world.problem.arm_names == ("2", "7", "10")
+    assert world.uniform_regret == (1 + 1.5) / 2
+
+
+def test_regret_is_measured_against_the_best_item_that_the_user_has_rated():
+    log = simulate(
+        environment("scored", data=FEW, **COLUMNS), [agent("oracle"), agent("uniform")], horizon=400, replications=4
+    )
+    assert log.summary().set_index("agent")["share_of_uniform"].to_dict() == pytest.approx(
+        {"oracle": 0, "uniform": 1}, abs=0.1
+    )
+
+
+def test_a_complete_long_table_plays_as_its_pivot():
+    long = FEW.fillna(2).query("film != 7")
+    wide = long.pivot(index="user", columns="film", values="stars")
+    assert scores_of(data=long, **COLUMNS) == scores_of(data=wide, scores=["2", "10"])
+    assert built(data=long, **COLUMNS).problem.absent is None
+
+
+def test_an_arm_has_the_products_of_the_features_of_its_item_and_of_the_user():
+    world = built(data=FEW, **COLUMNS, features=["age"], item_features=["new"], standardise="none")
+    context = world.observe(1)[..., 0]
+    age = [20, 40][world.row[0]]
+    assert context.T.tolist() == [[age * new, age, new, 1] for new in (1, 1, 0)]
+
+
+@pytest.mark.parametrize("name", ["linucb_auto", "hashed_ucb"])
+@pytest.mark.parametrize("item_features", [[], ["genre"]])
+def test_dense_and_sparse_agents_learn_tastes_from_features(name, item_features):
+    films = environment("scored", data=tastes(), **COLUMNS, features=["group"], item_features=item_features)
+    assert simulate(films, agent(name), horizon=400, replications=2).summary()["share_of_uniform"][0] < 0.25
+
+
+def test_a_policy_trains_on_ratings_and_takes_a_raw_user():
+    films = environment("scored", data=tastes(), **COLUMNS, features=["group"])
+    policy = Policy(agent("linucb_auto"), films)
+    policy.play(films, 400)
+    assert [policy.act({"group": group}).arm % 2 for group in "ab"] == [0, 1]
+
+
+@pytest.mark.parametrize(
+    ("changes", "message"),
+    [
+        ({"data": pd.concat([FEW, FEW[:1]])}, "user 'bo' has 2 ratings of item '10'"),
+        ({"features": ["new"]}, "column 'new' differs between the rows 2 and 3, which have the same user"),
+        ({"item_features": ["age"]}, "column 'age' differs .* same item"),
+        ({"features": ["stars"]}, "'stars' is the rating"),
+        ({"rating": None}, "a long table needs three columns"),
+        ({"item": "user"}, "three different columns"),
+        ({"scores": ["age", "new"]}, "only one of these"),
+    ],
+)
+def test_a_long_table_that_does_not_fit_its_roles_is_refused(changes, message):
+    with pytest.raises(BadParameter, match=message):
+        built(**{"data": FEW, **COLUMNS, **changes})
+
+
+SETS = [{"1": 1, "2": 0, "10": 1}, {"1": 0, "2": 1, "10": 0}, {"1": 0, "2": 0, "10": 0}]
+
+
+@pytest.mark.parametrize(
+    "cells",
+    [[[1, 10], [2], []], [["1", "10"], ["2"], []], [{"1", "10"}, {"2"}, set()], ["1|10", "2", None], ["1,10", "2", ""]],
+)
+def test_any_label_in_a_cell_earns_1(cells):
+    table = pd.DataFrame({"x": [0.5, 1.5, 3.5], "tags": cells})
+    assert scores_of(data=table, labels=["tags"]) == SETS
+    assert built(data=table, labels=["tags"]).problem.context.n_features == 2
+
+
+@pytest.mark.parametrize(
+    ("text", "labels"),
+    [
+        ("1,10 1:1 2:1\n2 1:2\n 3:1\n", []),
+        ("1,10 | a b\n2 | a\n| c\n", []),
+        ("x,1,2,10\n0.5,1,0,1\n1.5,0,1,0\n3.5,0,0,0\n", ["1", "2", "10"]),
+        (
+            "@relation r\n"
+            + "".join(f"@attribute {name} {{0,1}}\n" for name in ("x", 1, 2, 10))
+            + "@data\n{1 1,3 1}\n{2 1}\n{0 1}",
+            ["1", "2", "10"],
+        ),
+    ],
+)
+def test_any_label_of_a_row_in_a_file_earns_1(tmp_path, text, labels):
+    (tmp_path / "tags").write_text(text)
+    assert scores_of(data=tmp_path / "tags", labels=labels) == SETS
+
+
+def test_costs_of_vowpal_wabbit_are_negative_scores_and_other_classes_are_absent(tmp_path):
+    (tmp_path / "costs").write_text("1:0 2:1.5 | a\n2:0.5 3:2 | b\n")
+    assert scores_of(data=tmp_path / "costs") == [{"1": 0, "2": -1.5, "3": None}, {"1": None, "2": -0.5, "3": -2}]
+
+
+def test_classification_points_to_scored_where_classes_combine_labels():
+    table = pd.DataFrame({"x": [0.5, 1.5, 2.5], "genres": ["war", "war|drama", "drama"]})
+    world = environment("classification", data=table, label="genres").build(Streams(0, 2))
+    assert "use scored with labels=['genres']" in world.note
