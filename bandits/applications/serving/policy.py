@@ -26,6 +26,7 @@ from ...interfaces import SupportsLeadingArm, SupportsPhases, SupportsRecommenda
 from ...numerics.arrays import FloatArray
 from ...numerics.streams import STREAM_VERSION, Streams
 from ...protocol import Abilities, Problem
+from ...simulation.later_state import LaterArray
 from ...simulation.loop import MIN_LANES
 from ...simulation.pairing import match_contexts
 from ...simulation.specs import Spec
@@ -427,7 +428,7 @@ class Policy(ServedAgent):
                 policy = cls(policy.spec, of_known_noise(policy.problem), **facts["options"])
         put(knowledge, policy._agent)
         current = take(policy._agent, public=policy.spec.built_in)
-        expected = {key for key, value in current.items() if is_array(value)}
+        expected = {key for key, value in current.items() if is_array(value) and not isinstance(value, LaterArray)}
         if not policy.spec.built_in:  # its numbers and texts may be what it has learnt, not constants
             expected |= {key for key, value in current.items() if is_plain(value)}
         key = difference(knowledge, {key: current[key] for key in current if key in knowledge or key in expected})

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 from ...registry import entries, lookup
 from ..devices import device_for, need_packages
 from ..errors import AdapterError
-from .folder import Pipeline, expect, find, locate
+from .folder import Pipeline, expect, find, locate, settings_of
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -54,6 +54,9 @@ def examine(model: str, weights: str = "", families: Sequence[str] = tuple(FAMIL
 
     of_images = find(model)
     folder = of_images or locate(model, encoder.INDEX)
+    needed = " or ".join(f"a {FAMILIES[family]}" for family in families)
+    if not of_images and (part := settings_of(folder / encoder.INDEX).get("_class_name")):  # as diffusers writes it
+        raise AdapterError(f"'{model}' holds a lone {part}, one part of a pipeline, and this experiment needs {needed}")
     stats = [(path, path.stat()) for path in sorted(folder.rglob("*")) if path.is_file()]
     state = tuple((path, stat.st_size, stat.st_mtime_ns) for path, stat in stats)
     if state not in _examined:
@@ -63,7 +66,6 @@ def examine(model: str, weights: str = "", families: Sequence[str] = tuple(FAMIL
             _examined[state] = Pipeline(encoder.digest_of(folder), "encoder")
     pipeline = _examined[state]
     if pipeline.family not in families:
-        needed = " or ".join(f"a {FAMILIES[family]}" for family in families)
         other = instead(model, pipeline.family)
         raise AdapterError(f"'{model}' holds a {FAMILIES[pipeline.family]}, and this experiment needs {needed}{other}")
     expect(model, pipeline.digest, weights)
