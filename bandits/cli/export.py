@@ -1,11 +1,10 @@
-"""Tables of a run as files for other programs: CSV, Parquet, and LaTeX with booktabs."""
+"""Tables of a run as files for other programs: CSV, Parquet, Markdown, and LaTeX with booktabs."""
 
 from __future__ import annotations
 
 import json
 import math
-import unicodedata
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -17,6 +16,8 @@ from ..analysis.results.trials import summaries as trial_summaries
 from ..analysis.statistics.comparison import LARGER_IS_BETTER
 from ..errors import BadParameter, RunFolderError, did_you_mean
 from ..text.csv_cells import csv_cell
+from ..text.latex import NEEDS_BOOKTABS, Entry, Group, fitted_tabular, latex_text, tabular, text_width
+from ..text.markdown import markdown_table, markdown_text
 from ..text.numbers import number
 
 if TYPE_CHECKING:
@@ -25,9 +26,10 @@ if TYPE_CHECKING:
     from ..analysis.results.trial_log import NeuralLog
 
 
-FORMATS = ("csv", "parquet", "latex")
-ENDINGS = {".parquet": "parquet", ".tex": "latex"}
+FORMATS = ("csv", "parquet", "latex", "markdown")
+ENDINGS = {".parquet": "parquet", ".tex": "latex", ".md": "markdown"}
 SPREADSHEETS = (".xlsx", ".xls", ".ods")
+PAPER = "paper"  # the table of `Log.table`
 
 TABLES: dict[str, Callable[[Log, int | None, str | None], pd.DataFrame]] = {  # of a log, at a round, for a column
     "summary": lambda log, at, column: summaries.summary(log, at, column=column),
@@ -44,7 +46,7 @@ NEURAL_TABLES: dict[str, Callable[[NeuralLog, int | None, str | None], pd.DataFr
     "compare": lambda log, at, column: trial_summaries.compare(log, column, at),
     "log": lambda log, at, column: log.to_pandas(column),
 }
-_OF_ONE_COLUMN = ("summary", "compare", "best", "log")
+_OF_ONE_COLUMN = (PAPER, "summary", "compare", "best", "log")
 
 
 def write_table(
@@ -54,43 +56,74 @@ def write_table(
     out: Path | None,
     at: int | None = None,
     column: str | None = None,
+    *,
+    against: str | None = None,
+    label: str | None = None,
+    math: bool = False,
 ) -> str:
-    """Write a table of `TABLES`, of neural runs `NEURAL_TABLES`, and return the path, or without one the text itself.
+    """Write a table of a run, and return the path, or without one the text itself.
+
+    The table is `PAPER` or one of `TABLES`; of neural runs, one of `NEURAL_TABLES`. The last three arguments are for
+    `PAPER`: see `Log.table` and `ResultsTable.to_latex`.
 
     Raises:
         BadParameter: There is no such table or format, or Parquet has no file to go to.
         RunFolderError: The file cannot be written.
     """
-    if out is not None and out.suffix.lower() in SPREADSHEETS:
-        raise BadParameter(f"cannot write {out.suffix} files; spreadsheets open CSV: --out {out.with_suffix('.csv')}")
-    if not format_ and out is not None:
-        format_ = ENDINGS.get(out.suffix.lower())
-    format_ = format_ or "csv"
+    format_ = _format_of(format_, out)
     neural = hasattr(opened, "trials")
     tables: Mapping[str, Callable[..., pd.DataFrame]] = NEURAL_TABLES if neural else TABLES
-    for kind, asked, known in (("table", name, tuple(tables)), ("format", format_, FORMATS)):
-        if asked not in known:
-            raise BadParameter(
-                f"there is no {kind} '{asked}'.{did_you_mean(asked, known)} Choose from: {', '.join(known)}"
-            )
-    if format_ == "parquet" and out is None:
-        raise BadParameter("Parquet cannot be printed: give a file with --out FILE.parquet")
+    _check_choice("table", name, [*tables] if neural else [PAPER, *tables])
     if at is not None and (name in ("slope", "bound", "parameters") or (neural and name == "log")):
         raise BadParameter(f"--at does not work with the table '{name}'")
     if column is not None and name not in _OF_ONE_COLUMN:
         raise BadParameter(f"--column does not work with the table '{name}'")
-    if isinstance(opened, Log) and (name, format_) == ("summary", "latex"):
-        column = opened.column(column)  # it prints one column, so the leading one
-    table = tables[name](opened, at, column)
+    if name != PAPER and (against is not None or math):
+        raise BadParameter(f"--against and --math work only with the table '{PAPER}', not with '{name}'")
+    if isinstance(opened, Log) and name == PAPER:
+        results = opened.table(against, at, column=column, label=label)
+        if format_ in ("latex", "markdown"):
+            return _written(results.to_latex(math=math) if format_ == "latex" else results.to_markdown(), out)
+        table = results.to_pandas()
+        table = table.set_axis([" ".join(head) for head in table.columns], axis="columns").reset_index()
+    else:
+        if isinstance(opened, Log) and (name, format_) == ("summary", "latex"):
+            column = opened.column(column)  # it prints one column, so the leading one
+        table = tables[name](opened, at, column)
+    if format_ == "parquet":
+        return _written(_plain(table).to_parquet(index=False), out)
+    if format_ == "latex":
+        return _written(as_latex(name, table), out)
+    return _written(as_csv(table) if format_ == "csv" else as_markdown(table), out)
+
+
+def _format_of(asked: str | None, out: Path | None) -> str:
+    """The format that was asked for, else that of the file's ending, else CSV."""
+    ending = "" if out is None else out.suffix.lower()
+    if out is not None and ending in SPREADSHEETS:
+        raise BadParameter(f"cannot write {out.suffix} files; spreadsheets open CSV: --out {out.with_suffix('.csv')}")
+    format_ = asked or ENDINGS.get(ending, "csv")
+    _check_choice("format", format_, FORMATS)
+    if format_ == "parquet" and out is None:
+        raise BadParameter("Parquet cannot be printed: give a file with --out FILE.parquet")
+    return format_
+
+
+def _check_choice(kind: str, asked: str, known: Sequence[str]) -> None:
+    if asked not in known:
+        raise BadParameter(f"there is no {kind} '{asked}'.{did_you_mean(asked, known)} Choose from: {', '.join(known)}")
+
+
+def _written(content: str | bytes, out: Path | None) -> str:
+    """Write a file and return its path; without one, return the text itself."""
+    if out is None:
+        return str(content)
     try:
-        if out is None:
-            return as_csv(table) if format_ == "csv" else as_latex(name, table)
         out.parent.mkdir(parents=True, exist_ok=True)
-        if format_ == "parquet":
-            _plain(table).to_parquet(out, index=False)
+        if isinstance(content, bytes):
+            out.write_bytes(content)
         else:
-            text = as_csv(table) if format_ == "csv" else as_latex(name, table)
-            out.write_text(text, encoding="utf-8")
+            out.write_text(content, encoding="utf-8")
     except OSError as error:
         raise RunFolderError(f"cannot write {out}: {error.strerror}. Choose another --out.") from error
     return str(out)
@@ -119,7 +152,18 @@ def _lists_as_text(table: pd.DataFrame) -> pd.DataFrame:
 def as_latex(name: str, table: pd.DataFrame) -> str:
     r"""A tabular for ``\usepackage{booktabs}``: the summary as papers print it, any other table column by column."""
     if name == "summary" and "ratio" in table.columns:
-        return _summary_latex(table, str(table.columns[table.columns.get_loc("replications") + 1]))
+        return NEEDS_BOOKTABS + _summary_latex(table, str(table.columns[table.columns.get_loc("replications") + 1]))
+    head, rows = _as_entries(table, _cell)
+    return NEEDS_BOOKTABS + tabular([latex_text(text) for text in head], [("", rows)])
+
+
+def as_markdown(table: pd.DataFrame) -> str:
+    """Any table as Markdown, column by column."""
+    return markdown_table(*_as_entries(table, _markdown_cell))
+
+
+def _as_entries(table: pd.DataFrame, entry: Callable[[object], str]) -> tuple[list[str], list[list[str]]]:
+    """The heads and the formatted rows of a table for people, without the keys of cells and the sentences."""
     table = _lists_as_text(table)
     columns = [c for c in table.columns if c not in ("cell", "line")]
     rows = []
@@ -127,46 +171,43 @@ def as_latex(name: str, table: pd.DataFrame) -> str:
         for column in columns:
             if column.startswith("replications") and math.isfinite(row[column]):
                 row[column] = int(row[column])
-        rows.append([_cell(row[column]) for column in columns])
-    return _tabular([latex_text(c.replace("_", " ")) for c in columns], [("", rows)])
+        rows.append([entry(row[column]) for column in columns])
+    return [column.replace("_", " ") for column in columns], rows
 
 
 def _summary_latex(table: pd.DataFrame, column: str) -> str:
     bounded = bool(table["ratio"].notna().any())
-    head = ["agent", latex_text(f"mean {column}".replace("_", " ")), r"95\,\% interval"]
+    head = [Entry.of("agent"), Entry.of(f"mean {column}".replace("_", " ")), Entry.whole(r"95\,\% interval", 5.7)]
     if bounded:
-        head.append("ratio to bound")
+        head.append(Entry.of("ratio to bound"))
     groups = []
     for (environment, t), rows in table.groupby(["environment", "t"], sort=False):
         body = []
         n = int(rows["replications"].max())
+        units = f"{n} {rows.iloc[0].get('unit', 'replication')}s"
         ordered = rows.sort_values(column, ascending=column not in LARGER_IS_BETTER)
         for row, mean in zip(ordered.itertuples(), ordered[column], strict=True):
-            interval = "--" if math.isnan(row.low) else f"[{_cell(row.low)}, {_cell(row.high)}]"
             agent = row.agent
             if row.replications != n:
-                agent += f" ({row.replications} of {n} replications)"
-            cells = [latex_text(agent), _cell(mean), interval]
+                agent += f" ({row.replications} of {units})"
+            entries = [Entry.of(agent), _number_entry(mean), _interval_entry(row.low, row.high)]
             if bounded:
-                cells.append(_cell(row.ratio))
-            body.append(cells)
-        groups.append((f"{latex_text(str(environment))}, $T = {t}$, {n} replications", body))
-    return _tabular(head, groups)
+                entries.append(_number_entry(row.ratio))
+            body.append(entries)
+        title = [*Entry.of(f"{environment}, ").pieces, *Entry.of(f"$T = {t}$, {units}", math=True).pieces]
+        groups.append(Group(Entry(title), body))
+    return fitted_tabular(head, groups)
 
 
-def _tabular(head: list[str], groups: list[tuple[str, list[list[str]]]]) -> str:
-    lines = [
-        "% needs \\usepackage{booktabs}",
-        f"\\begin{{tabular}}{{l{'r' * (len(head) - 1)}}}",
-        "\\toprule",
-        " & ".join(head) + r" \\",
-    ]
-    for title, rows in groups:
-        lines.append("\\midrule")
-        if title:
-            lines += [f"\\multicolumn{{{len(head)}}}{{l}}{{{title}}} \\\\", "\\midrule"]
-        lines += [" & ".join(row) + r" \\" for row in rows]
-    return "\n".join([*lines, "\\bottomrule", "\\end{tabular}"]) + "\n"
+def _number_entry(value: float) -> Entry:
+    return Entry.whole(_cell(value), text_width(number(value).replace("-", "+").replace("e", " x10")))
+
+
+def _interval_entry(low: float, high: float) -> Entry:
+    if math.isnan(low):
+        return _number_entry(low)
+    ends = _number_entry(low), _number_entry(high)
+    return Entry.whole(f"[{ends[0].latex}, {ends[1].latex}]", ends[0].width + ends[1].width + text_width("[, ]"))
 
 
 def _cell(value: object) -> str:
@@ -180,34 +221,7 @@ def _cell(value: object) -> str:
     return latex_text(str(value))
 
 
-_SPECIAL = {
-    "\\": r"\textbackslash{}", "{": r"\{", "}": r"\}", "$": r"\$", "&": r"\&", "#": r"\#", "%": r"\%", "_": r"\_",
-    "~": r"\textasciitilde{}", "^": r"\textasciicircum{}", "<": r"\textless{}", ">": r"\textgreater{}",
-    "|": r"\textbar{}", "[": "{[}", "]": "{]}", "*": "{*}", '"': "''",
-    "\u2264": r"$\leq$", "\u2265": r"$\geq$", "\u00b1": r"$\pm$", "\u00d7": r"$\times$", "\u2013": "--",
-    "\u2014": "---", "\u2010": "-", "\u2011": "-", "\u2018": "`", "\u2019": "'", "\u201c": "``", "\u201d": "''",
-}  # fmt: skip  # a table of characters
-_GREEK_CAPITALS = ("GAMMA", "DELTA", "THETA", "LAMBDA", "XI", "PI", "SIGMA", "UPSILON", "PHI", "PSI", "OMEGA")
-
-
-def latex_text(text: str) -> str:
-    """Text that LaTeX prints as it stands; Greek through mathematics, letters that its fonts lack by their number."""
-    return "".join(_SPECIAL.get(c) or _letter(c) for c in text)
-
-
-def _letter(c: str) -> str:
-    if c.isascii():
-        return c if c.isprintable() else " "
-    if "\u00c0" <= c <= "\u017e" and c.isalpha():
-        return c
-    words = unicodedata.name(c, "").replace("LAMDA", "LAMBDA").split()
-    if len(words) == 4 and words[0] == "GREEK":
-        if words[1] == "SMALL" and words[3] != "OMICRON":
-            return f"$\\{words[3].lower()}$"
-        if words[3] in _GREEK_CAPITALS:  # the others look like Latin letters
-            return f"$\\{words[3].capitalize()}$"
-    base = "".join(part for part in unicodedata.normalize("NFKD", c) if not unicodedata.combining(part))
-    base = base.replace("\u2044", "/")  # of fractions
-    if base.isascii() and base.isprintable():
-        return latex_text(base)
-    return f"U+{ord(c):04X}"
+def _markdown_cell(value: object) -> str:
+    if value is None:
+        return "-"
+    return number(value) if isinstance(value, float) else markdown_text(str(value))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
@@ -26,6 +27,19 @@ Column = Annotated[
         "environment's own metric. For neural runs: a metric; default: all."
     ),
 ]
+Over = Annotated[
+    str | None,
+    Option(
+        metavar="PARAM,...",
+        help="Average over the instances that these parameters of environments select, such as draw: instances are "
+        "then the units of intervals and tests. 'none' keeps them apart. By default, many instances are averaged in "
+        "tables and figures, but not in JSON and exports.",
+    ),
+]
+Labels = Annotated[
+    list[str], Option(metavar="NAME=LABEL", help="Another label for an agent or environment; may be repeated.")
+]
+Math = Annotated[bool, Option("--math", help="Typeset text between dollar signs in labels as mathematics.")]
 SkipDamaged = Annotated[
     bool, Option("--skip-damaged", help="Skip damaged log files and list them. By default, they are an error.")
 ]
@@ -42,6 +56,7 @@ class Selection:
         default_factory=list
     )
     skip_damaged: SkipDamaged = False
+    over: Over = None
 
     def load(self, runs: list[str]) -> Any:
         """The whole log of one run, or of several as one."""
@@ -54,14 +69,17 @@ class Selection:
         titles = () if log is None else {facts.agent for facts in log.cells}
         return names_in([text for text in self.agents if text], titles) or None
 
-    def of(self, log: Log | NeuralLog) -> Any:
-        """Return the selected part of a log."""
+    def of(self, log: Log | NeuralLog, default_over: str = "none", labels: Sequence[str] = ()) -> Any:
+        """Return the selected part of a log, averaged over instances and relabelled as the options say."""
         from ..analysis.results.log import Log
 
         if isinstance(log, Log):
-            return log.select(self.names(log), self.environment or None)
-        if self.environment:
-            raise BadParameter("--environment does not work with neural runs")
+            over = self.over or default_over
+            shown = log._view(over, self.environment or None, _labels(labels, log, over) or None)
+            return shown.select(self.names(log))
+        for flag, value in (("--environment", self.environment), ("--over", self.over), ("--label", labels)):
+            if value:
+                raise BadParameter(f"{flag} does not work with neural runs")
         return log.select(self.names())
 
 
@@ -98,12 +116,15 @@ def show(
 
     Example: bandits show results/quickstart-20260101T000000Z
     """
+    from ..analysis.results.instances import is_instance_axis
     from ..analysis.results.log import Log
     from ..analysis.results.summaries import summary_rows
     from .neural_compare import print_search
     from .tables import print_judged, print_pivot, print_summary
 
-    opened = selection.of(selection.load(runs))
+    whole = selection.load(runs)
+    keeps_instances = as_json or (isinstance(whole, Log) and is_instance_axis(whole.cells, against))
+    opened = selection.of(whole, "none" if keeps_instances else "auto")
     if against is not None:
         if not isinstance(opened, Log):
             raise BadParameter("--against does not work with neural runs; use --best METRIC --for-each PARAM")
@@ -114,6 +135,7 @@ def show(
             print_json(pivot.reset_index().to_dict("records"))
         else:
             print_pivot(pivot, column, at)
+        _print_run_notes(opened, remark if as_json else say)
         return
     if judge is not None:
         if isinstance(opened, Log):
@@ -142,15 +164,17 @@ def show(
     _name_damaged(opened)
     _note_stopped(opened, at)
     if as_json:
+        _note_shared_noise(opened, column, at)
         print_json(rows)
     else:
         if not isinstance(opened, Log) and opened.search and (at, column, best) == (None, None, None):
             print_search(opened)
             if not rows:
                 return
-        print_summary(opened, summary, column, at)
+        print_summary(opened, summary, column, at, over="none")
         if not any(row["replications"] for row in rows):
             remark(f"note: {opened.why_empty()}")
+    _print_run_notes(opened, remark if as_json else say)
 
 
 def compare(
@@ -184,7 +208,7 @@ def compare(
     from .tables import print_comparisons, print_verdicts
 
     opened = selection.load(runs)
-    chosen = selection.of(opened)
+    chosen = selection.of(opened, "none" if as_json else "auto")
     if not isinstance(chosen, Log):
         if chosen.search and not as_json and at is None:
             print_search(chosen, most=0)
@@ -218,6 +242,8 @@ def compare(
     except NotLogged as error:  # a damaged part was skipped
         verdicts = None
         remark(f"no sequential test: {error}")
+    _note_shared_noise(chosen, column, at)
+    _print_run_notes(opened, remark)
     _name_damaged(opened)
     if as_json:
         tables = {"best": best, "sequential": verdicts}
@@ -233,34 +259,49 @@ def export(
     runs: RunPaths,
     selection: Selection,
     format_: Annotated[
-        str | None, Option("--format", help="csv, parquet or latex; default: as --out ends, else csv.")
+        str | None, Option("--format", help="csv, parquet, latex or markdown; default: as --out ends, else csv.")
     ] = None,
     table: Annotated[
-        str,
+        str | None,
         Option(
-            help="summary, compare, best, slope, bound, allocation, parameters or log (every row). For neural runs: "
-            "summary, compare or log."
+            help="summary (default), paper (agents by environments: mean ± interval, the best in bold), compare, best, "
+            "slope, bound, allocation, parameters or log (every row). For neural runs: summary, compare or log."
         ),
-    ] = "summary",
+    ] = None,
+    against: Annotated[
+        str | None,
+        Option(
+            metavar="KIND.PARAM",
+            help="The table paper, with one column per value of a swept parameter, which --label can rename.",
+        ),
+    ] = None,
     at: Annotated[int | None, Option(help="Round to export; default: the horizon (table log: every round).")] = None,
     column: Column = None,
     out: Annotated[
         Path | None,
-        Option(metavar="FILE", parser=file, help="File to write; default: print the table (csv and latex only)."),
+        Option(metavar="FILE", parser=file, help="File to write; default: print the table (not parquet)."),
     ] = None,
+    label: Labels = [],
+    math: Math = False,
 ) -> None:
-    """Write a table of a run as CSV, Parquet or LaTeX.
+    """Write a table of a run as CSV, Parquet, LaTeX or Markdown.
 
-    Example: bandits export results/quickstart-20260101T000000Z --format latex --out table.tex
+    Example: bandits export results/quickstart-20260101T000000Z --table paper --out table.tex
     """
-    from .export import write_table
+    from .export import PAPER, write_table
 
     out = None if str(out) == "-" else out
-    opened = selection.of(selection.load(runs))
-    written = write_table(opened, table, format_, out, at, column)
+    table = table or ("summary" if against is None else PAPER)
+    of_parameter = [text for text in label if against is not None and text.startswith(f"{against}=")]
+    heading = of_parameter[-1].partition("=")[2] if of_parameter else None
+    opened = selection.of(selection.load(runs), labels=[text for text in label if text not in of_parameter])
+    written = write_table(opened, table, format_, out, at, column, against=against, label=heading, math=math)
+    if table in (PAPER, "summary", "compare", "best"):
+        _note_shared_noise(opened, column, at)
     if table != "log":
         _note_stopped(opened, at)
     _name_damaged(opened)
+    _print_run_notes(opened, remark)
     hand_over(written) if out is None else say(written)
 
 
@@ -270,8 +311,8 @@ def plot(
     kind: Annotated[
         list[str],
         Option(
-            help="regret, ratio, distribution, difference, allocation, graph, messages, bits, spreading, learners, "
-            "learner_curves, cost, all; may be repeated. For neural runs: overview or pictures."
+            help="regret, ratio, constant, distribution, difference, allocation, graph, messages, bits, spreading, "
+            "learners, learner_curves, cost, all; may be repeated. For neural runs: overview or pictures."
         ),
     ] = ["regret"],
     out: Annotated[
@@ -300,11 +341,14 @@ def plot(
         str | None,
         Option(help="With --style publication: one-column (default), two-column, or a length such as 120mm."),
     ] = None,
-    label: Annotated[
-        list[str], Option(metavar="NAME=LABEL", help="Another label for an agent or environment; may be repeated.")
-    ] = [],
-    math: Annotated[bool, Option("--math", help="Typeset text between dollar signs in labels as mathematics.")] = False,
+    label: Labels = [],
+    math: Math = False,
     no_bound: Annotated[bool, Option("--no-bound", help="Leave out the bounds on regret.")] = False,
+    xlabel: Annotated[str | None, Option(metavar="TEXT", help="Another label of the x axes.")] = None,
+    ylabel: Annotated[str | None, Option(metavar="TEXT", help="Another label of the y axes.")] = None,
+    xlim: Annotated[str | None, Option(metavar="LOW,HIGH", help="Ends of the x axes; one may be left empty.")] = None,
+    ylim: Annotated[str | None, Option(metavar="LOW,HIGH", help="Ends of the y axes; one may be left empty.")] = None,
+    share: Annotated[str | None, Option(metavar="AXES", help="Axes that all panels share: x, y or xy.")] = None,
 ) -> None:
     """Draw figures of regret, its distribution, differences and more.
 
@@ -315,7 +359,9 @@ def plot(
 
     choices: dict[str, Any] = {"log": log_axes, "band": band, "at": at, "reference": reference, "against": against}
     choices |= {"environments": selection.environment or None, "column": column}
-    choices |= {"math": math or None, "bound": False if no_bound else None}
+    choices |= {"math": math or None, "bound": False if no_bound else None, "over": selection.over}
+    choices |= {"xlabel": xlabel, "ylabel": ylabel, "share": share}
+    choices |= {"xlim": _limits("--xlim", xlim), "ylim": _limits("--ylim", ylim)}
     if kind in (["overview"], ["pictures"], ["answer"]):  # one figure; its file is named as it was asked for
         options = (*choices.values(), selection.names(), width, label or None)
         if any(value not in (None, "auto") for value in options) or style != "default":
@@ -325,9 +371,10 @@ def plot(
         _name_damaged(opened)
         return
     opened = load_regret(run, skip_damaged=selection.skip_damaged)
-    choices |= {"agents": selection.names(opened), "labels": _labels(label, opened) or None}
+    choices |= {"agents": selection.names(opened), "labels": _labels(label, opened, selection.over or "auto") or None}
     drawn, left_out = save_kinds(opened, run, kind, out, style=style, width=width, **choices)
     _name_damaged(opened)
+    _print_run_notes(opened, remark)
     for figure in drawn:
         say(figure.path)
         if style != "default":
@@ -336,9 +383,24 @@ def plot(
         remark(f"left out: {line}")
 
 
-def _labels(typed: list[str], log: Log) -> dict[str, str]:
+def _limits(flag: str, typed: str | None) -> tuple[float | None, float | None] | None:
+    """Parse LOW,HIGH."""
+    if typed is None:
+        return None
+    try:
+        low, high = (float(end) if end.strip() else None for end in typed.split(","))
+    except ValueError:
+        raise BadParameter(f"{flag} must be LOW,HIGH, such as 0,500 or ',500', got '{typed}'") from None
+    return low, high
+
+
+def _labels(typed: Sequence[str], log: Log, over: str) -> dict[str, str]:
     """Parse NAME=LABEL options. Both parts may have equals signs: the name is the longest that the log has."""
-    known = {label for facts in log.cells for label in (facts.agent, facts.environment)}
+    if not typed:
+        return {}
+    known = {
+        label for facts in (*log.cells, *log._view(over, None).cells) for label in (facts.agent, facts.environment)
+    }
     labels = {}
     for text in typed:
         if "=" not in text:
@@ -348,7 +410,7 @@ def _labels(typed: list[str], log: Log) -> dict[str, str]:
     return labels
 
 
-def report(runs: RunPaths, skip_damaged: SkipDamaged = False) -> None:
+def report(runs: RunPaths, skip_damaged: SkipDamaged = False, over: Over = None) -> None:
     """Write report.html: one page with all tables and figures.
 
     Several runs are read as one; their report is together/report.html in the first.
@@ -359,8 +421,9 @@ def report(runs: RunPaths, skip_damaged: SkipDamaged = False) -> None:
     from ..analysis.results.log import load
 
     opened = load(runs, skip_damaged=skip_damaged)
-    written = write_report_of(opened, " ".join(runs))
+    written = write_report_of(opened, " ".join(runs), over=over or "auto")
     _name_damaged(opened)
+    _print_run_notes(opened, remark)
     say(written)
 
 
@@ -386,6 +449,25 @@ def _note_stopped(log: Log | NeuralLog, at: int | None) -> None:
 
     if not isinstance(log, Log) and (line := note_on_stopped(log, at)):
         remark(line)
+
+
+def _note_shared_noise(log: Log | NeuralLog, column: str | None, at: int | None) -> None:
+    """Say on stderr if intervals over instances are too narrow."""
+    from ..analysis.results.log import Log
+    from ..analysis.results.shared_noise import shared_noise_notes
+
+    if isinstance(log, Log):
+        for line in shared_noise_notes(log, log.column(column), at):
+            remark(line)
+
+
+def _print_run_notes(log: Log | NeuralLog, write: Callable[[str], None]) -> None:
+    """Say how the agents were tuned, and whether the user's code has changed since the numbers were made."""
+    from ..io.store.run_notes import run_notes
+
+    for folder in log.folders:
+        for line in run_notes(folder):
+            write(line)
 
 
 def _name_damaged(log: Log | NeuralLog) -> None:

@@ -9,7 +9,9 @@ from typing import TYPE_CHECKING, Any
 from rich.text import Text
 
 from ..analysis.results.log import Log
-from ..analysis.results.tables import leading_tables, pivot_tables, tables_and_notes
+from ..analysis.results.shared_noise import shared_noise_notes
+from ..analysis.results.summaries import summary_rows
+from ..analysis.results.tables import leading_tables, pivot_tables, quantity_notes, tables_and_notes
 from ..analysis.results.trials.summaries import ranked
 from ..analysis.statistics.comparison import LARGER_IS_BETTER, Comparison
 from ..text.comparisons import sequential_note
@@ -31,13 +33,26 @@ MOST_PAIRS = 10  # an environment with more has only the pairs of its best agent
 MOST_METRICS = 8  # a run with more, over all its tasks, has only the most telling printed
 
 
-def print_summary(opened: Log | NeuralLog, summary: Any, column: str | None = None, at: int | None = None) -> None:
-    """A column, or its own metric: a table for each environment, the best agent first. Of a neural run: metrics."""
+def print_summary(
+    opened: Log | NeuralLog, summary: Any, column: str | None = None, at: int | None = None, *, over: str = "auto"
+) -> None:
+    """Print a column, or its own metric: a table for each environment, the best agent first. Of a neural run: metrics.
+
+    Instances are first averaged as `Log.over` does.
+    """
     if isinstance(opened, Log):
+        if (families := opened.over(over)) is not opened:
+            opened = families
+            summary = summary_rows(opened, at, column=column)
         if column is None and any(facts.metric for facts in opened.cells):
             tables, notes = leading_tables(opened, at)
         else:
             tables, notes = tables_and_notes(opened, summary, opened.column(column))
+        if column is None:
+            notes += quantity_notes(opened)
+        if any(facts.instances for facts in opened.cells):
+            notes += shared_noise_notes(opened, opened.column(column), at)
+            notes.append("'bandits show RUN --over none' prints each instance.")
         print_parts([*tables, *notes])
     else:
         variants = opened.variants()
@@ -137,7 +152,12 @@ def print_comparisons(
                 [r.agent, number(r.mean), number(100 * r.share_best, 3), number(100 * r.chance_best_mean, 3)]
                 for r in rows.itertuples()
             ]
-            columns = ["agent", f"mean {pairs[0].column}", "best in % of replications", "chance of the best mean in %"]
+            columns = [
+                "agent",
+                f"mean {pairs[0].column}",
+                f"best in % of {pairs[0].unit}s",
+                "chance of the best mean in %",
+            ]
             print_table("", columns, body)
         shown = pairs
         if not every and len(pairs) > MOST_PAIRS:
@@ -165,8 +185,8 @@ def print_comparisons(
         enough = math.ceil(max(pair.enough for pair in skewed))
         more = f" and {count(len(skewed) - 1, 'other pair')}" if len(skewed) > 1 else ""
         say(
-            f"Careful: a few replications make most of the difference between {first.agent} and {first.other}{more}. "
-            f"p-values can be too small with fewer than {enough:,} replications."
+            f"Careful: a few {first.unit}s make most of the difference between {first.agent} and {first.other}{more}. "
+            f"p-values can be too small with fewer than {enough:,} {first.unit}s."
         )
 
 

@@ -18,8 +18,9 @@ def pair_line(pair: Mapping[str, Any]) -> str:
     """
     agent, other = pair["agent"], pair["other"]
     pairs = pair["pairs"]
+    unit = pair.get("unit", "replication")
     if not pairs:
-        noun = "replication" if pair["replications"] == 1 else "replications"
+        noun = unit if pair["replications"] == 1 else f"{unit}s"
         design = "paired" if pair["paired"] else "unpaired"
         pairs = f"{whole(pair['replications'])} {design} {noun}"
     if pair["replications"] < 2:
@@ -44,7 +45,7 @@ def pair_line(pair: Mapping[str, Any]) -> str:
     for_80, for_90 = (whole(rounded_up(pair[f"replications_{power}"])) for power in (80, 90))
     return (
         f"{agent} and {other} are not separated: difference {by}; if that is the true difference, "
-        f"{for_80} replications would separate them with power 80 %, {for_90} with 90 %"
+        f"{for_80} {unit}s would separate them with power 80 %, {for_90} with 90 %"
     )
 
 

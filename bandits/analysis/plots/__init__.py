@@ -17,6 +17,7 @@ from .files import as_svg, save, save_regret
 from .indices import draw_indices
 from .kinds.against import draw_against
 from .kinds.allocation import draw_allocation
+from .kinds.constant import draw_constant
 from .kinds.cost import draw_cost
 from .kinds.difference import draw_difference
 from .kinds.distribution import draw_distribution
@@ -35,6 +36,7 @@ __all__ = [
     "draw_against",
     "draw_allocation",
     "draw_bits",
+    "draw_constant",
     "draw_cost",
     "draw_difference",
     "draw_distribution",

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -11,7 +11,7 @@ import numpy as np
 from ...errors import BadParameter, did_you_mean
 from ...numerics.arrays import FloatArray, IntArray
 from ...text.wording import count
-from ..results.cells import CellInfo
+from ..results.cells import CellInfo, unit_of
 from ..results.log import Band, Log, band_of
 from .style import current, line_style, marker, plain_text
 
@@ -38,17 +38,18 @@ def check_band(kind: str) -> None:
         raise BadParameter(f"band must be {', '.join(BANDS)}, got '{kind}'.{did_you_mean(kind, BANDS)}")
 
 
-def explained(what: str, kind: str, n: int, marks: str = "bands") -> str:
+def explained(what: str, kind: str, n: int, marks: str = "bands", cells: Iterable[CellInfo] = ()) -> str:
     """Return a title that names the quantity and its bands: "Mean regret; bands: 95 % intervals ...".
 
     Args:
         what: The quantity, such as "regret".
         kind: One of `BANDS`.
-        n: Replications.
+        n: Replications, or instances.
         marks: What the bands are called.
+        cells: The cells that are drawn, which say what n counts.
     """
     middle, span = BANDS[kind]
-    over = count(n, "replication")
+    over = count(n, unit_of(cells))
     if span and n > 1:
         return f"{middle} {what}; {marks}: {span.format(n=over)}"
     return f"{middle} {what} over {over}"
@@ -67,6 +68,18 @@ def sample(opened: Log, facts: CellInfo, kind: str, column: str, at: int | None)
     """The values at one round that a kind of band is made of: (R,)."""
     read = opened.singles if kind in OF_SINGLES else opened.evidence
     return read(facts, column, facts.checkpoint(at))[1]
+
+
+def ratios(opened: Log, facts: CellInfo, kind: str, at: int | None = None) -> FloatArray:
+    """The values that a band of regret over the bound is made of: (R, C), or (R,) at one round."""
+    if kind not in OF_SINGLES:
+        return opened.ratios(facts, at)
+    if facts.bound_varies:
+        raise BadParameter(
+            f"band {kind} does not apply to the ratio of two means over instances: choose band t, or kind 'constant' "
+            "to see each instance"
+        )
+    return sample(opened, facts, kind, "regret", at) / facts.bound_at(at)
 
 
 def scaled(band: Band, factor: FloatArray | float) -> Band:

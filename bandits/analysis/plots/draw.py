@@ -8,8 +8,11 @@ from typing import TYPE_CHECKING, Any
 
 from ...errors import BadParameter, NotLogged, did_you_mean
 from ..results.cells import CellInfo, by_environment
+from ..results.instances import is_instance_axis
 from ..results.log import Log
+from .axis_options import AxisOptions, Limits
 from .kinds.allocation import draw_allocation
+from .kinds.constant import draw_constant, has_many_bounds
 from .kinds.cost import COMPARATORS, draw_cost
 from .kinds.difference import draw_difference
 from .kinds.distribution import draw_distribution
@@ -28,6 +31,7 @@ if TYPE_CHECKING:
 KINDS: dict[str, Callable[..., Figure]] = {
     "regret": draw_regret,
     "ratio": draw_ratio,
+    "constant": draw_constant,
     "distribution": draw_distribution,
     "difference": draw_difference,
     "allocation": draw_allocation,
@@ -40,6 +44,7 @@ KINDS: dict[str, Callable[..., Figure]] = {
     "cost": draw_cost,
 }
 _MULTI_AGENT = ("messages", "bits", "spreading")
+_OF_ONE_INSTANCE = ("allocation", "graph", "learners", "learner_curves")  # their arms and learners have no mean
 
 
 def draw(
@@ -60,34 +65,47 @@ def draw(
     labels: Mapping[str, str] | None = None,
     math: bool = False,
     bound: bool = True,
+    over: str | Sequence[str] = "auto",
+    xlabel: str | None = None,
+    ylabel: str | None = None,
+    xlim: Limits | None = None,
+    ylim: Limits | None = None,
+    share: str | None = None,
 ) -> Figure:
     """Draw a figure of a log, by default mean cumulative regret with confidence bands.
 
     Args:
         opened: Log, from `bandits.load` or `bandits.simulate`.
-        kind: "regret", "ratio" (to the lower bound), "distribution", "difference", "allocation" or "cost"; with
-            side observations also "graph"; in multi-agent settings also "messages", "bits", "spreading", "learners"
-            and "learner_curves".
+        kind: "regret", "ratio" (to the lower bound), "constant" (regret / ln T against the bound's constant, for each
+            instance), "distribution", "difference", "allocation" or "cost"; with side observations also "graph"; in
+            multi-agent settings also "messages", "bits", "spreading", "learners" and "learner_curves".
         agents: Labels or registered names of the agents to draw; by default all.
         environments: The same for environments.
         log: Logarithmic axes: "auto", "x", "y", "xy" or "none". Not every kind can have all of them.
         band: What the bands show: an interval for the mean ("t", the default, "normal" or "bootstrap"), "median",
             "quantiles", or "none".
-        at: Round, for figures of a single round: distribution, allocation, graph, messages, bits, learners, and all
-            with ``against``.
+        at: Round, for figures of a single round: constant, distribution, allocation, graph, messages, bits, learners,
+            and all with ``against``.
         reference: For kind "difference": the agent to compare with.
         against: Of kinds "regret" and "ratio": a parameter that a sweep varied, such as ``environment.gap``.
         column: Of kinds "regret", "distribution" and "difference": another log column or metric, such as "optimal".
-        style: "default" or "publication". The fonts of a file are those of the style in force when it is written:
-            `bandits.analysis.plots.save` sees to it.
+        style: "default" or "publication": for print, with TrueType fonts, no title, and every agent in view.
         width: For style "publication": "one-column", "two-column" or a length such as "120mm".
         ax: Axes of your own figure to draw into, or one for each environment. They get a legend, and no title.
         labels: Other labels of agents and environments, as for `Log.relabel`.
         math: Typeset text between dollar signs in labels as mathematics.
         bound: Whether to draw the bounds on regret.
+        over: Parameters to average over, as for `Log.over`. By default, many instances are averaged; "none" draws a
+            panel for each.
+        xlabel: Another label of the x axes.
+        ylabel: Another label of the y axes.
+        xlim: Lower and upper end of the x axes; None keeps an end.
+        ylim: The same for the y axes.
+        share: Axes that all panels share: "x", "y" or "xy".
 
     Returns:
-        A matplotlib figure, which a notebook shows. Its ``savefig`` writes it to a file.
+        A matplotlib figure, which a notebook shows. Its ``savefig`` writes it to a file, and its ``get_label()`` is
+        the caption.
 
     Raises:
         BadParameter: There is no such kind, agent, environment or parameter, or the kind does not have this option.
@@ -113,12 +131,21 @@ def draw(
     for name in chosen:
         if kind not in (takers := taken(name)):
             raise BadParameter(f"{name} does not apply to a figure of kind '{kind}': it is for {', '.join(takers)}")
-    if not bound and kind in ("ratio", "allocation", "graph"):
+    if not bound and kind in ("ratio", "constant", "allocation", "graph"):
         raise NotLogged(f"a figure of kind '{kind}' compares with the bound, so it cannot be drawn without")
-    opened = opened if labels is None else opened.relabel(labels)
+    axes = AxisOptions.checked(xlabel, ylabel, xlim, ylim, share)
+    if over == "auto" and (kind in _OF_ONE_INSTANCE or is_instance_axis(opened.cells, against)):
+        over = "none"
+    opened = opened._view(over, environments, labels)
     opened = opened if bound else opened._without_bounds()
-    with using(style, width, math=math, ax=ax):
-        return KINDS[kind](opened, agents=agents, environments=environments, **chosen)
+    with using(style, width, math=math, ax=ax, cuts=not axes.sets_height):
+        figure = KINDS[kind](opened, agents=agents, **chosen)
+        axes.apply(figure)
+    if ax is not None and style == "publication":
+        from .figure import keep_true_type
+
+        keep_true_type(figure)
+    return figure
 
 
 def taken(choice: str) -> list[str]:
@@ -132,6 +159,9 @@ def kinds_for(opened: Log) -> list[str]:
     fits["learners"] = fits["learner_curves"] = any(facts.learners > 1 for facts in opened.cells)
     fits["cost"] = any(opened.logs(facts, column) for facts in opened.cells for column in COMPARATORS)
     fits["graph"] = any(map(_has_named_nodes, opened.cells))  # it can be asked for of any feedback graph
+    fits["constant"] = has_many_bounds(opened)
+    if all(facts.instances for facts in opened.cells):
+        fits |= dict.fromkeys(_OF_ONE_INSTANCE, False)
     groups = by_environment(opened.cells).values()
     paired = all(len({facts.noise for facts in group}) == 1 for group in groups)
     fits["difference"] = paired and any(len(group) > 1 for group in groups)

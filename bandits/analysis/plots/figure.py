@@ -1,8 +1,9 @@
-"""A matplotlib figure that shows itself in a notebook."""
+"""A matplotlib figure that keeps its style when it is saved, and shows itself in a notebook."""
 
 from __future__ import annotations
 
 import io
+from functools import partial
 from typing import Any
 
 from matplotlib import rc_context
@@ -10,7 +11,20 @@ from matplotlib.backends.backend_agg import FigureCanvasAgg
 from matplotlib.figure import Figure as _Figure
 from PIL import Image
 
-from .style import current
+from .style import TRUE_TYPE, current
+
+
+def save_with(settings: Any, figure: _Figure, fname: Any, **options: Any) -> None:
+    """Write a figure while some settings of matplotlib are in force."""
+    if hasattr(fname, "get_pagecount"):  # PdfPages embeds its fonts when it closes, and pages must agree with that
+        settings = {name: value for name, value in settings.items() if name not in TRUE_TYPE}
+    with rc_context(settings):
+        _Figure.savefig(figure, fname, **options)
+
+
+def keep_true_type(figure: _Figure) -> None:
+    """Make the ``savefig`` of a user's own figure write TrueType fonts."""
+    figure.savefig = partial(save_with, TRUE_TYPE, figure)  # type: ignore[method-assign]  # not our class
 
 
 class Figure(_Figure):
@@ -24,10 +38,13 @@ class Figure(_Figure):
         FigureCanvasAgg(self)
         self._style = current()
 
+    def savefig(self, fname: Any, **options: Any) -> None:
+        """Write the figure in the style in which it was drawn: ticks and fonts are made only now."""
+        save_with(self._style.rc, self, fname, **options)
+
     def _repr_png_(self) -> bytes:
         """A picture of 256 colours: a third as large, so that notebooks with many figures stay small."""
         drawn, small = io.BytesIO(), io.BytesIO()
-        with rc_context(self._style.rc):
-            self.savefig(drawn, format="png")
+        self.savefig(drawn, format="png", dpi="figure")
         Image.open(drawn).convert("RGB").quantize(256, dither=Image.Dither.NONE).save(small, "png", optimize=True)
         return small.getvalue()

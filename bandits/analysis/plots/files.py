@@ -73,7 +73,7 @@ def save(
         style: As for `draw`.
         width: As for `draw`.
         choices: The other choices of `draw`: agents, environments, log, band, at, reference, against, column, labels,
-            math, bound.
+            math, bound, over, xlabel, ylabel, xlim, ylim, share.
     """
     return _save(load_regret(place, skip_damaged=skip_damaged), place, kind, out, style, width, choices).path
 
@@ -99,7 +99,11 @@ def save_kinds(
         BadParameter: No kind asked for takes one of the choices, or several figures would go into one file.
         NotLogged: The run does not hold a kind that was asked for by name, or none at all.
     """
-    wanted = kinds_for(opened) if "all" in kinds else kinds
+    wanted = kinds
+    if "all" in kinds:
+        wanted = kinds_for(
+            opened._view(choices.get("over") or "auto", choices.get("environments"), choices.get("labels"))
+        )
     names = list(dict.fromkeys(wanted))
     if len(names) > 1 and out is not None and out.suffix:
         raise BadParameter(f"cannot write {len(names)} figures to the single file {out}: give --out a folder")

@@ -25,6 +25,8 @@ def limit_height(
 ) -> None:
     """Limit the y axis by `height_of`, and annotate the curves that leave it or coincide.
 
+    In a style that does not cut, all curves of agents are in view, and the notes go into the caption.
+
     Args:
         panel: Axes with a linear scale.
         curves: What is drawn, by name.
@@ -34,21 +36,29 @@ def limit_height(
         wide: Share of the panel's width that notes may take.
         upper: Where upper bounds end, by name. They are in view unless they double the height.
     """
+    if not current().cuts:
+        least = max(least, 1.08 * max(float(np.nanmax(curve)) for curve in curves.values()), _top_of_bands(panel))
     top = height_of(curves, theory, least)[0]
     upper = upper or {}
-    least = max([least, *(1.08 * end for end in upper.values() if end <= 2.0 * top)])
+    ends = [*upper.values(), *(() if current().cuts else (theory or {}).values())]
+    least = max([least, *(1.08 * end for end in ends if end <= 2.0 * top)])
     top, leaving = height_of(curves, theory, least)
     leaving += [f"{name}\u00a0{number(end, 3)}" for name, end in upper.items() if end > top]
     panel.set_ylim(lowest, top)
     notes = []
     if leaving:
         notes.append("ends above the panel: " + ", ".join(leaving))
-    _annotate(
-        panel,
-        [*notes, *("same curve: " + ", ".join(names) for names in _coinciding(curves))],
-        wide,
-        below=-lowest > top,
-    )
+    notes += ["same curve: " + ", ".join(names) for names in _coinciding(curves)]
+    if current().cuts:
+        _annotate(panel, notes, wide, below=-lowest > top)
+    else:
+        panel.set_label("; ".join(notes))  # for the caption
+
+
+def _top_of_bands(panel: Any) -> float:
+    """The highest point of the bands and error bars of a panel, with some room; 0 without any."""
+    heights = [path.vertices[:, 1] for band in panel.collections for path in band.get_paths()]
+    return 1.02 * float(np.nanmax(np.concatenate([[0.0], *heights])))
 
 
 def height_of(

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from ...errors import BadParameter, RunFolderError
 from ...numerics.arrays import IntArray
+from ...text.labels import tell_apart
 from ...text.wording import count
 from ..results.cells import CellInfo
 from .style import current, plain_text, wrapped
@@ -48,7 +49,7 @@ class Grid:
         panels: Axes of each environment, by its label.
         columns: Panels beside each other.
         names: Legend entries, in order.
-        caption: What the caption says of a lone panel that has no heading.
+        caption: What the caption says in place of headings: of a lone panel, or what all panels share.
     """
 
     figure: Figure
@@ -117,13 +118,20 @@ class Grid:
 
         ``share`` says how much of the column is the panel's, beside names that stand in front of it.
         """
-        line = f"{environment}  ({remark})" if remark else environment
+        name = environment
+        if not current().titled and current().axes is None:  # in print, what the panels share goes into the caption
+            short, shared = tell_apart(list(self.panels))
+            name = short[list(self.panels).index(environment)]
+            self.caption.extend(line for line in shared if line not in self.caption)
+        if len(self.panels) == 1:
+            name = environment
+        line = f"{name}  ({remark})" if remark else name
         if len(self.panels) == 1 and not (current().titled and current().axes is None):
             self.caption.append(" ".join(line.split()))
             return
         size = current().sizes["head"]
         width = int((current().letters(10, "head") * self.figure.get_figwidth() / self.columns - 8) * share)
-        text = wrapped(line if len(line) <= width else environment, width)
+        text = wrapped(line if len(line) <= width else name, width)
         if remark and len(line) > width:
             text += "\n" + wrapped(remark, width)
         self.panels[environment].set_title(text, fontsize=size, linespacing=current().spacing)
@@ -138,6 +146,7 @@ class Grid:
         if missing:
             notes = [*notes, f"Not shown: {not_shown(missing)}"]
         style = current()
+        notes = [*notes, *self._notes_of_panels()]
         width = self.figure.get_figwidth()
         handles = {h.get_label(): h for panel in self.panels.values() for h in panel.get_legend_handles_labels()[0]}
         entries = [plain_text(name) for name in self.names if plain_text(name) in handles]
@@ -163,6 +172,15 @@ class Grid:
             self.figure.suptitle(plain_text("\n".join(lines)), fontsize=size)
         self._lighten()
         return self.figure
+
+    def _notes_of_panels(self) -> list[str]:
+        """What `limit_height` has left for the caption, such as the curves that coincide."""
+        if current().axes is not None:
+            return []
+        notes = {name: panel.get_label() for name, panel in self.panels.items() if panel.get_label()}
+        if len(self.panels) == 1:
+            return [note[0].upper() + note[1:] for note in notes.values()]
+        return [f"{name}: {note}" for name, note in notes.items()]
 
     def _lighten(self) -> None:
         """Let vector files hold the bands of a panel as a picture where their outlines would be larger."""
@@ -193,8 +211,8 @@ def _letters_of(names: Sequence[str], columns: int) -> int:
     return sum(max(lengths[sum(sizes[:k]) : sum(sizes[: k + 1])]) for k in range(columns))
 
 
-def axis_name(column: str, facts: CellInfo) -> str:
-    """Return the axis label for a log column."""
+def axis_name(column: str, facts: CellInfo, *, by_agent: bool = False) -> str:
+    """Return the axis label for a log column; ``by_agent`` says that the agent has logged it."""
     if column == "optimal":
         return "share of optimal actions"
     if column == "worst_regret":
@@ -203,7 +221,7 @@ def axis_name(column: str, facts: CellInfo) -> str:
     if column in ("regret", "reward"):
         name = f"cumulative {name}"
     if facts.n_learners is not None:
-        name += " of all learners"
+        name += ", mean of the learners" if by_agent else " of all learners"
     return name
 
 

@@ -20,6 +20,7 @@ import numpy as np
 
 from ...errors import BadParameter, did_you_mean
 from ...text.wording import shortened, visible
+from .colours import colour
 
 # Okabe and Ito's palette, with grey, three of Tol's colours and a brown: told apart by the colour-blind. Black is kept
 # for the theory.
@@ -31,8 +32,8 @@ _GREY_SAFE = ("#332288", "#E69F00", "#0072B2", "#8E2C5C", "#009E73")
 _DASHES: tuple[Any, ...] = ("-", (0, (5, 2)), (0, (1, 1.2)), (0, (4, 1.5, 1, 1.5)))
 _HATCHES = ("", "////", "----", "xxxx", "\\\\\\\\")  # no dots: a hundred times as long in SVG
 _MARKERS = ("o", "s", "^", "D", "v", "P", "X")
-# Colours and dashes, or hatches, have numbers without a common factor: 44 agents look different (in print 20 lines, and
-# 140 with their markers), and neighbours differ in print without colours.
+# Greys and dashes, or hatches, have numbers without a common factor: without colours, 44 agents look different (in
+# print 20 lines, and 140 with their markers).
 
 
 @dataclass(frozen=True)
@@ -41,7 +42,9 @@ class Style:
 
     Attributes:
         name: What ``style`` calls it.
-        colours, dashes, hatches: Taken in turn by the agents.
+        colours: Those of the first agents; every further agent gets a new one.
+        dashes, hatches: Taken in turn by the agents.
+        cuts: Whether an axis may end below the curves of poor agents, with a note in the panel.
         marked: Whether curves carry markers.
         titled: Whether figures carry a title; if not, what it would say is the caption alone.
         line: Width of a curve, in points.
@@ -58,6 +61,7 @@ class Style:
     colours: tuple[str, ...]
     dashes: tuple[Any, ...] = _DASHES
     hatches: tuple[str, ...] = _HATCHES
+    cuts: bool = True
     marked: bool = False
     titled: bool = True
     line: float = 1.6
@@ -76,6 +80,7 @@ class Style:
 
 _FIXED = {"svg.hashsalt": "bandits"}  # without it, names inside an SVG file are drawn at random
 _FONTS = ["STIXGeneral", "DejaVu Sans"]  # like Times; both come with matplotlib, the second has what the first lacks
+TRUE_TYPE = {"pdf.fonttype": 42, "ps.fonttype": 42}  # embedded: journals refuse Type 3
 STYLES = {
     "default": Style(
         "default", _COLOURS, sizes={"title": 11, "head": 10, "legend": 9, "note": 8, "small": 7}, rc=_FIXED
@@ -84,6 +89,7 @@ STYLES = {
         "publication",
         _GREY_SAFE,
         hatches=(*_HATCHES, "||||"),
+        cuts=False,
         marked=True,
         titled=False,
         line=1.1,
@@ -95,7 +101,8 @@ STYLES = {
         | {"font.family": _FONTS, "mathtext.fontset": "stix", "font.size": 8, "axes.labelsize": 8}
         | {"xtick.labelsize": 7.5, "ytick.labelsize": 7.5, "axes.linewidth": 0.6, "hatch.linewidth": 0.6}
         | {"xtick.major.width": 0.6, "ytick.major.width": 0.6, "xtick.minor.width": 0.4, "ytick.minor.width": 0.4}
-        | {"pdf.fonttype": 42, "ps.fonttype": 42},  # TrueType, embedded: journals refuse Type 3
+        | {"savefig.dpi": 300}
+        | TRUE_TYPE,
     ),
 }
 _WIDTHS = {"one-column": 3.5, "two-column": 7.2}  # inches
@@ -109,7 +116,9 @@ def current() -> Style:
 
 
 @contextmanager
-def using(name: str = "default", width: str | None = None, *, math: bool = False, ax: Any = None) -> Iterator[Style]:
+def using(
+    name: str = "default", width: str | None = None, *, math: bool = False, ax: Any = None, cuts: bool = True
+) -> Iterator[Style]:
     """Draw and save in a style.
 
     Args:
@@ -117,6 +126,7 @@ def using(name: str = "default", width: str | None = None, *, math: bool = False
         width: Of publications: "one-column" (3.5 inches), "two-column" (7.2), or a length such as "120mm".
         math: Typeset text between dollar signs as mathematics.
         ax: Axes of matplotlib to draw into, or several.
+        cuts: Whether axes may end below the curves of poor agents, if the style allows it.
 
     Raises:
         BadParameter: There is no such style, or the width is none.
@@ -126,7 +136,7 @@ def using(name: str = "default", width: str | None = None, *, math: bool = False
     if name not in STYLES:
         raise BadParameter(f"style must be {' or '.join(STYLES)}, got '{name}'.{did_you_mean(name, STYLES)}")
     axes = None if ax is None else _axes(ax)
-    style = replace(STYLES[name], math=math, axes=axes)
+    style = replace(STYLES[name], math=math, axes=axes, cuts=cuts and STYLES[name].cuts)
     if width is not None:
         if style.width is None:
             raise BadParameter(f"width needs style publication, got style '{name}'")
@@ -163,13 +173,13 @@ def _inches(width: str) -> float:
 def line_style(i: int) -> dict[str, Any]:
     """Colour and dashes of the i-th agent."""
     style = current()
-    return {"color": style.colours[i % len(style.colours)], "linestyle": style.dashes[i % len(style.dashes)]}
+    return {"color": colour(style.colours, i), "linestyle": style.dashes[i % len(style.dashes)]}
 
 
 def bar_style(i: int) -> dict[str, Any]:
     """Colour and hatch of the i-th agent."""
     style = current()
-    return {"facecolor": style.colours[i % len(style.colours)], "hatch": style.hatches[i % len(style.hatches)]}
+    return {"facecolor": colour(style.colours, i), "hatch": style.hatches[i % len(style.hatches)]}
 
 
 def marker(i: int) -> dict[str, Any]:

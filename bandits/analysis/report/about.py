@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from ...io.store.run_folder import RunFolder
+from ...io.store.run_notes import run_notes
 from ...registry import Kind, find
 from ...text.html import Html, html, joined
 from ..results.cells import CellInfo
 from ..results.log import Log
-from .document import fold
+from .document import as_list, fold, section
 
 MOST_UNFOLDED = 4  # descriptions of more agents would push the curves off the screen
 _ITEM = "<li><code>{name}</code>: {text}</li>"
@@ -32,6 +34,12 @@ def primer(opened: Log) -> Html:
     if any(facts.bound is not None for facts in opened.cells):
         sentences.append(_BOUND)
     return html("<p class=primer>{text}</p>", text=" ".join(sentences))
+
+
+def about_runs(folders: Sequence[RunFolder]) -> list[Html]:
+    """Say how the agents were tuned, and whether the user's code has changed since; as a rule nothing."""
+    lines = [line.strip() for folder in folders for line in run_notes(folder)]
+    return [section("Notes on this run", as_list(lines))] if lines else []
 
 
 def about_environment(facts: CellInfo) -> Html:

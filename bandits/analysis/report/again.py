@@ -56,10 +56,12 @@ def commands(facts: Mapping[str, Any], path: str) -> list[tuple[str, str]]:
     steps = []
     if facts.get("commit"):
         commit, changed, _ = str(facts["commit"]).partition("-dirty")
-        what = "The code that ran"
+        what = "The code of bandits that ran"
         if changed:
             what += ", but for changes that were not committed"
         steps.append((what, f"git checkout {shlex.quote(commit)}"))
+    if copies := [_copy_line(source, path) for source in facts.get("sources") or ()]:
+        steps.append(("Copies of your own code, as it ran", "\n".join(copies)))
     if isinstance(seeds := facts["experiment"].get("seed"), str):
         what = f"This run pools the seeds {seeds}. Play the declaration below with each of them, and then"
         return [*steps, (what, "bandits merge RUNS --out FOLDER")]
@@ -70,6 +72,12 @@ def commands(facts: Mapping[str, Any], path: str) -> list[tuple[str, str]]:
     steps.append(("The same numbers from the declaration below, saved as declaration.json", _from_file(plugins, tuned)))
     steps.append(("Replay a sample and compare every bit", f"bandits verify {shlex.quote(path)}"))
     return steps
+
+
+def _copy_line(source: Mapping[str, Any], path: str) -> str:
+    """Where the run folder keeps a file of the user, with the commit of its repository."""
+    copy = shlex.quote(f"{path}/{source.get('copy')}")
+    return f"{copy}  # commit {source['commit']}" if source.get("commit") else copy
 
 
 def _by_name(declaration: Mapping[str, Any]) -> str | None:

@@ -70,7 +70,7 @@ def _environment(opened: Log, name: str, cells: list[CellInfo], agents: list[str
         "axis": axis_name(column, cells[0]),
         "title": f"Mean {column}",
         "log_t": stationary(bound),
-        "ratio": cells[0].bound_at(None) > 0,
+        "ratio": cells[0].bound_at(None) > 0 and not cells[0].bound_varies,  # the script would take it for exact
         "curves": [_curve(i, curve, shown) for i, curve in curves.items() if curve.replications],
         "bounds": lower + upper,
     }

@@ -111,6 +111,11 @@ def notes(lines: Iterable[str]) -> list[Html]:
     return [html("<p class=note>{line}</p>", line=line) for line in lines]
 
 
+def warnings(lines: Iterable[str]) -> list[Html]:
+    """Paragraphs that stand out."""
+    return [html("<p class=warning>{line}</p>", line=line) for line in lines]
+
+
 def as_list(lines: Sequence[str]) -> Html:
     """Lines as a list."""
     return html("<ul>{lines}</ul>", lines=joined(html("<li>{line}</li>", line=line) for line in lines))

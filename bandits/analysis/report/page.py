@@ -13,22 +13,23 @@ from ...text.comparisons import sequential_note, who_won
 from ...text.html import Html, html, joined
 from ...text.numbers import number
 from ...text.wording import count
-from ..results.cells import by_environment
+from ..results.cells import by_environment, unfolded, unit_of
 from ..results.grouping import grouped
 from ..results.identification import answer_tables, answering
 from ..results.log import Log
 from ..results.pairs import MANY_PAIRS
 from ..results.several_runs import facts_together
+from ..results.shared_noise import shared_noise_notes
 from ..results.tables import environment_notes, too_good
 from ..statistics.comparison import LARGER_IS_BETTER, Comparison
-from .about import about_agents, about_environment, primer
+from .about import about_agents, about_environment, about_runs, primer
 from .again import again, again_each
 from .charts import MOST_AGENTS, chart_data
-from .document import as_list, document, header, images, notes, section, trouble
+from .document import as_list, document, header, images, notes, section, trouble, warnings
 from .tables import comparison_matrix, result_table, table
 
 EXPLAINED = (
-    "Intervals are 95 % for the mean over replications (Student's t), bands in the curves at each round by itself. The "
+    "Intervals are 95 % for the mean over {units} (Student's t), bands in the curves at each round by itself. The "
     "lower bound is asymptotic: at finite T, regret can be lower. “Growth / bound's” is how fast regret grows from "
     "round T/10 to T, per unit of ln t, divided by the growth of the bound. “Probably best” is the probability that "
     "this agent has the lowest mean. It is above 90 % only where the agent is separated from all others."
@@ -49,22 +50,29 @@ def build_page(
     """
     runs = [folder.facts() for folder in opened.folders]
     paths = [folder.place for folder in opened.folders]
-    finished = summary["replications"].tolist() == [facts.replications for facts in opened.cells]
     facts = runs[0]
     if len(runs) > 1:
+        logged = unfolded(opened.cells)
+        finished = all(opened.curve(cell, "reward").replications == cell.replications for cell in logged)
         facts = facts_together(runs, finished=finished)
     data = chart_data(drawn)
     summary = _with_growth_and_chance(opened, summary)
     stopped = summary["cell"].isin([cell.cell for cell in answering(opened)])  # they stand in a table of their own
     results = _answers(opened) if stopped.any() else []
     results += _environments(opened, data, summary, stopped)
-    remarks = [EXPLAINED, *environment_notes(opened.cells), *too_good(summary, opened.cells)]
+    remarks = [
+        EXPLAINED.format(units=f"{unit_of(opened.cells)}s"),
+        *environment_notes(opened.cells),
+        *too_good(summary, opened.cells),
+    ]
     if drawn is not opened:
         remarks.append(f"Figures show the best {MOST_AGENTS} agents.")
     pictures = images(figures, lacking)
     body = [
         _head(opened, facts, [environment["name"] for environment in data["environments"]], summary[~stopped]),
         *trouble(facts, opened.damaged),  # after the log was read: only then is it known what is damaged
+        *about_runs(opened.folders),
+        *warnings(shared_noise_notes(opened, opened.column())),
         primer(opened),
         *results,
         *notes(remarks),
@@ -83,7 +91,12 @@ def _head(opened: Log, facts: Mapping[str, Any], environments: Sequence[str], co
         str(environment): dict(zip(rows["agent"], rows["chance_best_mean"], strict=True))
         for environment, rows in contenders.dropna(subset="chance_best_mean").groupby("environment", sort=False)
     }
-    replications, horizon = (max(getattr(cell, name) for cell in opened.cells) for name in ("replications", "horizon"))
+    logged = unfolded(opened.cells)
+    replications = max(cell.replications for cell in logged)
+    horizon = max(cell.horizon for cell in logged)
+    problems = count(len(environments), "environment")
+    if any(cell.instances for cell in opened.cells):
+        problems = f"{count(len(by_environment(logged)), 'instance')} averaged into {problems}"
     links = joined(html('<a href="#environment-{k}">{name}</a>', k=k, name=name) for k, name in enumerate(environments))
     navigation = Html()
     if len(environments) > 1:
@@ -92,7 +105,7 @@ def _head(opened: Log, facts: Mapping[str, Any], environments: Sequence[str], co
         facts,
         who_won(chances, opened.column()),
         f"{count(replications, 'replication')} of {count(horizon, 'round')}, "
-        f"{count(len(opened.agent_labels), 'agent')}, {count(len(environments), 'environment')}",
+        f"{count(len(opened.agent_labels), 'agent')}, {problems}",
         navigation,
         Html("<noscript><p class=warning>The curves need JavaScript; ‘bandits plot’ draws them, too.</p></noscript>"),
     )
@@ -134,6 +147,8 @@ def _environments(opened: Log, data: Mapping[str, Any], summary: pd.DataFrame, s
         played = rows[rows["replications"] > 0]
         order = played.sort_values(column, ascending=column not in LARGER_IS_BETTER)["agent"].tolist()
         size = f"T = {first.t:,}"
+        if instances := max(len(cell.instances) for cell in cells[name]):
+            size += f"; mean over {count(instances, 'instance')}, each with the mean of its replications"
         if not np.isnan(first.bound):
             size += f"; {first.bound_name} (asymptotic): {number(first.bound)}"
         parts.append(

@@ -54,7 +54,7 @@ def result_table(rows: pd.DataFrame, column: str = "regret") -> Html:
         columns["growth / bound's"] = [number(round(row.slope_ratio, 6) + 0.0, 3) for row in rows.itertuples()]
     if rows["chance_best_mean"].notna().any():
         columns["probably best"] = [percent(row.chance_best_mean) for row in rows.itertuples()]
-    columns["replications"] = [f"{row.replications:,}" for row in rows.itertuples()]
+    columns[f"{rows.iloc[0].get('unit', 'replication')}s"] = [f"{row.replications:,}" for row in rows.itertuples()]
     columns["M rounds/s"] = [number(row.run_steps_per_s / 1e6, 3) for row in rows.itertuples()]
     worth = rows[column].to_numpy() * cost_sign(column)
     order = sorted(range(len(rows)), key=lambda i: (math.isnan(worth[i]), worth[i]))

@@ -14,6 +14,7 @@ from ..results.trial_log import NeuralLog
 from ..results.trials.claims import Outcome, in_one_sentence, outcomes_of
 from ..results.trials.summaries import ranked
 from ..statistics.comparison import Comparison, Gain, gains_over, reference_of
+from .about import about_runs
 from .again import again
 from .document import as_list, document, fold, header, images, notes, section, trouble
 from .search import search_top
@@ -83,6 +84,7 @@ def build_neural_page(opened: NeuralLog, facts: Mapping[str, Any], path: str, fi
         top = [
             header(facts, answer, _size(facts)),
             *trouble(facts, opened.damaged),
+            *about_runs(opened.folders),
             _claim(facts["experiment"].get("claim"), outcomes),
             *_drawn(figures, OPEN),
         ]

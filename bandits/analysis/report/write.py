@@ -15,6 +15,7 @@ from .page import build_page
 from .trials import build_neural_page, neural_figures
 
 INTERACTIVE = ("regret", "ratio", "difference")  # kinds that the script draws, or the comparison matrix shows
+MOST_PANELS = 36  # of a drawing: each takes a tenth of a second, and more cannot be read
 
 
 def write_report(place: str | Path | Sequence[str | Path], *, skip_damaged: bool = False) -> str:
@@ -32,16 +33,19 @@ def write_report(place: str | Path | Sequence[str | Path], *, skip_damaged: bool
     return write_report_of(load(place, skip_damaged=skip_damaged), place)
 
 
-def write_report_of(opened: Log | NeuralLog, place: str | Path | Sequence[str | Path]) -> str:
-    """Write the report of a log that was opened from ``place``: see `write_report`."""
+def write_report_of(opened: Log | NeuralLog, place: str | Path | Sequence[str | Path], *, over: str = "auto") -> str:
+    """Write the report of a log that was opened from ``place``, averaged as by `Log.over`: see `write_report`."""
     folder, *others = opened.folders
     if isinstance(opened, NeuralLog):
         if others:
             raise UsageError(f"{place} matches {len(opened.folders)} neural runs: write a report of each")
+        if over != "auto":
+            raise UsageError("--over does not work with neural runs")
         figures = neural_figures(opened)
         page = build_neural_page(opened, folder.facts(), folder.place, figures)
     else:
         _check_rounds(opened)
+        opened = opened._view(over, None)
         summary = opened.summary(column=opened.column())
         drawn = leaders(opened, summary)
         figures, lacking = _figures(drawn)
@@ -67,11 +71,17 @@ def _figures(opened: Log) -> tuple[dict[str, str], list[str]]:
     """SVG of each other kind of figure that the run holds, and why the rest is missing."""
     drawn = {}
     lacking = []
+    panels = len(by_environment(opened.cells))
     for kind in kinds_for(opened):
         if kind in INTERACTIVE:
             continue
+        if panels > MOST_PANELS and kind != "constant":
+            lacking.append(
+                f"No figure of the {kind}: {panels} panels are too many. 'bandits plot --kind {kind}' draws it."
+            )
+            continue
         try:
-            drawn[kind] = as_svg(draw(opened, kind))
+            drawn[kind] = as_svg(draw(opened, kind, over="none"))
         except DamagedPart:
             raise
         except RunFolderError:  # nothing is finished: the page says so at each environment

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -39,7 +39,7 @@ class CellInfo:
         horizon: Number of rounds T.
         checkpoints: Rounds recorded, (C,).
         replications: Number of replications declared.
-        bound: Lower bound; None if unknown, or if each replication has its own instance.
+        bound: Lower bound; None if unknown. Of several instances, the mean of their bounds.
         more_bounds: More bounds, which hold only for some agents.
         n_learners: Number of learners in a population; None for a single learner.
         learners: Log rows for each (replication, t): the learners of a population that was logged apart, else 1.
@@ -61,6 +61,9 @@ class CellInfo:
         metric: The column that leads the environment's tables; None for regret, or if the run does not say.
         declared_as: Labels of its "agent" and "environment" in the run, where `Log.relabel` has replaced them.
         uniform_regret: Expected regret of uniform play in one round; None if unknown, or if the agent stops early.
+        own_bounds: Whether each replication has an instance of its own, with its bound in the log.
+        instances: The cells that `Log.over` has averaged into this one, by the number of their instance. Their means
+            take the place of replications.
     """
 
     cell: str
@@ -93,11 +96,25 @@ class CellInfo:
     metric: str | None = None
     declared_as: Mapping[str, str] = field(default_factory=dict)
     uniform_regret: float | None = None
+    own_bounds: bool = False
+    instances: Mapping[int, CellInfo] = field(default_factory=dict)
 
     @property
     def sources(self) -> tuple[Source, ...]:
         """The logged cells that hold its replications."""
+        if self.instances:
+            return tuple(source for instance in self.instances.values() for source in instance.sources)
         return self.pooled or (Source(self.cell, self.seed, 0),)
+
+    @property
+    def unit(self) -> str:
+        """The independent unit of its intervals and tests: "replication", or "instance" after `Log.over`."""
+        return "instance" if self.instances else "replication"
+
+    @property
+    def bound_varies(self) -> bool:
+        """Whether ``bound`` is the mean of bounds that differ from unit to unit."""
+        return self.bound is not None and bool(self.instances or self.own_bounds)
 
     @property
     def noise(self) -> str:
@@ -279,6 +296,23 @@ def _names(facts: CellInfo, kind: str) -> set[str]:
 def by_environment(cells: Sequence[CellInfo]) -> dict[str, list[CellInfo]]:
     """Cells of each environment, in order."""
     return grouped(cells, lambda facts: facts.environment)
+
+
+def unit_of(cells: Iterable[CellInfo]) -> str:
+    """The noun for the independent units of some cells: "replication", "instance", or "unit" where they differ."""
+    units = {facts.unit for facts in cells} or {"replication"}
+    return units.pop() if len(units) == 1 else "unit"
+
+
+def unfolded(cells: Iterable[CellInfo]) -> list[CellInfo]:
+    """The cells, with each that `Log.over` has averaged replaced by those of its instances, under its agent's label."""
+    single = []
+    for facts in cells:
+        if facts.instances:
+            single += unfolded(replace(instance, agent=facts.agent) for instance in facts.instances.values())
+        else:
+            single.append(facts)
+    return single
 
 
 def varied(cells: Sequence[CellInfo]) -> dict[str, list[Any]]:

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
+from functools import partial
 from typing import NamedTuple
 
 import numpy as np
 
+from ...errors import BadParameter
 from ...numerics.arrays import FloatArray
 from .cells import CellInfo
 
@@ -23,6 +26,7 @@ class Derivation(NamedTuple):
 def derivation(facts: CellInfo, column: str, stored: Callable[[str], bool]) -> Derivation | None:
     """Return the rule that computes a column of a cell; None for a plain one. ``stored`` tells the log's columns.
 
+    - ``width[2]`` is the value of arm 2 in a column that has one for each arm, such as ``pulls``.
     - ``optimal`` of a population is stored as a number of learners, and read as their share.
     - ``reward_per_round`` is the mean reward of the rounds since the checkpoint before.
     - ``average_reward`` is that of rounds 1 to t.
@@ -33,6 +37,10 @@ def derivation(facts: CellInfo, column: str, stored: Callable[[str], bool]) -> D
     spread = next((end for end in ("_sd", "_quantile") if facts.block > 1 and column.endswith(end)), "")
     metric = column.removesuffix(spread)
     t = facts.checkpoints
+    if (entry := re.fullmatch(r"(.+)\[(\d+)\]", metric)) and not stored(metric):
+        if spread:
+            return Derivation(entry[1], lambda values: np.full(values.shape[:2], np.nan))
+        return Derivation(entry[1], partial(_of_arm, entry[1], int(entry[2])))
     if metric == "optimal" and (n_learners := facts.n_learners) is not None:
         return Derivation(column, lambda count: count / n_learners)
     if metric not in DERIVED or stored(column):
@@ -45,3 +53,12 @@ def derivation(facts: CellInfo, column: str, stored: Callable[[str], bool]) -> D
     if facts.regret_unknown or stored("answer"):
         return None
     return Derivation(f"regret{spread}", lambda total: total / t)
+
+
+def _of_arm(column: str, arm: int, values: FloatArray) -> FloatArray:
+    """The values of one arm, (R, C), of a column of lists, (R, C, K)."""
+    if values.ndim < 3:
+        raise BadParameter(f"{column} has one value for all arms: leave out [{arm}]")
+    if arm >= values.shape[2]:
+        raise BadParameter(f"{column} has the arms 0 to {values.shape[2] - 1}, got {column}[{arm}]")
+    return values[:, :, arm]

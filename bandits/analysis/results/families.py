@@ -20,6 +20,9 @@ from .records import Records
 if TYPE_CHECKING:
     import pandas as pd
 
+Rows = dict[tuple[str, str], dict[Any, CellInfo]]
+"""Rows of a table, by panel and curve: the cell in each column."""
+
 
 @dataclass(frozen=True)
 class Point:
@@ -106,8 +109,25 @@ def pivot(log: Records, against: str, at: int | None = None, *, column: str | No
     """
     import pandas as pd
 
-    sweep = families(log.cells, against)
+    values, rows = arranged(log.cells, against)
     column = log.column(column)
+
+    def mean(facts: CellInfo) -> float:
+        _, evidence = log.evidence(facts, column, facts.checkpoint(at))
+        return float(evidence.mean()) if len(evidence) else math.nan
+
+    means = [{value: mean(facts) for value, facts in row.items()} for row in rows.values()]
+    index = pd.MultiIndex.from_tuples(rows, names=["environment", "agent"])
+    return pd.DataFrame(means, index=index, columns=pd.Index(values, name=against))
+
+
+def arranged(cells: Sequence[CellInfo], against: str) -> tuple[list[Any], Rows]:
+    """Arrange a sweep as a table: the values of the parameter, which are its columns, and its rows.
+
+    Raises:
+        BadParameter: There is no such parameter, it does not vary, or two cells would have one place.
+    """
+    sweep = families(cells, against)
     own = {}  # of agents that were not swept, and have one value
     if against.startswith("agent."):
         own = {point.facts.cell: point.facts.agent_parameters.get(sweep.parameter) for point in sweep.points}
@@ -118,12 +138,10 @@ def pivot(log: Records, against: str, at: int | None = None, *, column: str | No
     names = sweep.values
     if not sweep.numeric:
         names = [shown_value(value) for value in names]
-    rows: dict[tuple[str, str], dict[Any, float]] = {}
+    rows: Rows = {}
     for point in sweep.points:
         if point.value is None and sweep.kind == "environment":
             continue
-        _, values = log.evidence(point.facts, column, point.facts.checkpoint(at))
-        mean = float(values.mean()) if len(values) else math.nan
         value = own.get(point.facts.cell, point.value)
         here = names if value is None else [names[sweep.values.index(value)]]
         row = rows.setdefault((point.panel, point.curve), {})
@@ -132,9 +150,8 @@ def pivot(log: Records, against: str, at: int | None = None, *, column: str | No
                 f"{point.curve} was played twice with {against} = {here[0]}, and the table has room for one: load one "
                 "run at a time"
             )
-        row.update(dict.fromkeys(here, mean))
-    index = pd.MultiIndex.from_tuples(rows, names=["environment", "agent"])
-    return pd.DataFrame(list(rows.values()), index=index, columns=pd.Index(names, name=against))
+        row.update(dict.fromkeys(here, point.facts))
+    return names, rows
 
 
 def shown_value(value: Any) -> str:

@@ -11,7 +11,7 @@ from ...errors import NotLogged
 from ...text.numbers import interval, number
 from ...text.tables import TextTable
 from ..statistics.intervals import mean_interval
-from .cells import CellInfo
+from .cells import CellInfo, unfolded
 from .records import Records
 
 if TYPE_CHECKING:
@@ -46,11 +46,10 @@ def answers(log: Records, at: int | None = None, level: float = 0.95) -> pd.Data
     import pandas as pd
 
     rows = []
+    averaged = any(facts.instances for facts in log.cells)
     for facts in answering(log):
         t = facts.checkpoint(at)
-        values = {
-            name: log.values(facts, name, t)[1] for name in ("samples", "answer", "wrong") if log.logs(facts, name)
-        }
+        values = {name: log.values(facts, name, t)[1] for name in ("samples", "wrong") if log.logs(facts, name)}
         samples = mean_interval(np.asarray(values["samples"], dtype=np.float64), level)
         rows.append(
             {
@@ -63,15 +62,23 @@ def answers(log: Records, at: int | None = None, level: float = 0.95) -> pd.Data
                 "low": float(samples.low),
                 "high": float(samples.high),
                 "wrong": float(np.mean(values["wrong"])) if "wrong" in values else float("nan"),
-                "undecided": float(np.mean(values["answer"] < 0)),
+                "undecided": _undecided(log, facts, t),
                 "fewest": float("nan") if facts.fewest_samples is None else facts.fewest_samples,
             }
         )
+        if averaged:
+            rows[-1]["unit"] = facts.unit
     if not rows:
         raise NotLogged(
             "no agent of this run recommends an arm: run one for best-arm identification, such as track_and_stop"
         )
     return pd.DataFrame(rows)
+
+
+def _undecided(log: Records, facts: CellInfo, t: int) -> float:
+    """Share of the replications without an answer at a round; of several instances, the mean of their shares."""
+    given = (log.values(instance, "answer", t)[1] for instance in unfolded([facts]))
+    return float(np.mean([np.mean(answer < 0) for answer in given if answer.size]))
 
 
 def answer_tables(table: pd.DataFrame) -> list[TextTable]:
@@ -80,7 +87,8 @@ def answer_tables(table: pd.DataFrame) -> list[TextTable]:
     for environment, rows in table.groupby("environment", sort=False):
         rows = rows.sort_values("samples")
         bounds = ["-" if np.isnan(fewest) else number(fewest) for fewest in rows["fewest"]]
-        title = f"{environment}   best arm, {int(rows['replications'].max()):,} replications"
+        unit = rows.iloc[0].get("unit", "replication")
+        title = f"{environment}   best arm, {int(rows['replications'].max()):,} {unit}s"
         columns = {
             "agent": [str(agent) for agent in rows["agent"]],
             "mean samples": [number(samples) for samples in rows["samples"]],

@@ -6,6 +6,8 @@
     log.slope()                   # growth of regret per ln t at the end of the run, next to that of the bound
     log.to_pandas(at=10_000)      # one row per replication
     log.pivot("environment.gap")  # means of a sweep, one column per value
+    log.over("draw").summary()    # means over random instances, which are the units of the interval
+    log.table().to_latex()        # agents by instances, the best in bold
     log.answers()                 # samples and errors of agents that look for the best arm
     log.allocation()              # mean plays of each arm, next to the optimal number
 
@@ -15,33 +17,39 @@ Data is read only when you ask for it. The log of a run in progress contains the
 from __future__ import annotations
 
 import base64
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from os import PathLike, fspath
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol, TypeAlias, runtime_checkable
 
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from ...errors import BanditsError, NotLogged, RunFolderError, in_one_line
+from ...errors import BadParameter, BanditsError, NotLogged, RunFolderError, in_one_line
 from ...io.store.run_folder import RunFolder, warn_of_failures
+from ...io.store.run_notes import run_notes
 from ...text.html import html, joined
+from ...text.labels import names_in
 from ...text.tables import TextTable
 from ...text.wording import count
-from . import families, identification, pairs, summaries
-from .cells import choose, read_facts, varied
+from . import families, identification, pairs, results_table, summaries
+from .cells import choose, read_facts, unfolded, varied
+from .instances import averaged
 from .reader import Reader
-from .records import Band, Curve, Records, band_of
+from .records import Band, Curve, Records, band_of, with_mean_bounds
 from .relabel import relabelled
+from .results_table import ResultsTable
 from .several_runs import as_one_run
+from .shared_noise import shared_noise_notes
 from .tables import as_html, leading_tables
 
 if TYPE_CHECKING:
     import pandas as pd
     from matplotlib.figure import Figure
 
-__all__ = ["Band", "Curve", "Log", "band_of", "load", "load_regret"]
+__all__ = ["Band", "Curve", "Log", "ResultsTable", "band_of", "load", "load_regret"]
 
 MOST_ROWS = 20_000_000  # of a log that is read to be shown: a second or two
 MOST_TABLES = 6  # that are shown at a glance
@@ -74,7 +82,8 @@ class Log(Records):
     @classmethod
     def in_memory(cls, cells: pa.Table, tables: dict[str, pa.Table]) -> Log:
         """Wrap the rows that jobs returned: cells as in cells.parquet, and the rows of each, by its key."""
-        return cls(read_facts(cells, {}), Reader(tables=tables))
+        reader = Reader(tables=tables)
+        return cls(with_mean_bounds(read_facts(cells, {}), reader), reader)
 
     def __repr__(self) -> str:
         tables, notes = self._glance()
@@ -95,17 +104,23 @@ class Log(Records):
     def _head(self) -> list[str]:
         paths = ", ".join(folder.place for folder in self.folders) or "memory"
         failed = [f"  failed: {label}, {cause}" for label, cause in self.failures.values()]
-        return [f"Log of {count(len(self.cells), 'cell')} in {paths}", *failed]
+        notes = [line for folder in self.folders for line in run_notes(folder)]
+        return [f"Log of {count(len(self.cells), 'cell')} in {paths}", *failed, *notes]
 
     def _glance(self) -> tuple[list[TextTable], list[str]]:
         """Tables of mean regret with their notes, if they are read in a moment; else none, and why."""
-        if sum(facts.replications // facts.block * facts.checkpoints.size for facts in self.cells) > MOST_ROWS:
+        logged = unfolded(self.cells)
+        if sum(facts.replications // facts.block * facts.checkpoints.size for facts in logged) > MOST_ROWS:
             return [], ["A large log: summary() has the table, and plot() the curves."]
         try:
-            tables, notes = leading_tables(self, speed=False)
+            shown = self.over("auto")
+            tables, notes = leading_tables(shown, speed=False)
         except BanditsError as error:
             return [], [str(error)]
         more = []
+        notes += shared_noise_notes(shown, shown.column())
+        if shown is not self:
+            more.append('summary() has each instance, and over("auto").summary() these means.')
         if len(tables) > MOST_TABLES:
             more.append(f"{len(tables) - MOST_TABLES} more environments: see summary().")
         return tables[:MOST_TABLES], [*more, *notes]
@@ -124,6 +139,58 @@ class Log(Records):
         """
         return Log(choose(self.cells, agents, environments), self._reader, self._whole)
 
+    def over(self, *parameters: str) -> Log:
+        """Return the log averaged over instances: environments that differ only in these parameters become one.
+
+        An instance counts once, with the mean of its replications. Instances then take the place of replications in
+        every summary, test and figure: they are the units of intervals, and agents are paired by instance. The bound is
+        the mean of theirs. Environments without the parameters stay as they are. One draw under several settings, as in
+        ``over("draw", "density")``, is one instance.
+
+        Instances of one seed share the noise of their replications, which these intervals leave out: give each enough
+        replications. The log's own table says where that matters.
+
+        Args:
+            parameters: Parameters of environments, such as "draw" or ``environment.draw``. "auto" averages where there
+                are many instances, as tables in the terminal, figures and reports do: five or more values of a ``draw``
+                or ``seed``, or ten or more lists of one shape, such as ``means``. "none" averages nothing.
+
+        Raises:
+            BadParameter: There is no such parameter, no two environments differ in nothing else, or instances were
+                recorded at different rounds.
+
+        Example:
+            >>> from bandits import agent, environment, simulate
+            >>> coins = [environment("bernoulli", means=[0.9, mean]) for mean in (0.2, 0.4, 0.6)]
+            >>> log = simulate(coins, [agent("ucb1"), agent("uniform")], horizon=200, replications=10)
+            >>> log.over("means").summary()[["environment", "agent", "replications", "unit"]].values.tolist()
+            [['bernoulli', 'ucb1', 3, 'instance'], ['bernoulli', 'uniform', 3, 'instance']]
+        """
+        cells = averaged(self.cells, parameters)
+        if cells is None:
+            return self
+        family = {instance.environment: facts.environment for facts in cells for instance in unfolded([facts])}
+        whole = [replace(facts, environment=family.get(facts.environment, facts.environment)) for facts in self._whole]
+        return Log(cells, self._reader, whole)
+
+    def _view(
+        self, over: str | Sequence[str], environments: Sequence[str] | None, labels: Mapping[str, str] | None = None
+    ) -> Log:
+        """Average over instances, relabel, and select environments, which may be named as a family or one by one."""
+        parameters = names_in([over] if isinstance(over, str) else over)
+
+        def relabelled_part(log: Log) -> Log:
+            named = log if labels is None else log.relabel(labels)
+            return named.select(None, environments)
+
+        families = self.over(*parameters)
+        try:
+            return relabelled_part(families)
+        except BadParameter:
+            if families is self:
+                raise
+            return relabelled_part(self).over(*parameters)
+
     def relabel(self, labels: Mapping[str, str]) -> Log:
         """Return the log with other labels in its tables and figures, such as ``{"ucb1": "UCB1"}``.
 
@@ -133,8 +200,8 @@ class Log(Records):
         Raises:
             BadParameter: Nothing has such a name, or two labels would be the same.
         """
-        whole = relabelled(self._whole, labels)
-        shown = {facts.cell for facts in self.cells}
+        shown = {facts.cell: facts for facts in self.cells}
+        whole = relabelled(list(({facts.cell: facts for facts in self._whole} | shown).values()), labels)
         return Log([facts for facts in whole if facts.cell in shown], self._reader, whole)
 
     def _without_bounds(self) -> Log:
@@ -155,7 +222,8 @@ class Log(Records):
         """Return log rows, with the labels of their agent and environment.
 
         Where seeds are pooled, replications are numbered on from seed to seed, and there is a column ``seed``. Rows of
-        single learners have the column ``bandit``, the one that the learner plays.
+        single learners have the column ``bandit``, the one that the learner plays. After `over`, these are still the
+        rows of single instances.
 
         Args:
             at: Only this round; it must be a checkpoint.
@@ -167,7 +235,7 @@ class Log(Records):
         if columns is not None:
             wanted = list(dict.fromkeys(["replication", "t", *columns]))
         frames = []
-        for facts in self.cells:
+        for facts in unfolded(self.cells):
             for source in facts.sources:
                 for table in self._reader.rows(replace(facts, pooled=(source,)), wanted):
                     if at is not None:
@@ -208,6 +276,7 @@ class Log(Records):
         return datasets[0] if len(datasets) == 1 else dataset.dataset(datasets)
 
     summary = summaries.summary
+    table = results_table.table
     pivot = families.pivot
     bound = summaries.bound
     allocation = summaries.allocation
@@ -220,7 +289,19 @@ class Log(Records):
     answers = identification.answers
 
 
-def load(place: str | Path | Sequence[str | Path], *, skip_damaged: bool = False) -> Any:
+@runtime_checkable
+class HasPlace(Protocol):
+    """An object that names a run folder, such as the `Run` that `bandits.runs.start` returns."""
+
+    @property
+    def place(self) -> str:
+        """Path or URI of the run folder."""
+
+
+Runs: TypeAlias = str | Path | HasPlace | Records | Sequence[str | Path | HasPlace | Records]
+
+
+def load(place: Runs, *, skip_damaged: bool = False) -> Any:
     """Open the log of one run, or of several runs as one log.
 
     If several runs share a cell, or play it with different seeds, its replications are combined (not those of neural
@@ -228,7 +309,9 @@ def load(place: str | Path | Sequence[str | Path], *, skip_damaged: bool = False
     says which and why, and tables contain NaN for them.
 
     Args:
-        place: Path or URI of a run folder, a list of them, or a pattern such as ``results/quickstart-*``.
+        place: Path or URI of a run folder, a pattern such as ``results/quickstart-*``, the `Run` that
+            `bandits.runs.start` returns, or a list of these. A `Log` is returned as it is; in a list it stands for
+            its run folders.
         skip_damaged: Skip damaged log files, and list them in `Log.damaged`. By default, they are an error.
 
     Returns:
@@ -243,7 +326,7 @@ def load(place: str | Path | Sequence[str | Path], *, skip_damaged: bool = False
         >>> coins = environment("bernoulli", means=[0.9, 0.5])
         >>> demo = Experiment(name="demo", environments=[coins], agents=[agent("ucb1")], horizon=200, replications=10)
         >>> run = start(demo, "results/demo")  # as `bandits run` does
-        >>> load("results/demo").summary()["agent"].tolist()
+        >>> load(run).summary()["agent"].tolist()
         ['ucb1']
     """
     opened = _open(place, skip_damaged)
@@ -251,7 +334,9 @@ def load(place: str | Path | Sequence[str | Path], *, skip_damaged: bool = False
     return opened
 
 
-def _open(place: str | Path | Sequence[str | Path], skip_damaged: bool) -> Any:
+def _open(place: Runs, skip_damaged: bool) -> Any:
+    if isinstance(place, Log):
+        return place
     folders = [RunFolder.open(path) for path in _paths(place)]
     cells = []
     runs = {folder.place: folder.facts() for folder in folders}
@@ -270,10 +355,11 @@ def _open(place: str | Path | Sequence[str | Path], skip_damaged: bool) -> Any:
             raise RunFolderError(f"cannot read {folder.place}/cells.parquet: {in_one_line(error)}") from error
     if len(folders) > 1:
         cells = as_one_run(cells, runs)
-    return Log(cells, Reader(folders, skip_damaged=skip_damaged))
+    reader = Reader(folders, skip_damaged=skip_damaged)
+    return Log(with_mean_bounds(cells, reader), reader)
 
 
-def load_regret(place: str | Path | Sequence[str | Path], *, skip_damaged: bool = False) -> Log:
+def load_regret(place: Runs, *, skip_damaged: bool = False) -> Log:
     """Open a run as `load` does, but refuse a neural one, and do not warn about failed cells.
 
     Raises:
@@ -288,14 +374,22 @@ def load_regret(place: str | Path | Sequence[str | Path], *, skip_damaged: bool 
     return opened
 
 
-def _paths(place: str | Path | Sequence[str | Path]) -> list[str]:
-    """Expand a path, a list or a pattern to run folders, each once."""
-    if not isinstance(place, str | Path):
+def _paths(place: Runs) -> list[str]:
+    """Expand a path, a pattern, a run or a list of these to run folders, each once."""
+    if isinstance(place, HasPlace):
+        return [place.place]
+    if isinstance(place, Records):
+        if not place.folders:
+            raise RunFolderError("a log in memory has no run folder, so it cannot be opened together with others")
+        return [folder.place for folder in place.folders]
+    if not isinstance(place, str | PathLike):
+        if not isinstance(place, Iterable):
+            raise BadParameter(f"expected a run folder, a finished run or a list of them, got {place!r:.60}")
         paths = list(dict.fromkeys(str(path) for entry in place for path in _paths(entry)))
         if not paths:
             raise RunFolderError("no run to open: the list is empty")
         return paths
-    text = str(place)
+    text = fspath(place)
     if "://" in text or not any(c in text for c in "*?["):
         return [text]
     try:

@@ -117,7 +117,7 @@ def best(log: Records, at: int | None = None, column: str | None = None) -> pd.D
     column = log.column(column)
     sign = cost_sign(column)
     design = {}
-    if log.folder is not None:
+    if log.folder is not None and not any(facts.instances for facts in log.cells):
         design = log.folder.facts().get("sequential", {})
     settled = None
     if column == design.get("column"):
@@ -180,6 +180,8 @@ def verdicts(log: Records) -> pd.DataFrame | None:
         Columns environment, agent, other, state, look, replications, gain, low, high, p, threshold, alpha and
         line: see `bandits.analysis.statistics.sequential.Verdict`.
     """
+    if any(facts.instances for facts in log.cells):  # the sequential test was of single instances
+        return None
     if log.folder is None or not (design := log.folder.facts().get("sequential")) or not design["looks"]:
         return None
     everyone = Records(read_facts(log.folder.cells(), log.folder.facts()["timing"], log.folder.place), log._reader)
@@ -293,6 +295,6 @@ def _sample(log: Records, facts: CellInfo, column: str, t: int) -> Sample:
         blocks = f"{count(len(values), 'block')} of {count(facts.block, 'replication')}"
         return Sample(facts.agent, facts.noise, numbers, values, pairs=blocks)
     if not log.replays_log(facts, column):
-        return Sample(facts.agent, facts.noise, numbers, values)
+        return Sample(facts.agent, facts.noise, numbers, values, unit=facts.unit)
     replays = count(len(log.values(facts, column, t)[0]), "replay")
     return Sample(facts.agent, facts.noise, numbers, values, pairs=f"{replays} of one log")

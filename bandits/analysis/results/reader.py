@@ -17,7 +17,8 @@ from ...io.store.outline import Outline
 from ...io.store.parts import LATER_COLUMNS, Part, flat
 from ...io.store.run_folder import RunFolder
 from ...numerics.arrays import FloatArray, IntArray
-from .cells import CellInfo
+from ...simulation.instances import BOUND_COLUMN
+from .cells import CellInfo, unfolded
 from .derived import Derivation, derivation
 
 MOST_CACHED = 2**26  # numbers in memory, 512 MB
@@ -66,7 +67,8 @@ class Reader:
     def arrays(self, facts: CellInfo, column: str) -> Iterator[tuple[IntArray, Any]]:
         """Yield a column piece by piece: replications (r,) and values (r, C), or (r, C, K) for a column of lists.
 
-        Rows of the learners of a population are summed. The column may be a derived metric.
+        Rows of the learners of a population are summed, or averaged if the agent logged them. The column may be
+        a derived metric.
         """
         source, compute = self._derivation(facts, column) or (column, np.asarray)
         for replications, table in self.tables(facts, [source]):
@@ -81,12 +83,16 @@ class Reader:
             sources = list(dict.fromkeys(source_of.get(name, name) for name in columns))
         for replications, table in self.tables(facts, sources):
             for name, (source, compute) in derived.items():
-                values = flat(table[source]).reshape(len(replications), -1, facts.learners).swapaxes(1, 2)
-                table = table.append_column(name, [compute(values).swapaxes(1, 2).ravel()])
+                values = _by_learner(facts, table.select([source]), len(replications))
+                computed = [compute(values[:, :, learner]) for learner in range(facts.learners)]
+                table = table.append_column(name, [np.stack(computed, axis=2).ravel()])
             yield table if columns is None else table.select(list(columns))
 
     def values(self, facts: CellInfo, column: str, at: int | None = None) -> tuple[IntArray, FloatArray]:
         """Replications (R,) and a column's values, (R, C) at all checkpoints or (R,) at one round."""
+        if facts.instances:
+            numbers, means = self._instance_means(facts, column)
+            return numbers, means if at is None else means[:, facts.position(at)]
         if at is None:
             return self._values(facts, column, slice(None))
         if at == facts.horizon:
@@ -102,12 +108,49 @@ class Reader:
         Raises:
             NotLogged: There is no such column, or it has lists of numbers.
         """
-        return self._cached(facts, column, lambda: self._outline(facts, column))
+        if not facts.instances:
+            return self._cached(facts, column, lambda: self._outline(facts, column))
+        numbers, means = self._instance_means(facts, column)
+        if not numbers.size:
+            return numbers, Outline.joined((), facts.checkpoints.size)
+        with np.errstate(invalid="ignore"):
+            return numbers, Outline.of(facts.checkpoints, means)
 
     def has(self, facts: CellInfo, column: str) -> bool:
         """Whether the log of a cell has a column, or can derive it; a cell without replications has all."""
+        if facts.instances:
+            return all(self.has(instance, column) for instance in facts.instances.values())
         derived = self._derivation(facts, column)
         return self._stores(facts, derived.source if derived else column)
+
+    def quantities(self, facts: CellInfo) -> dict[str, int | None]:
+        """The columns that a cell's agent logs itself: for each its number of arms, or None if it has one value."""
+        for instance in unfolded([facts]):
+            if (schema := self._schema(instance)) is not None:
+                return {field.name: self._arms(instance, field) for field in schema if _logged_by_agent(field)}
+        return {}
+
+    def _schema(self, facts: CellInfo) -> pa.Schema | None:
+        """The columns of a cell's first part, without reading any rows; None if it has no part that opens."""
+        if (table := self._tables.get(facts.cell)) is not None:
+            return table.schema
+        for folder in self.folders:
+            if parts := folder.unopened_parts(facts.sources[0].cell):
+                return folder.schema(parts[0])
+        return None
+
+    def _arms(self, facts: CellInfo, field: pa.Field) -> int | None:
+        """The length of the lists in a column; None for a column of numbers."""
+        if not pa.types.is_nested(field.type):
+            return None
+        return next((len(table.column(0)[0]) for _, table in self.tables(facts, [field.name])), 0)
+
+    def _instance_means(self, facts: CellInfo, column: str) -> tuple[IntArray, FloatArray]:
+        """Numbers of the instances that have a finished replication, (I,), and the mean of each, (I, C)."""
+        outlines = {number: self.outline(instance, column)[1] for number, instance in facts.instances.items()}
+        means = {number: outline.mean[:-1] for number, outline in outlines.items() if outline.last.size}
+        numbers = np.array(list(means), dtype=np.int64)
+        return numbers, np.array(list(means.values())).reshape(numbers.size, facts.checkpoints.size)
 
     def _derivation(self, facts: CellInfo, column: str) -> Derivation | None:
         return derivation(facts, column, partial(self._stores, facts))
@@ -153,10 +196,12 @@ class Reader:
         for replications, piece in self._pieces(facts, [source], outlines=not derived):
             if not isinstance(piece, Outline):
                 values = compute(_as_array(facts, piece, len(replications)))
-                piece = Outline.of(facts.checkpoints, _single(values, column))
+                with np.errstate(invalid="ignore"):  # an agent's quantity may be infinite
+                    piece = Outline.of(facts.checkpoints, _single(values, column))
             numbers.append(replications)
             outlines.append(piece)
-        whole = Outline.joined(outlines, facts.checkpoints.size)
+        with np.errstate(invalid="ignore"):
+            whole = Outline.joined(outlines, facts.checkpoints.size)
         replications, last = _in_order(np.concatenate(numbers), whole.last)
         return replications, Outline(last, whole.mean, whole.squares)
 
@@ -248,8 +293,8 @@ def _outside(replications: IntArray, spans: Sequence[range]) -> Any:
     return outside
 
 
-def _as_array(facts: CellInfo, table: pa.Table, replications: int) -> Any:
-    """The only column of a table: (r, C), or (r, C, K) of lists."""
+def _by_learner(facts: CellInfo, table: pa.Table, replications: int) -> Any:
+    """The only column of a table: (r, C, L) for L rows of learners, or (r, C, L, K) of lists."""
     rounds = facts.checkpoints.size
     if table.num_rows != replications * rounds * facts.learners:
         raise RunFolderError(f"cells.parquet and the log of {facts.agent} do not match: see 'bandits verify'")
@@ -257,10 +302,27 @@ def _as_array(facts: CellInfo, table: pa.Table, replications: int) -> Any:
     width = []
     if pa.types.is_nested(table.column(0).type):
         width.append(values.size // table.num_rows)
-    values = values.reshape(replications, rounds, facts.learners, *width)
+    return values.reshape(replications, rounds, facts.learners, *width)
+
+
+def _as_array(facts: CellInfo, table: pa.Table, replications: int) -> Any:
+    """The only column of a table, of a population as a whole: (r, C), or (r, C, K) of lists."""
+    values = _by_learner(facts, table, replications)
+    if facts.learners > 1 and _is_mean_of_learners(table.field(0)):
+        return values.mean(axis=2)
     if facts.learners > 1:
         return values.sum(axis=2)
     return values[:, :, 0]
+
+
+def _is_mean_of_learners(field: pa.Field) -> bool:
+    """Whether a population's value is the mean of its learners' rows, not their sum."""
+    return field.name == BOUND_COLUMN or _logged_by_agent(field)
+
+
+def _logged_by_agent(field: pa.Field) -> bool:
+    """Whether a column is one of the quantities that an agent logs itself."""
+    return (field.metadata or {}).get(b"logged_by") == b"agent"
 
 
 def _single(values: Any, column: str) -> FloatArray:
@@ -270,7 +332,7 @@ def _single(values: Any, column: str) -> FloatArray:
         NotLogged: They are lists.
     """
     if values.ndim > 2:
-        raise NotLogged(f"{column} has several values per round: Log.to_pandas returns them")
+        raise NotLogged(f"{column} has several values per round: choose one, such as '{column}[0]', or plot them all")
     return np.asarray(values, dtype=np.float64)
 
 

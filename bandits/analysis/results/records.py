@@ -9,20 +9,23 @@ from typing import Literal
 
 import numpy as np
 
-from ...errors import BadParameter, NotLogged
+from ...errors import BadParameter, NotLogged, RunFolderError
 from ...io.store.outline import Outline, last_decades
 from ...io.store.run_folder import RunFolder, why_empty
 from ...numerics.arrays import FloatArray, IntArray
+from ...protocol import Bound
+from ...simulation.instances import BOUND_COLUMN
 from ..statistics.intervals import (
     Interval,
     check_level,
     half_width,
+    linearised_ratio,
     log_slopes,
     mean_interval,
     quantile_interval,
     quantiles,
 )
-from .cells import CellInfo
+from .cells import CellInfo, unfolded
 from .derived import DERIVED, derivation
 from .grouping import grouped
 from .one_log import pseudo_values
@@ -143,6 +146,15 @@ class Records:
         """Whether the log of a cell has a column; always true for a cell without replications."""
         return self._reader.has(facts, column)
 
+    def quantities(self, facts: CellInfo) -> dict[str, int | None]:
+        """The columns that a cell's agent logs itself: for each its number of arms, or None if it has one value."""
+        return self._reader.quantities(facts)
+
+    def logged_by_agent(self, column: str) -> bool:
+        """Whether a column, or that of which it is one arm, is a quantity of an agent."""
+        name = column.partition("[")[0]
+        return name not in (*OF_MEANS, *REWARDS) and any(name in self.quantities(facts) for facts in self.cells)
+
     def values(self, facts: CellInfo, column: str = "regret", at: int | None = None) -> tuple[IntArray, FloatArray]:
         """Return the numbers of the finished replications, (R,), and the values of a column.
 
@@ -204,7 +216,7 @@ class Records:
 
     def replays_log(self, facts: CellInfo, column: str = "reward") -> bool:
         """Whether the rewards of a cell come from one log, so that more replications are no more data."""
-        return column in REWARDS and facts.regret_unknown and self.logs(facts, "halves")
+        return column in REWARDS and facts.regret_unknown and not facts.instances and self.logs(facts, "halves")
 
     def curve(self, facts: CellInfo, column: str | None = None) -> Curve:
         """Return the mean of a cumulative column at every checkpoint."""
@@ -258,7 +270,8 @@ class Records:
     def ratio(self, facts: CellInfo) -> Curve | None:
         """Mean regret over the lower bound, from round 10 on; None where the bound is unknown or 0.
 
-        Earlier, ln t is so small that the ratio says nothing. The interval is that of the regret, in the same unit.
+        Earlier, ln t is so small that the ratio says nothing. The interval is that of the regret, in the same unit; of
+        several instances, that of `ratios`.
         """
         curve = self.curve(facts, "regret")
         late = curve.t >= min(10, facts.horizon)
@@ -266,15 +279,45 @@ class Records:
         bound = np.zeros(1) if facts.bound is None else facts.bound.at(t)
         if not (bound > 0).all():
             return None
+        if facts.bound_varies and curve.replications:
+            outline = Outline.of(t, self.ratios(facts)[:, late])
+            sd = outline.sd[:-1]
+            return Curve(t, outline.mean[:-1], half_width(sd, len(outline.last)), sd, curve.replications)
         scaled = (curve.mean[late] / bound, curve.half_width[late] / bound, curve.sd[late] / bound)
         return Curve(t, *scaled, curve.replications)
+
+    def bounds(self, facts: CellInfo) -> FloatArray:
+        """Return the lower bound of each unit of `evidence` at the checkpoints, (R, C); NaN where it is unknown."""
+        t = facts.checkpoints
+        numbers = self.evidence(facts, "regret", facts.horizon)[0]
+        if facts.bound is None:
+            return np.full((numbers.size, t.size), np.nan)
+        if facts.instances:
+            own = [facts.instances[number].bound for number in numbers.tolist()]
+            return np.array([bound.at(t) for bound in own if bound is not None]).reshape(numbers.size, t.size)
+        if facts.own_bounds:
+            return np.outer(self.evidence(facts, BOUND_COLUMN, facts.horizon)[1], np.log(t))
+        return np.tile(facts.bound.at(t), (numbers.size, 1))
+
+    def ratios(self, facts: CellInfo, at: int | None = None) -> FloatArray:
+        """Return a value for each unit whose mean is mean regret over the mean bound: (R, C), or (R,) at one round.
+
+        Where instances differ, the mean bound is an estimate, too, and hard instances have more of both: the spread of
+        these values allows for that.
+        """
+        bounds = self.bounds(facts)
+        if at is not None:
+            bounds = bounds[:, facts.position(at)]
+        return linearised_ratio(self.evidence(facts, "regret", at)[1], bounds)
 
     def pulls(self, facts: CellInfo, at: int | None = None) -> IntArray:
         """Return the pulls of each arm in each replication, (R, K), by default up to the horizon.
 
         Raises:
-            NotLogged: The run did not record pulls.
+            NotLogged: The run did not record pulls, or the cell is a mean over instances.
         """
+        if facts.instances:
+            raise NotLogged("the arms of different instances have no common mean: choose one with --environment")
         j = facts.position(at)
         try:
             plays = [values[:, j] for _, values in self._reader.arrays(facts, "pulls")]
@@ -305,15 +348,31 @@ class Records:
         """Whether a cell lacks a column because of its agent: what every agent logs is missing for another reason."""
         if column in ("regret", "reward") or self.logs(facts, column):
             return False
-        for other in self.cells:
+        for other in unfolded(self.cells):
             with suppress(NotLogged):
-                if next(self._reader.tables(other, [column]), None) is not None:
+                if next(self._reader.tables(other, [column.partition("[")[0]]), None) is not None:
                     return True
         return False
 
     def why_empty(self) -> str:
         """Return the reason why the log has no rows, in one line."""
         return why_empty(self.folders)
+
+
+def with_mean_bounds(cells: Sequence[CellInfo], reader: Reader) -> list[CellInfo]:
+    """Give each cell whose replications have bounds of their own the mean of these, if it is finite."""
+    log = Records(cells, reader)
+    bounded = []
+    for facts in cells:
+        constants = np.zeros(0)
+        with suppress(RunFolderError):  # damage is reported when results are read
+            if facts.bound is None and log.logs(facts, BOUND_COLUMN):
+                constants = log.evidence(facts, BOUND_COLUMN, facts.horizon)[1]
+        bound = facts.bound
+        if constants.size and np.isfinite(constants).all():
+            bound = Bound("mean lower bound", constants.mean(keepdims=True))
+        bounded.append(replace(facts, bound=bound, own_bounds=bool(constants.size)))
+    return bounded
 
 
 def _check_quantity(column: str) -> None:

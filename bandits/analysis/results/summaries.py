@@ -12,7 +12,15 @@ from ...io.store.outline import last_decades
 from ...numerics.arrays import FloatArray
 from ...registry import lookup
 from ..statistics.comparison import cost_sign
-from ..statistics.intervals import Interval, Method, check_level, log_slopes, mean_interval, pareto_mask
+from ..statistics.intervals import (
+    Interval,
+    Method,
+    check_level,
+    linearised_ratio,
+    log_slopes,
+    mean_interval,
+    pareto_mask,
+)
 from .cells import CellInfo, by_environment
 from .records import Records
 
@@ -60,8 +68,10 @@ def summary(
     Returns:
         Columns cell, environment, agent, t, replications, regret, low, high, sd, median, bound, bound_name, ratio,
         ratio_low, ratio_high and run_steps_per_s. ``bound`` is the asymptotic lower bound at t. It is NaN if the bound
-        is unknown, if instances differ between replications, or if the agent stops early. ``ratio_low`` and
-        ``ratio_high`` are the interval for regret, divided by the bound. If cells failed, the column ``failure`` gives
+        is unknown, or if the agent stops early. ``ratio_low`` and ``ratio_high`` are the interval for regret, divided
+        by the bound. Over several instances, ``bound`` is their mean, and the ratio of the two means has the interval
+        of the delta method. After `Log.over`, the column ``unit`` says where ``replications`` counts instances.
+        If cells failed, the column ``failure`` gives
         the reason. For another log column, its name replaces ``regret``, and there is no bound. If an agent shares
         rewards outside the network, its number of messages is NaN, and so is a column that other agents log alone.
         Without ``column``, an environment's own metric, such as ``error``, is added with ``error_low`` and
@@ -92,6 +102,7 @@ def summary_rows(
     column = column or log.total
     normalised = column == "regret" and any(facts.uniform_regret for facts in log.cells)
     has_learners = column == "regret" and any(facts.assignment for facts in log.cells)
+    averaged = any(facts.instances for facts in log.cells)
     for facts in log.cells:
         t = facts.checkpoint(at)
         values, interval = _mean(log, facts, column, t, level, method)
@@ -119,7 +130,11 @@ def summary_rows(
         row["bound"] = bound
         row["bound_name"] = None if known is None else known.name
         row |= _over_bound(interval, bound)
+        if known is not None and facts.bound_varies:
+            row |= _over_bound(mean_interval(log.ratios(facts, t), level, method), 1.0)
         row["run_steps_per_s"] = facts.horizon / facts.seconds
+        if averaged:
+            row["unit"] = facts.unit
         if failures:
             row["failure"] = failures.get(facts.cell, (None, None))[1]
         rows.append(row)
@@ -154,7 +169,7 @@ def _sd(log: Records, facts: CellInfo, column: str, t: int, values: FloatArray) 
     """Standard deviation of single replications at one round."""
     if facts.block > 1 and np.isfinite(values).all():
         return float(log.curve(facts, column).sd[facts.position(t)])
-    return float(values.std(ddof=1)) if len(values) > 1 else NAN
+    return float(values.std(ddof=1)) if len(values) > 1 and np.isfinite(values).all() else NAN
 
 
 def bound(log: Records) -> pd.DataFrame:
@@ -235,10 +250,16 @@ def slope(log: Records, decades: float = 1.0, level: float = 0.95) -> pd.DataFra
         raise BadParameter(f"decades must be positive, got {decades}")
     rows = []
     for facts in log.cells:
-        t = facts.checkpoints[last_decades(facts.checkpoints, decades)]
+        late = last_decades(facts.checkpoints, decades)
+        t = facts.checkpoints[late]
         interval = log.growth(facts, decades, level)
         known = None if facts.bound is None else facts.bound.at(t)[None, :]
         bound = NAN if known is None else float(log_slopes(t, known)[0])
+        ratio = _over_bound(interval, bound)
+        if facts.bound_varies:
+            slopes = log_slopes(t, log.evidence(facts, "regret")[1][:, late])
+            ratios = linearised_ratio(slopes, log_slopes(t, log.bounds(facts)[:, late]))
+            ratio = _over_bound(mean_interval(ratios, level), 1.0)
         rows.append(
             _named(facts)
             | {
@@ -250,7 +271,7 @@ def slope(log: Records, decades: float = 1.0, level: float = 0.95) -> pd.DataFra
                 "low": float(interval.low),
                 "high": float(interval.high),
                 "bound_slope": bound,
-                **_over_bound(interval, bound),
+                **ratio,
             }
         )
     return frame(

@@ -14,7 +14,7 @@ from ...text.numbers import interval, number
 from ...text.tables import TextTable
 from ...text.wording import count
 from ..statistics.comparison import cost_sign
-from .cells import CellInfo
+from .cells import CellInfo, unit_of
 from .grouping import grouped
 from .identification import answer_tables, answering, answers
 from .records import Records
@@ -66,11 +66,12 @@ def _environment_table(rows: Sequence[Mapping[str, Any]], column: str) -> TextTa
     rows = sorted(rows, key=lambda row: (isnan(row[column]), cost_sign(column) * row[column]))
     best = rows[0]
     n = max(row["replications"] for row in rows)
+    units = count(n, best.get("unit", "replication"))
     names = []
     for row in rows:
         name = row["agent"]
         if row["replications"] < n:
-            name += f" ({row['replications']} of {count(n, 'replication')})"
+            name += f" ({row['replications']} of {units})"
         names.append(name)
     if column == "optimal":
         heading, unit = "% optimal action", 100
@@ -81,7 +82,7 @@ def _environment_table(rows: Sequence[Mapping[str, Any]], column: str) -> TextTa
         heading: [number(unit * row[column]) for row in rows],
         "95 % interval": [interval(unit * row["low"], unit * row["high"]) for row in rows],
     }
-    title = f"{best['environment']}   T = {best['t']:,}, {count(n, 'replication')}"
+    title = f"{best['environment']}   T = {best['t']:,}, {units}"
     columns |= worst_learner(rows)
     if bounded := [row for row in rows if not isnan(row["bound"])]:
         title += f"; {bounded[0]['bound_name']}: {number(bounded[0]['bound'])}"
@@ -125,10 +126,21 @@ def pivot_tables(pivot: pd.DataFrame, what: str) -> list[TextTable]:
 
 def summary_notes(summary: Summary, cells: Sequence[CellInfo]) -> list[str]:
     """Return the notes below a summary: on its intervals, its environments, and agents without any regret."""
-    line = "Intervals are for the mean over replications (Student's t)."
+    line = f"Intervals are for the mean over {unit_of(cells)}s (Student's t)."
+    if any(facts.instances for facts in cells):
+        line += " An instance counts once, with the mean of its replications."
     if not all(isnan(row["bound"]) for row in _rows(summary)):
         line += " The bound is asymptotic: at finite T, regret can be lower."
+        if any(facts.bound_varies for facts in cells):
+            line += " Its mean can rest on a few instances with tiny gaps: the figure 'constant' shows each."
     return [line, *environment_notes(cells), *too_good(summary, cells)]
+
+
+def quantity_notes(log: Records) -> list[str]:
+    """Return a line that names the quantities which agents have logged; none if there are none."""
+    one_each = {facts.agent_name: facts for facts in log.cells}.values()
+    names = dict.fromkeys(name for facts in one_each for name in log.quantities(facts))
+    return [f"Agents also logged: {', '.join(names)}. --column NAME shows or plots one."] if names else []
 
 
 def environment_notes(cells: Sequence[CellInfo]) -> list[str]:

@@ -67,6 +67,7 @@ class Sample:
         crossed: Of values that items and networks share: which item each is of, (R,), and which network, (R,), or None
             where there is no network. A replication counts once for each network.
         pairs: What is paired, in words, where values are not those of replications.
+        unit: What ``replications`` numbers: "replication" or "instance".
     """
 
     agent: str
@@ -75,6 +76,7 @@ class Sample:
     values: FloatArray
     crossed: tuple[IntArray, IntArray | None] | None = None
     pairs: str | None = None
+    unit: str = "replication"
 
     @property
     def networks(self) -> IntArray | None:
@@ -145,6 +147,7 @@ class Comparison:
             rule). With fewer, p can be too small.
         replications_80, replications_90: Replications that would separate the two with power 80 % and 90 %, at level
             alpha / family (the strictest that Holm may ask for), if the effect size is the true one.
+        unit: What all these numbers of replications count: "replication", or "instance" after `bandits.Log.over`.
     """
 
     environment: str
@@ -172,6 +175,7 @@ class Comparison:
     pairs: str | None = None
     enough: float = 0.0
     task: str = ""
+    unit: str = "replication"
 
     @property
     def line(self) -> str:
@@ -183,6 +187,8 @@ class Comparison:
         row = vars(self) | {"line": self.line}
         if self.when is None:  # agents on environments
             del row["when"], row["judged"], row["pairs"], row["task"]
+        if self.unit == "replication":
+            del row["unit"]
         return row
 
 
@@ -253,6 +259,7 @@ def compare_samples(
             judged=judged,
             pairs=test.pairs,
             enough=test.result.enough,
+            unit=samples[0].unit,
         )
         for test, corrected in zip(tests, p_holm, strict=False)
     ]

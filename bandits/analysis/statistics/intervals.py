@@ -90,7 +90,8 @@ def mean_interval(
         mean = values.mean(axis=0) if n else nothing
         return Interval(mean, nothing, nothing, level, method, n)
     mean = values.mean(axis=0)
-    sd = values.std(axis=0, ddof=1)
+    with np.errstate(invalid="ignore"):  # infinite values have no spread
+        sd = values.std(axis=0, ddof=1)
     if method == "bootstrap":
         if (most := 1 - 2 / (resamples + 1)) < level - 1e-9:
             raise BadParameter(
@@ -113,6 +114,21 @@ def half_width(sd: FloatArray, n: int, level: float = 0.95, method: Literal["t",
     quantile = stdtrit(n - 1, upper) if method == "t" else ndtri(upper)
     half: FloatArray = quantile * sd / math.sqrt(n)
     return half
+
+
+def linearised_ratio(above: FloatArray, below: FloatArray) -> FloatArray:
+    """Linearise the ratio of the means of paired values, (R,) or (R, C) each, by the delta method.
+
+    The mean of the result is that ratio, and its standard error is the ratio's. NaN where the mean below is not
+    positive.
+    """
+    if not len(above):
+        return above
+    mean_below = below.mean(axis=0)
+    mean_below = np.where(mean_below > 0, mean_below, np.nan)
+    ratio = above.mean(axis=0) / mean_below
+    linearised: FloatArray = ratio + (above - ratio * below) / mean_below
+    return linearised
 
 
 def _studentised(

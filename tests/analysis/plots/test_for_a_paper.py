@@ -1,10 +1,13 @@
 """Figures for a paper: own axes, labels after the run, mathematics, no bound, and one colour for an agent."""
 
+import io
+
 import pytest
 from matplotlib.colors import to_hex
 from matplotlib.figure import Figure
 
-from bandits import Experiment, agent, environment
+from bandits import Experiment, agent, environment, simulate
+from bandits.analysis.plots.style import line_style, using
 from bandits.cli import main
 from bandits.errors import BadParameter
 from bandits.runs import start
@@ -81,3 +84,57 @@ def test_the_command_line_has_the_same_choices(tmp_path):
     with pytest.raises(SystemExit) as end:
         main(["plot", str(tmp_path / "run"), "--label", "ucb1(c=2)=$c=2$", "--math", "--no-bound", "--out", str(out)])
     assert not end.value.code and "<!-- $c=2$ -->" in out.read_text() and "Robbins" not in out.read_text()
+
+
+@pytest.fixture(scope="module")
+def two_panels():
+    coins = [environment("bernoulli", means=[mean, 0.9]) for mean in (0.1, 0.7)]
+    return simulate(coins, [agent("ucb1", c=0.1), agent("ucb1", c=0.2), agent("uniform")], horizon=2000, replications=4)
+
+
+@pytest.mark.parametrize("own_axes", [False, True])
+def test_savefig_of_a_publication_figure_writes_no_type_3_fonts(log, own_axes):
+    file = io.BytesIO()
+    log.plot(style="publication", ax=Figure().add_subplot() if own_axes else None).savefig(file, format="pdf")
+    assert b"/Type3" not in file.getvalue() and b"/CIDFontType2" in file.getvalue()
+
+
+def test_a_publication_figure_shows_the_worst_agent_too(two_panels):
+    panel = two_panels.plot(style="publication").axes[0]
+    assert panel.get_ylim()[1] > two_panels.summary()["high"][2] and not panel.texts
+
+
+@pytest.mark.parametrize("style", ["default", "publication"])
+def test_every_agent_has_a_colour_of_its_own(style):
+    with using(style):
+        assert len({line_style(i)["color"] for i in range(100)}) == 100
+
+
+def test_axes_take_labels_and_limits(two_panels):
+    for panel in two_panels.plot(xlabel="rounds", ylabel="loss", xlim=(10, None), ylim=(0, 7)).axes:
+        assert (panel.get_xlabel(), panel.get_ylabel()) == ("rounds", "loss")
+        assert (panel.get_xlim(), panel.get_ylim()) == ((10, 2000), (0, 7))
+
+
+def test_a_shared_axis_shows_all_panels_and_is_labelled_once(two_panels):
+    left, right = two_panels.plot(share="y").axes
+    assert left.get_ylim() == right.get_ylim() and left.get_ylim()[1] > two_panels.summary()["regret"].max()
+    assert left.get_ylabel() and not right.get_ylabel()
+
+
+@pytest.mark.parametrize(
+    ("choices", "message"),
+    [({"ylim": (3, 1)}, "larger upper end"), ({"xlim": (0, 9)}, "logarithmic"), ({"share": "z"}, "x, y, xy")],
+)
+def test_impossible_axes_get_one_line(log, choices, message):
+    with pytest.raises(BadParameter, match=message):
+        log.plot(**choices)
+
+
+def test_a_sweep_of_one_agent_is_one_curve_against_bits():
+    team = environment("collaborative", means=[[0.3, 0.6]], n_learners=2)
+    agents = [*(agent("consensus_ucb", gamma=gamma) for gamma in (2.0, 0.5, 1.0)), agent("ucb1")]
+    log = simulate(team, agents, horizon=30, replications=2)
+    curve, alone = log.plot("bits").axes[0].containers
+    assert (curve.get_label(), alone.get_label()) == ("consensus_ucb, gamma = 0.5 to 2", "ucb1")
+    assert curve.lines[0].get_ydata() == pytest.approx(log.summary()["regret"].to_numpy()[[1, 2, 0]])

@@ -14,7 +14,7 @@ from ....numerics.arrays import FloatArray
 from ...results.families import Families, Point, families, shown_value
 from ...results.log import Log
 from ...results.tables import environment_notes
-from ..bands import at_round, check_band, draw_level, explained, sample
+from ..bands import at_round, check_band, draw_level, explained, ratios, sample
 from ..heights import limit_height
 from ..panels import Grid, log_axes, moment, need_replications, not_shown, plain_logarithms
 from ..style import current, line_style, marker, plain_text
@@ -74,12 +74,12 @@ def draw_against(
     values = {point.facts.cell: sample(chosen, point.facts, band, column, at) for point in points}
     need_replications(any(map(len, values.values())))
     if ratio:
-        values = {point.facts.cell: values[point.facts.cell] / point.facts.bound_at(at) for point in points}
+        values = {point.facts.cell: ratios(chosen, point.facts, band, point.facts.checkpoint(at)) for point in points}
     panels = list(dict.fromkeys(p.panel for p in points))
     if len(panels) > MOST_PANELS:
         raise BadParameter(
             f"other parameters vary beside {parameter} and would make {len(panels)} panels, more than {MOST_PANELS}: "
-            "choose environments with --environment"
+            "choose environments with --environment, or average over instances with --over"
         )
     order = chosen.colour_order
     curves: dict[str, int] = {}
@@ -112,9 +112,9 @@ def draw_against(
         if len(panels) > 1 or sweep.kind == "agent" or name != sweep.owner:
             grid.head(name)
     title = f"{what}{when} against {sweep.parameter}"
-    title = explained(title, band, max(len(values[p.facts.cell]) * p.facts.block for p in points), "bars")
-    notes = environment_notes([p.facts for p in points])
-    return grid.finish(title, notes, missing)
+    cells = [point.facts for point in points]
+    title = explained(title, band, max(len(values[facts.cell]) * facts.block for facts in cells), "bars", cells)
+    return grid.finish(title, environment_notes(cells), missing)
 
 
 @dataclass

@@ -144,6 +144,8 @@ def _draw_panel(
     means = np.concatenate(mean)
     arms = np.concatenate(ends, axis=1)
     top = _top(asked, means, arms[1])
+    if not current().cuts:
+        top = max(top, 1.04 * float((means + np.nan_to_num(arms[1])).max()))
     panel.set_ylim(0, top)
     whole = means <= top
     cap = min(2.0, 30 * width)

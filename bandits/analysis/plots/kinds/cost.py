@@ -71,7 +71,7 @@ def draw_cost(
         _scale(panel, np.concatenate(middles), log_t, log_y)
         grid.head(environment)
     most = max(bands[facts.cell].replications for facts in cells)
-    return grid.finish(explained("cost of the first t rounds", band, most))
+    return grid.finish(explained("cost of the first t rounds", band, most, cells=cells))
 
 
 def _per_round(band: Band, sign: float) -> Band:

@@ -80,7 +80,7 @@ def draw_difference(
     if not reference:
         notes.append(f"Reference: the agent of {most_or_least} mean {what} at the end")
     notes += environment_notes(list(references.values()))
-    return grid.finish(explained(f"paired difference of {what}", band, most), notes, missing)
+    return grid.finish(explained(f"paired difference of {what}", band, most, cells=references.values()), notes, missing)
 
 
 def _reference(opened: Log, cells: list[CellInfo], name: str | None, shown: set[str], column: str) -> CellInfo | None:

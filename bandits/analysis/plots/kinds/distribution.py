@@ -10,7 +10,7 @@ import numpy as np
 from ....errors import BadParameter
 from ....numerics.arrays import FloatArray
 from ....text.wording import count
-from ...results.cells import CellInfo, by_environment
+from ...results.cells import CellInfo, by_environment, unit_of
 from ...results.log import Log
 from ...results.tables import environment_notes
 from ...statistics.comparison import cost_sign
@@ -82,13 +82,15 @@ def draw_distribution(
     if log_x and (poor := [facts.agent for facts in cells if values[facts.cell].min() <= 0]):
         raise BadParameter(f"log x: {poor[0]} has replications without positive {column}; choose others with --agents")
     sign = cost_sign(column)
+    by_agent = chosen.logged_by_agent(column)
     for environment, panel in grid.panels.items():
         here = sorted(groups[environment], key=lambda facts: sign * float(values[facts.cell].mean()))
         _draw_panel(panel, here, values, means, labels, log_x, band, at, BINS[columns], column)
+        panel.set_xlabel(axis_name(column, here[0], by_agent=by_agent))
         grid.head(environment, constants(all_bounds(here[0], column)[:1]), 0.65)
     most = max(len(values[facts.cell]) * facts.block for facts in cells)
     what = column.replace("_", " ").capitalize() + moment(cells, at)
-    replications = count(most, "replication")
+    replications = count(most, unit_of(cells))
     if most > 1:
         replications = f"each of {replications}"
     return grid.finish(f"{what} of {replications}", environment_notes(cells))
@@ -136,7 +138,6 @@ def _draw_panel(
     panel.tick_params(axis="y", length=0)
     panel.grid(axis="y", visible=False)
     panel.spines["left"].set_visible(False)
-    panel.set_xlabel(axis_name(column, cells[0]))
 
 
 def _ends(values: FloatArray, log_x: bool) -> tuple[float, float]:

@@ -10,7 +10,7 @@ import numpy as np
 from ....errors import NotLogged
 from ....numerics.arrays import FloatArray
 from ....text.wording import count
-from ...results.cells import CellInfo, by_environment
+from ...results.cells import CellInfo, by_environment, unfolded
 from ...results.log import Log
 from ..bands import at_round, check_band, explained
 from ..panels import Grid, log_axes, moment, need_replications, time_axis
@@ -117,6 +117,8 @@ def draw_learner_curves(
 def _logged_per_learner(chosen: Log, kind: str) -> list[CellInfo]:
     """The cells that have a row for each learner."""
     cells = [facts for facts in chosen.cells if facts.learners > 1]
+    if not cells and any(facts.learners > 1 for facts in unfolded(chosen.cells)):
+        raise NotLogged("the learners of different instances have no common mean: choose one with --environment")
     if not cells:
         raise NotLogged(
             f"this run has no regret of single learners: kind '{kind}' needs a multi-agent environment, run with "

@@ -3,18 +3,23 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from collections.abc import Mapping, Sequence
+from functools import partial
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 
 from ....errors import NotLogged
-from ...results.cells import by_environment
+from ....numerics.arrays import FloatArray
+from ....text.labels import as_call
+from ...results.cells import CellInfo, by_environment, varied
+from ...results.families import shown_value
+from ...results.grouping import grouped
 from ...results.log import Log
 from ...results.summaries import why_uncounted
 from ..bands import at_round, check_band, draw_level, explained, sample
 from ..panels import Grid, log_axes, moment, need_replications
-from ..style import line_style, marker, plain_text
+from ..style import current, line_style, marker, plain_text
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -31,9 +36,9 @@ def draw_messages(
 ) -> Figure:
     """Draw mean group regret against the mean number of messages, one point per agent.
 
-    The axis of messages is logarithmic above 10, so that agents without messages can be shown. An agent with
-    ``shares_outside_network = True`` is a horizontal line, because its messages are not counted. So is an agent without
-    messages from an old run whose plug-in is not loaded.
+    The sweep of a numeric parameter of one agent is one curve. The axis of messages is logarithmic, but linear near 0
+    if an agent sends none. An agent with ``shares_outside_network = True`` is a horizontal line, because its
+    messages are not counted. So is an agent without messages from an old run whose plug-in is not loaded.
 
     `draw` explains the choices.
 
@@ -78,47 +83,110 @@ def _draw(
     cells = [facts for facts in cells if opened.logs(facts, cost)]
     if not cells:
         raise NotLogged(f"this run has no {cost} to draw: kind '{cost}' needs a multi-agent environment")
-    labels = chosen.colour_order
     messages = {facts.cell: opened.evidence(facts, cost, facts.checkpoint(at))[1] for facts in cells}
+    regret = {facts.cell: sample(opened, facts, band, "regret", at) for facts in cells}
     uncounted = {facts.cell: why_uncounted(facts, messages[facts.cell]) for facts in cells}
-    names = {}
-    for facts in cells:
-        reason = uncounted[facts.cell]
-        names[facts.agent] = f"{facts.agent} ({reason})" if reason else facts.agent
-    grid = Grid.of(list(by_environment(cells)), names.values())
-    most = 0  # replications of any cell
-    farthest = 1.0  # cost of any agent
-    for facts in cells:
-        regret = sample(opened, facts, band, "regret", at)
-        if not len(regret):
-            continue
-        most = max(most, len(regret) * facts.block)
-        panel = grid.panels[facts.environment]
-        i = labels.index(facts.agent)
-        if uncounted[facts.cell]:
-            draw_level(panel, regret, band, i, names[facts.agent])
-        else:
-            sent = float(messages[facts.cell].mean())
-            farthest = max(farthest, sent)
-            _draw_point(panel, i, names[facts.agent], sent, regret, band)
-    need_replications(most)
+    cells = [facts for facts in cells if len(regret[facts.cell])]
+    need_replications(cells)
+    sent = {facts.cell: float(messages[facts.cell].mean()) for facts in cells if not uncounted[facts.cell]}
+    series = {name: _series(own, uncounted) for name, own in by_environment(cells).items()}
+    grid = Grid.of(list(series), [one.label for own in series.values() for one in own])
+    colours: dict[str, int] = {}  # a sweep has the colour of its first agent
     for environment, panel in grid.panels.items():
-        if log_x:
-            panel.set_xscale("symlog", linthresh=10)
-            panel.set_xlim(-0.3 * math.log10(10 * farthest), 1.5 * farthest**1.03)
-        else:
-            panel.set_xlim(-0.04 * farthest, 1.06 * farthest)
+        for one in series[environment]:
+            first = one.cells[0]
+            i = colours.setdefault(one.label, chosen.colour_order.index(first.agent))
+            if uncounted[first.cell]:
+                draw_level(panel, regret[first.cell], band, i, one.label)
+            else:
+                _draw_series(panel, i, one, sent, regret, band)
+        _cost_axis(panel, list(sent.values()), log_x)
         panel.set_yscale("log" if log_y else "linear")
         if not log_y:
-            panel.set_ylim(bottom=0)
+            panel.set_ylim(0, 1.04 * panel.get_ylim()[1])
         panel.set_xlabel(f"{cost} of all learners")
         panel.set_ylabel("regret of all learners")
         grid.head(environment)
-    return grid.finish(explained(f"regret{moment(cells, at)} against {cost}", band, most, "bars"))
+    most = max(len(regret[facts.cell]) * facts.block for facts in cells)
+    notes = []
+    if not current().titled:
+        notes = list(dict.fromkeys(f"{f.agent} is a line ({uncounted[f.cell]})" for f in cells if uncounted[f.cell]))
+    return grid.finish(explained(f"regret{moment(cells, at)} against {cost}", band, most, "bars", cells), notes)
 
 
-def _draw_point(panel: Any, i: int, name: str, messages: float, regret: Any, band: str) -> None:
-    middle, low, high = map(float, at_round(regret, band))
-    error = None if np.isnan(low) else [[middle - low], [high - middle]]
-    look = {"markersize": 6} | marker(i) | {"color": line_style(i)["color"], "linestyle": "none", "capsize": 3}
-    panel.errorbar([messages], [middle], yerr=error, label=plain_text(name), **look)
+class _Series(NamedTuple):
+    """A legend entry: one agent, or the agents of a sweep in the order of its parameter, with its values."""
+
+    label: str
+    cells: list[CellInfo]
+    values: Sequence[float] = ()
+
+
+def _series(cells: Sequence[CellInfo], uncounted: Mapping[str, str | None]) -> list[_Series]:
+    """The legend entries of one environment."""
+    series = []
+    for (title, _), alike in grouped(cells, lambda f: (f.agent.partition("(")[0].strip(), f.agent_name)).items():
+        parameter = _swept_parameter(alike)
+        if parameter is None or any(uncounted[facts.cell] for facts in alike):
+            for facts in alike:
+                reason = uncounted[facts.cell]
+                explains = reason and current().titled  # in print, the caption does
+                series.append(_Series(f"{facts.agent} ({reason})" if explains else facts.agent, [facts]))
+            continue
+        others = [name.removeprefix("agent.") for name in varied(alike) if name != f"agent.{parameter}"]
+        curves = grouped(alike, partial(_settings, others))
+        if len(curves) == len(alike):  # a joint sweep: the other parameters change with this one
+            curves = {(): alike}
+        for settings, own in curves.items():
+            own.sort(key=lambda facts: facts.agent_parameters[parameter])
+            values = [facts.agent_parameters[parameter] for facts in own]
+            span = f"{values[0]:g} to {values[-1]:g}" if len(own) > 1 else f"{values[0]:g}"
+            series.append(_Series(f"{as_call(title, settings)}, {parameter} = {span}", own, values))
+    return series
+
+
+def _settings(names: Sequence[str], facts: CellInfo) -> tuple[str, ...]:
+    return tuple(f"{name}={shown_value(facts.agent_parameters.get(name))}" for name in names)
+
+
+def _swept_parameter(alike: Sequence[CellInfo]) -> str | None:
+    """The numeric parameter that takes the most values among the cells of one agent; None if none varies."""
+    numeric = {
+        name.removeprefix("agent."): len(set(values))
+        for name, values in varied(alike).items()
+        if all(type(value) in (int, float) for value in values)
+    }
+    return max(numeric, key=lambda name: numeric[name], default=None)
+
+
+def _draw_series(
+    panel: Any, i: int, series: _Series, sent: Mapping[str, float], regret: Mapping[str, FloatArray], band: str
+) -> None:
+    """Draw a point with its bar, or a curve through those of a sweep, with the parameter's value at both ends."""
+    x = [sent[facts.cell] for facts in series.cells]
+    middle, low, high = np.array([at_round(regret[facts.cell], band) for facts in series.cells], dtype=np.float64).T
+    error = None if np.isnan(low).all() else np.abs([middle - low, high - middle])
+    look = {"markersize": 6, "capsize": 3} | marker(i) | line_style(i) | {"linestyle": "none"}
+    if len(x) > 1:
+        look |= line_style(i) | {"linewidth": current().line, "capsize": 2, "elinewidth": 0.6 * current().line}
+        text = {"fontsize": current().sizes["small"], "color": look["color"], "textcoords": "offset points"}
+        for end in (0, -1):
+            panel.annotate(f"{series.values[end]:g}", (x[end], middle[end]), xytext=(3, 5), **text)
+    panel.errorbar(x, middle, yerr=error, label=plain_text(series.label), **look)
+
+
+def _cost_axis(panel: Any, sent: Sequence[float], logarithmic: bool) -> None:
+    """Scale the axis of costs. If it is logarithmic and has a 0, it is linear up to the decade of the least other."""
+    farthest = max([1.0, *sent])
+    if not logarithmic:
+        panel.set_xlim(-0.04 * farthest, 1.06 * farthest)
+        return
+    nearest = min((value for value in sent if value > 0), default=1.0)
+    room = 1.3 * (farthest / nearest) ** 0.04
+    if sent and min(sent) > 0:
+        panel.set_xscale("log")
+        panel.set_xlim(nearest / room, farthest * room)
+        return
+    linear_below = 10.0 ** math.floor(math.log10(nearest))
+    panel.set_xscale("symlog", linthresh=linear_below, linscale=0.6)
+    panel.set_xlim(-0.25 * linear_below, farthest * room)

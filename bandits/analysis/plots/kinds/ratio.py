@@ -11,7 +11,7 @@ import numpy as np
 from ....errors import BadParameter, NotLogged
 from ...results.cells import CellInfo, by_environment
 from ...results.log import Band, Log
-from ..bands import check_band, draw_bands, explained, over_time, scaled
+from ..bands import at_round, check_band, draw_bands, explained, over_time, ratios, scaled
 from ..heights import limit_height
 from ..panels import Grid, log_axes, need_replications, not_shown, time_axis
 from ..theory import ONE, bound_line, no_ratio
@@ -58,8 +58,8 @@ def draw_ratio(
     for facts in cells:
         if reason := no_ratio(facts):
             missing[facts.environment] = reason
-        elif (curve := over_time(opened, facts, band, "regret")).replications:
-            bands[facts.cell] = _over_bound(curve, facts)
+        elif (curve := _ratio_band(opened, facts, band)).replications:
+            bands[facts.cell] = curve
     if missing and not bands:
         raise NotLogged(f"there is no ratio to draw without a positive lower bound: {not_shown(missing)}")
     need_replications(bands)
@@ -74,14 +74,18 @@ def draw_ratio(
         assert bound is not None
         grid.head(environment, "" if np.isnan(bound.constant) else f"C = {bound.constant:.4g}")
     replications = max(curve.replications for curve in bands.values())
-    title = explained("regret over the asymptotic lower bound", band, replications)
+    title = explained("regret over the asymptotic lower bound", band, replications, cells=drawn)
     return grid.finish(title, missing=missing)
 
 
-def _over_bound(band: Band, facts: CellInfo) -> Band:
+def _ratio_band(opened: Log, facts: CellInfo, kind: str) -> Band:
     """Divide regret by the bound, from round 10 on: earlier, ln t is so small that the ratio says nothing."""
-    late = band.t >= min(10, facts.horizon)
+    late = facts.checkpoints >= min(10, facts.horizon)
     assert facts.bound is not None
+    if facts.bound_varies:
+        values = ratios(opened, facts, kind)[:, late]
+        return Band(facts.checkpoints[late], *at_round(values, kind), "t", 0.95, len(values) * facts.block)
+    band = over_time(opened, facts, kind, "regret")
     cut = replace(band, t=band.t[late], middle=band.middle[late], low=band.low[late], high=band.high[late])
     with np.errstate(divide="ignore", invalid="ignore"):
         return scaled(cut, 1.0 / facts.bound.at(cut.t))

@@ -16,6 +16,7 @@ from ..heights import limit_height
 from ..panels import Grid, axis_name, log_axes, need_replications, time_axis
 from ..theory import all_bounds, bound_line, bound_name, constants, stationary, upper_line, upper_name
 from .against import draw_against
+from .arms import arms_of, draw_arms
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -38,7 +39,8 @@ def draw_regret(
     becomes a straight line with the slope of the bound. An agent that has a guarantee gets a thin line for it.
 
     With ``against``, regret at one round is drawn against a parameter instead: see `draw_against`. The default column
-    is that of `Log.column`. Another ``column`` than regret has no bound. `draw` explains the choices.
+    is that of `Log.column`. Another ``column`` than regret has no bound; one that an agent logs for each arm has a
+    curve for each. `draw` explains the choices.
 
     Raises:
         BadParameter: ``log`` or ``band`` is wrong, or the run has no such agent, environment or parameter.
@@ -55,21 +57,25 @@ def draw_regret(
     chosen = opened.select(agents, environments)
     cells = chosen.cells
     column = chosen.column(column)
+    if arms_of(chosen, column):
+        return draw_arms(chosen, column, log, band)
     bands = {facts.cell: over_time(opened, facts, band, column) for facts in cells}
     need_replications(replications := max((curve.replications for curve in bands.values()), default=0))
     labels = chosen.colour_order
     bounds = [bound_name(bound, k) for facts in cells for k, bound in enumerate(all_bounds(facts, column))]
     bounds += [upper_name(facts.agent) for facts in _guaranteed(cells, column)]
+    by_agent = chosen.logged_by_agent(column)
     groups = by_environment(cells)
     grid = Grid.of(list(groups), [*chosen.agent_labels, *bounds])
     for environment, here in groups.items():
         panel = grid.panels[environment]
+        panel.set_ylabel(axis_name(column, here[0], by_agent=by_agent))
         _draw_panel(panel, here, bands, labels, log, column)
         grid.head(environment, constants(all_bounds(here[0], column)))
     what = column.replace("_", " ")
     if column == "optimal":
         what = "share of optimal actions"
-    return grid.finish(explained(what, band, replications), environment_notes(cells))
+    return grid.finish(explained(what, band, replications, cells=cells), environment_notes(cells))
 
 
 def _guaranteed(cells: Sequence[CellInfo], column: str) -> list[CellInfo]:
@@ -92,7 +98,6 @@ def _draw_panel(
         height = np.multiply(facts.upper_bound or 0.0, np.log(facts.checkpoints))
         upper[f"upper bound of {facts.agent}"] = float(height[-1])
         panel.plot(facts.checkpoints, height, **upper_line(facts.agent, labels.index(facts.agent)))
-    panel.set_ylabel(axis_name(column, cells[0]))
     if column == "optimal":
         bottom = None if "y" in log else 0
         panel.set(ylabel="% optimal action", ylim=(bottom, 1.02))

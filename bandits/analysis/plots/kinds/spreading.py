@@ -52,4 +52,5 @@ def draw_spreading(
         panel.set(ylim=(0, 1.03), ylabel="share that holds the best arm")
         grid.head(environment)
     replications = max(curve.replications for curve in bands.values())
-    return grid.finish(explained("share of learners who hold their bandit's best arm", band, replications))
+    what = "share of learners who hold their bandit's best arm"
+    return grid.finish(explained(what, band, replications, cells=cells))

@@ -1,0 +1,114 @@
+"""The user's choices for the axes of any figure: labels, limits, and axes that panels share."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass
+from numbers import Real
+from typing import TYPE_CHECKING, Any
+
+from ...errors import BadParameter
+from .style import current, plain_text
+
+if TYPE_CHECKING:
+    from matplotlib.figure import Figure
+
+Limits = Sequence[float | None]
+"""Lower and upper end of an axis; None keeps an end as it is."""
+
+
+@dataclass(frozen=True)
+class AxisOptions:
+    """Choices for the axes of all panels.
+
+    Attributes:
+        labels, limits: By axis, "x" or "y"; None keeps what the figure has.
+        shared: Names of the shared axes.
+    """
+
+    labels: dict[str, str | None]
+    limits: dict[str, Limits | None]
+    shared: str
+
+    @classmethod
+    def checked(
+        cls, xlabel: str | None, ylabel: str | None, xlim: Limits | None, ylim: Limits | None, share: str | None
+    ) -> AxisOptions:
+        """Check the arguments of `draw`, before anything is drawn."""
+        if share not in (None, "none", "x", "y", "xy"):
+            raise BadParameter(f"share must be x, y, xy or none, got {share!r}")
+        limits = {"x": xlim, "y": ylim}
+        for name, ends in limits.items():
+            if ends is not None and not _are_limits(ends):
+                raise BadParameter(f"{name}lim must be a lower and a larger upper end, such as (0, 100), got {ends!r}")
+        return cls({"x": xlabel, "y": ylabel}, limits, (share or "").replace("none", ""))
+
+    @property
+    def sets_height(self) -> bool:
+        """Whether the height of a panel is not the figure's own choice."""
+        return self.limits["y"] is not None or "y" in self.shared
+
+    def apply(self, figure: Figure) -> None:
+        """Change the panels of a figure that was just drawn."""
+        panels = current().axes or [panel for panel in figure.axes if panel.get_visible() and panel.axison]
+        for name in "xy":
+            if name in self.shared:
+                _share(panels, name)
+            for panel in panels:
+                if (label := self.labels[name]) is not None:
+                    panel.set(**{f"{name}label": plain_text(str(label))})
+                if (ends := self.limits[name]) is not None:
+                    _limit(panel, name, ends)
+            if name in self.shared and current().axes is None:
+                _label_once(panels, name)
+
+
+def _are_limits(ends: Any) -> bool:
+    if not isinstance(ends, tuple | list) or len(ends) != 2:
+        return False
+    given = [end for end in ends if end is not None]
+    if not all(isinstance(end, Real) and math.isfinite(end) for end in given):
+        return False
+    return len(given) < 2 or bool(given[0] < given[1])
+
+
+def _axis(panel: Any, name: str) -> Any:
+    return panel.xaxis if name == "x" else panel.yaxis
+
+
+def _limit(panel: Any, name: str, ends: Limits) -> None:
+    axis = _axis(panel, name)
+    low, high = (now if end is None else end for end, now in zip(ends, sorted(axis.get_view_interval()), strict=True))
+    if axis.get_scale() == "log" and min(low, high) <= 0:
+        raise BadParameter(
+            f"{name}lim must be positive on a logarithmic axis, got {min(low, high):g}: raise it, or choose linear "
+            "axes with --log-axes none"
+        )
+    if low >= high:
+        raise BadParameter(f"{name}lim leaves nothing to show, from {low:g} to {high:g}: give both ends")
+    panel.set(**{f"{name}lim": (high, low) if axis.get_inverted() else (low, high)})
+
+
+def _share(panels: Sequence[Any], name: str) -> None:
+    """Give all panels the range that shows what each of them showed."""
+    axes = [_axis(panel, name) for panel in panels]
+    if len({axis.get_scale() for axis in axes}) > 1:
+        raise BadParameter(f"cannot share the {name} axis: it is logarithmic in some panels only. Choose --log-axes")
+    ends = [float(end) for axis in axes for end in axis.get_view_interval()]
+    for panel in panels:
+        _limit(panel, name, (min(ends), max(ends)))
+
+
+def _label_once(panels: Sequence[Any], name: str) -> None:
+    """Keep the label and numbers of a shared axis at the edge of the figure, unless they differ between panels."""
+    axes = [_axis(panel, name) for panel in panels]
+    texts = {(axis.get_label_text(), *(tick.get_text() for tick in axis.get_ticklabels())) for axis in axes}
+    if len(texts) > 1:
+        return
+    columns = panels[0].get_gridspec().ncols
+    for k, (panel, axis) in enumerate(zip(panels, axes, strict=True)):
+        at_edge = k + columns >= len(panels) if name == "x" else k % columns == 0
+        if not at_edge:
+            axis.set_label_text("")
+            panel.tick_params(axis=name, which="both", labelbottom=False, labelleft=False)

@@ -1,0 +1,66 @@
+"""A colour for every agent: a fixed palette first, then new hues with the same sequence of greys in print.
+
+Each new colour is as far as possible from all earlier ones. Distances are those of Oklab, a colour space in which equal
+distances look about equally different.
+"""
+
+from __future__ import annotations
+
+from functools import cache
+
+import numpy as np
+
+from ...numerics.arrays import FloatArray
+
+_TO_CONES = np.array([[0.4122, 0.5363, 0.0514], [0.2119, 0.6807, 0.1074], [0.0883, 0.2817, 0.6300]])
+_TO_OKLAB = np.array([[0.2105, 0.7936, -0.0041], [1.9780, -2.4286, 0.4506], [0.0259, 0.7828, -0.8087]])
+_TO_LUMINANCE = np.array([0.2126, 0.7152, 0.0722])
+_SAME_GREY = 0.4  # a difference of CIE L* that no eye sees
+_CHROMA = (0.05, 0.19)  # less looks like the black of the bounds or like grey, and more glares beside the palette
+_MOST_COLOURS = 256  # no legend tells more apart
+
+
+def colour(palette: tuple[str, ...], i: int) -> str:
+    """Return the colour of the i-th agent."""
+    if i < len(palette):
+        return palette[i]
+    return _continued(palette)[i % _MOST_COLOURS]
+
+
+@cache
+def _continued(palette: tuple[str, ...]) -> list[str]:
+    """The palette, followed by the colours that are farthest from all earlier ones among those of the next grey."""
+    own = np.array([list(bytes.fromhex(name[1:])) for name in palette])
+    levels = np.arange(0, 256, 6)
+    rgb = np.stack(np.meshgrid(levels, levels, levels), axis=-1).reshape(-1, 3)
+    chroma = np.hypot(*_oklab(rgb)[:, 1:].T)
+    rgb = rgb[(chroma >= _CHROMA[0]) & (chroma <= _CHROMA[1])]
+    near = np.abs(_lightness(rgb) - _lightness(own)[:, None]) <= _SAME_GREY
+    rgb = rgb[near.any(axis=0)]
+    of_grey = near[:, near.any(axis=0)]
+    points = _oklab(rgb)
+    distance = np.linalg.norm(points[:, None] - _oklab(own), axis=2).min(axis=1)
+    colours = list(palette)
+    for i in range(len(palette), _MOST_COLOURS):
+        farthest = int(np.argmax(distance * of_grey[i % len(palette)]))
+        colours.append(f"#{bytes(rgb[farthest].tolist()).hex().upper()}")
+        distance = np.minimum(distance, np.linalg.norm(points - points[farthest], axis=1))
+    return colours
+
+
+def _linear(rgb: FloatArray) -> FloatArray:
+    """Intensities of colours (n, 3) whose channels go from 0 to 255."""
+    share = rgb / 255
+    return np.where(share <= 0.04045, share / 12.92, ((share + 0.055) / 1.055) ** 2.4)
+
+
+def _lightness(rgb: FloatArray) -> FloatArray:
+    """CIE L*, the grey that a printer makes of colours (n, 3): 0 is black, and 100 white."""
+    lightness: FloatArray = 116 * np.cbrt(_linear(rgb) @ _TO_LUMINANCE) - 16
+    return lightness
+
+
+def _oklab(rgb: FloatArray) -> FloatArray:
+    """Lightness and the two opponent coordinates of colours: (n, 3)."""
+    points: FloatArray = np.cbrt(_linear(rgb) @ _TO_CONES.T) @ _TO_OKLAB.T
+    return points

@@ -1,0 +1,51 @@
+"""A quantity that an agent logs for each arm, such as its confidence width, against the round."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from ....errors import BadParameter, NotLogged
+from ...results.cells import by_environment
+from ...results.log import Log
+from ..bands import draw_bands, explained, over_time
+from ..panels import Grid, axis_name, log_axes, need_replications, time_axis
+
+if TYPE_CHECKING:
+    from matplotlib.figure import Figure
+
+MOST_ARMS = 32  # more curves in a panel cannot be told apart
+
+
+def arms_of(opened: Log, column: str) -> dict[str, int]:
+    """The number of arms of each cell whose agent logs a column for each arm, by its key."""
+    if column in ("regret", "reward"):
+        return {}
+    return {facts.cell: n_arms for facts in opened.cells if (n_arms := opened.quantities(facts).get(column))}
+
+
+def draw_arms(opened: Log, column: str, log: str, band: str) -> Figure:
+    """Draw the mean of a column over the rounds: a panel for each cell that has it, and a curve for each arm."""
+    log_t, log_y = log_axes(log, "")
+    n_arms = arms_of(opened, column)
+    cells = [facts for facts in opened.cells if facts.cell in n_arms]
+    if any(facts.instances for facts in cells):
+        raise NotLogged("the arms of different instances have no common mean: choose one with --environment")
+    if (most := max(n_arms.values())) > MOST_ARMS:
+        raise BadParameter(f"{column} has {most} arms, too many for a figure: choose one, such as '{column}[0]'")
+    names = [f"arm {arm}" for arm in range(most)]
+    environments = list(by_environment(cells))
+    several = len(environments) > 1
+    titles = [f"{facts.agent} on {facts.environment}" if several else facts.agent for facts in cells]
+    grid = Grid.of(titles, names)
+    replications = 0
+    for facts, title in zip(cells, titles, strict=True):
+        panel = grid.panels[title]
+        bands = {names[arm]: over_time(opened, facts, band, f"{column}[{arm}]") for arm in range(n_arms[facts.cell])}
+        draw_bands(panel, bands, names)
+        replications = max(replications, bands[names[0]].replications)
+        time_axis(panel, facts.checkpoints, log_t)
+        panel.set(ylabel=axis_name(column, facts, by_agent=True), yscale="log" if log_y else "linear")
+        grid.head(title)
+    need_replications(replications)
+    what = f"{column.replace('_', ' ')} of each arm"
+    return grid.finish(explained(what, band, replications), [] if several else environments)

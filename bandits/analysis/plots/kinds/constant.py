@@ -1,0 +1,142 @@
+"""Regret / ln T against the constant of the lower bound, such as the value of the LP: a point for each instance."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+
+from ....errors import BadParameter, NotLogged
+from ....numerics.arrays import FloatArray
+from ....simulation.instances import BOUND_COLUMN
+from ....text.wording import count
+from ...results.cells import CellInfo, unfolded
+from ...results.grouping import grouped
+from ...results.instances import MANY_DRAWS
+from ...results.log import Log
+from ..panels import Grid, log_axes, moment, need_replications, plain_logarithms
+from ..style import current, line_style, marker, plain_text
+from ..theory import bound_line, stationary
+
+if TYPE_CHECKING:
+    from matplotlib.figure import Figure
+
+DIAGONAL = "lower bound (asymptotic)"
+WIDE = 10.0  # largest over smallest value from which on the axes are logarithmic
+MOST_VECTOR_POINTS = 5_000  # more are a picture in SVG and PDF
+
+
+def draw_constant(
+    opened: Log,
+    *,
+    agents: Sequence[str] | None = None,
+    environments: Sequence[str] | None = None,
+    log: str = "auto",
+    at: int | None = None,
+) -> Figure:
+    """Draw regret / ln T against the constant C of the lower bound C ln T, with a point for each instance and agent.
+
+    As T grows, the points of an asymptotically optimal agent approach the diagonal. At finite T they lie below it where
+    gaps are too small to matter yet. An instance is an environment, with the mean of its replications, or a replication
+    that has drawn its own. With ``log="auto"`` the axes are logarithmic if the values span a factor of ten; an axis
+    that has a 0 is linear near it. `draw` explains the choices.
+
+    Raises:
+        BadParameter: The round was not recorded or is the first, or ``log`` is wrong.
+        NotLogged: No instance has a bound C ln T, or a summarised log has not kept single instances.
+        RunFolderError: No replication is finished yet.
+    """
+    log_axes(log, "")
+    chosen = opened.select(agents, environments)
+    panel_of = {instance.cell: _family(facts) for facts in chosen.cells for instance in unfolded([facts])}
+    single = unfolded(chosen.cells)
+    cells = [facts for facts in single if facts.own_bounds or stationary(facts.bound)]
+    if not cells:
+        raise NotLogged("there is no constant to draw against: no environment of this run has a lower bound C ln T")
+    points = {facts.cell: _points(chosen, facts, at) for facts in cells}
+    need_replications(any(own.size for own in points.values()))
+    groups = grouped((facts for facts in cells if points[facts.cell].size), lambda facts: panel_of[facts.cell])
+    everything = np.concatenate(list(points.values()), axis=1)
+    log_x, log_y = log_axes(log, "xy" if _is_wide(everything) else "")
+    grid = Grid.of(list(groups), [*chosen.agent_labels, DIAGONAL])
+    instances = 0
+    for name, panel in grid.panels.items():
+        by_agent = grouped(groups[name], lambda facts: facts.agent)
+        clouds = {agent: np.hstack([points[facts.cell] for facts in own]) for agent, own in by_agent.items()}
+        _draw_panel(panel, clouds, chosen.colour_order, log_x, log_y)
+        grid.head(name)
+        instances += max(cloud.shape[1] for cloud in clouds.values())
+    unknown = {facts.environment for facts in single} - {facts.environment for facts in cells}
+    notes = [f"Not shown: {count(len(unknown), 'environment')} without such a bound"] if unknown else []
+    title = (
+        f"Regret / ln T{moment(cells, at)} against the constant of the lower bound, on {count(instances, 'instance')}"
+    )
+    return grid.finish(title, notes)
+
+
+def has_many_bounds(opened: Log) -> bool:
+    """Whether a log has so many instances with a bound C ln T that their points show a trend."""
+    cells = unfolded(opened.cells)
+    if any(facts.own_bounds and facts.block == 1 for facts in cells):
+        return True
+    return len({facts.environment for facts in cells if stationary(facts.bound)}) >= MANY_DRAWS
+
+
+def _family(facts: CellInfo) -> str:
+    """The panel of a cell: its family of instances, or else all environments of its registered name."""
+    return facts.environment if facts.instances or facts.own_bounds else facts.environment_name
+
+
+def _points(opened: Log, facts: CellInfo, at: int | None) -> FloatArray:
+    """The constant, and regret / ln T, of each finished instance of a cell whose constant is known: (2, I)."""
+    t = facts.checkpoint(at)
+    if t < 2:
+        raise BadParameter("regret / ln T needs a round after the first: choose a later one")
+    regret = opened.evidence(facts, "regret", t)[1] / math.log(t)
+    if not facts.own_bounds:
+        assert facts.bound is not None
+        return np.array([[facts.bound.constant], [regret.mean()]]) if regret.size else np.zeros((2, 0))
+    if facts.block > 1:
+        raise NotLogged("a summarised log has no single instances: run with --log full")
+    constants = opened.evidence(facts, BOUND_COLUMN, t)[1]
+    return np.stack([constants, regret])[:, np.isfinite(constants)]
+
+
+def _is_wide(points: FloatArray) -> bool:
+    positive = points[points > 0]
+    return bool(positive.size and positive.max() >= WIDE * positive.min())
+
+
+def _draw_panel(panel: Any, clouds: dict[str, FloatArray], labels: list[str], log_x: bool, log_y: bool) -> None:
+    x, y = np.hstack(list(clouds.values()))
+    look = {"linestyle": "none", "markeredgewidth": 0, "alpha": 0.75, "rasterized": x.size > MOST_VECTOR_POINTS}
+    look["markersize"] = current().line * (3.2 if x.size <= 400 else 2.2)
+    for agent, cloud in clouds.items():
+        i = labels.index(agent)
+        shape = marker(i)["marker"]
+        panel.plot(*cloud, color=line_style(i)["color"], marker=shape, label=plain_text(agent), **look)
+    _scale(panel, "x", x, log_x)
+    _scale(panel, "y", y, log_y)
+    right = panel.get_xlim()[1]
+    diagonal = np.append(0.0, np.geomspace(1e-9 * right, right, 400))  # a curve, unless both axes have one scale
+    panel.plot(diagonal, diagonal, **bound_line(DIAGONAL))
+    panel.set(xlabel="constant C of the lower bound", ylabel="regret / ln T")
+
+
+def _scale(panel: Any, name: str, values: FloatArray, logarithmic: bool) -> None:
+    """Scale and limit an axis so that it shows all values, also a 0 among others that need logarithms."""
+    positive = values[values > 0]
+    if not (logarithmic and positive.size):
+        top = float(values.max()) or 1.0
+        panel.set(**{f"{name}lim": (-0.02 * top, 1.05 * top)})
+        return
+    low, high = float(positive.min()) / 1.3, float(positive.max()) * 1.3
+    if positive.size == values.size:
+        panel.set(**{f"{name}scale": "log", f"{name}lim": (low, high)})
+        plain_logarithms(getattr(panel, f"{name}axis"), low, high)
+        return
+    linear_below = 10.0 ** math.floor(math.log10(low))
+    getattr(panel, f"set_{name}scale")("symlog", linthresh=linear_below, linscale=0.4)
+    panel.set(**{f"{name}lim": (-0.3 * linear_below, high)})

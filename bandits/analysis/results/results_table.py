@@ -1,0 +1,301 @@
+"""The results table of a paper: agents by instances or by a swept parameter, mean ± interval, the best in bold."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+
+from ...errors import NotLogged
+from ...text import latex
+from ...text.html import html, joined
+from ...text.labels import tell_apart
+from ...text.markdown import markdown_table, markdown_text
+from ...text.tables import TextTable
+from ..statistics.comparison import LARGER_IS_BETTER, SMALLER_IS_BETTER, cost_sign
+from .cells import CellInfo, by_environment, unit_of
+from .families import Rows, arranged
+from .grouping import grouped
+from .pairs import comparisons
+from .records import Records
+from .summaries import summary_rows
+
+if TYPE_CHECKING:
+    import pandas as pd
+
+SIGNIFICANT_DIGITS = 4  # of a mean at most, however narrow its interval
+
+
+@dataclass(frozen=True)
+class Result:
+    """One entry of a `ResultsTable`.
+
+    Attributes:
+        mean, half_width: The mean and the half-width of its confidence interval; NaN where unknown.
+        best: Whether it is the best of its environment, or not separated from that.
+    """
+
+    mean: float = math.nan
+    half_width: float = math.nan
+    best: bool = False
+
+
+@dataclass(frozen=True)
+class ResultsTable:
+    """A table of agents by instances or by a swept parameter, from `Log.table`. It prints as text or HTML.
+
+    Attributes:
+        columns: Heads of the columns.
+        rows: The results of each row, by its group and its agent. The group is empty if there is only one.
+        heading: What the columns are: "environment", or the name of the swept parameter.
+        caption: What the numbers and the bold type mean, for the caption in a paper.
+    """
+
+    columns: list[str]
+    rows: dict[tuple[str, str], list[Result]]
+    heading: str
+    caption: str
+
+    def to_pandas(self) -> pd.DataFrame:
+        """Return a row for each agent, and below each head the columns ``mean``, ``half_width`` and ``best``."""
+        import pandas as pd
+
+        index = pd.MultiIndex.from_tuples(self.rows, names=["environment", "agent"])
+        columns = pd.MultiIndex.from_product([self.columns, ["mean", "half_width", "best"]], names=[self.heading, None])
+        data = [[value for r in row for value in (r.mean, r.half_width, r.best)] for row in self.rows.values()]
+        frame = pd.DataFrame(data, index=index, columns=columns)
+        return frame if self._grouped else frame.droplevel("environment")
+
+    def to_markdown(self) -> str:
+        """Return the table as Markdown, with its caption below."""
+        head, body = self._as_text(lambda text: f"**{text}**", markdown_text)
+        return f"{markdown_table(head, body, 1 + self._grouped)}\n{markdown_text(self.caption)}\n"
+
+    def to_latex(self, *, math: bool = False) -> str:
+        r"""Return a ``tabular`` for ``\usepackage{booktabs}`` that fits the text width of the class ``article``.
+
+        A wide table gets a smaller font and wrapped labels. If that is not enough, agents become its columns, or it
+        continues in a second block. The caption stands in a comment.
+
+        Args:
+            math: Text between dollar signs in labels is mathematics.
+        """
+
+        def label(text: str) -> latex.Entry:
+            return latex.Entry.of(text, math=math)
+
+        def lines(head: Sequence[latex.Entry], groups: Sequence[latex.Group]) -> int:
+            return len(latex.layout_of(head, groups).blocks) * (2 + sum(len(group.rows) for group in groups))
+
+        decimals = self._decimals
+        entries = {key: list(map(_latex_entry, row, decimals)) for key, row in self.rows.items()}
+        head = [label("agent"), *map(label, self._heads)]
+        groups = [
+            latex.Group(label(title), [[label(key[1]), *entries[key]] for key in keys])
+            for title, keys in grouped(entries, lambda key: key[0]).items()
+        ]
+        if not self._grouped and len(latex.layout_of(head, groups).blocks) > 1:
+            turned_head, *turned = zip(head, *groups[0].rows, strict=True)
+            turned_head = (label(""), *turned_head[1:])
+            turned_groups = [latex.Group(label(""), turned)]
+            if lines(turned_head, turned_groups) <= lines(head, groups):
+                head, groups = list(turned_head), turned_groups
+        comment = f"% {latex.latex_text(self.caption)}\n"
+        return latex.NEEDS_BOOKTABS + comment + latex.fitted_tabular(head, groups)
+
+    def __repr__(self) -> str:
+        head, body = self._as_text(lambda text: f"*{text}", str)
+        return str(TextTable(self.caption.replace("Bold:", "*:"), head, body))
+
+    def _repr_html_(self) -> str:
+        head, body = self._as_text(lambda text: html("<b>{text}</b>", text=text), lambda text: text)
+        rows = [joined(html("<td>{cell}</td>", cell=cell) for cell in row) for row in body]
+        return html(
+            "<table><thead><tr>{heads}</tr></thead><tbody>{rows}</tbody></table><p><small>{caption}</small></p>",
+            heads=joined(html("<th>{text}</th>", text=text) for text in head),
+            rows=joined(html("<tr>{cells}</tr>", cells=cells) for cells in rows),
+            caption=self.caption,
+        )
+
+    @property
+    def _grouped(self) -> bool:
+        return any(group for group, _ in self.rows)
+
+    @property
+    def _heads(self) -> list[str]:
+        """The heads as they are printed: a value stands with the name of its parameter."""
+        if self.heading == "environment":
+            return self.columns
+        return [f"{self.heading} = {value}" for value in self.columns]
+
+    @property
+    def _decimals(self) -> list[int]:
+        """Decimals of each column: as many as its most precise entry needs."""
+        return [max(map(_decimals_of, column)) for column in zip(*self.rows.values(), strict=True)]
+
+    def _as_text(self, bold: Callable[[str], str], escaped: Callable[[str], str]) -> tuple[list[str], list[list[str]]]:
+        """The heads and the rows, with the best entries in bold, and the labels escaped."""
+        skipped = 0 if self._grouped else 1
+        decimals = self._decimals
+        body = []
+        for key, row in self.rows.items():
+            texts = [" ± ".join(_numbers(*pair)) or "-" for pair in zip(row, decimals, strict=True)]
+            entries = [bold(text) if result.best else text for text, result in zip(texts, row, strict=True)]
+            body.append([*map(escaped, key[skipped:]), *entries])
+        return [escaped(text) for text in ("environment", "agent", *self._heads)[skipped:]], body
+
+
+def table(
+    log: Records,
+    against: str | None = None,
+    at: int | None = None,
+    *,
+    column: str | None = None,
+    level: float = 0.95,
+    label: str | None = None,
+) -> ResultsTable:
+    """Return the table for a paper: agents by environments or by a swept parameter, with mean ± interval.
+
+    Bold are the best agent of each environment, and those that `compare` does not separate from it at alpha = 1 -
+    level. Nothing is bold for a column of which it is unknown whether more is better.
+
+    Args:
+        log: What was logged.
+        against: A swept parameter whose values are the columns, such as ``environment.gap`` or ``agent.c``; by default
+            the columns are the environments. An agent without the parameter has the same entry in every column.
+        at: Round; by default the horizon. It must be a checkpoint.
+        column: Log column; by default that of `Log.column`.
+        level: Confidence level of the intervals (Student's t).
+        label: Another name for the swept parameter in the heads, such as "$N$". `relabel` renames all else.
+
+    Returns:
+        A `ResultsTable`, with the methods ``to_pandas``, ``to_markdown`` and ``to_latex``.
+
+    Raises:
+        BadParameter: There is no such parameter, or it does not vary.
+        NotLogged: No agent logged the column, or no replication is finished.
+
+    Example:
+        >>> from bandits import agent, environment, simulate
+        >>> coins = [environment("bernoulli", means=[0.9, mean]).named(f"gap {0.9 - mean:.1f}") for mean in (0.2, 0.5)]
+        >>> log = simulate(coins, [agent("ucb1"), agent("uniform")], horizon=200, replications=10)
+        >>> log.table().to_pandas()["gap 0.7", "best"].to_dict()
+        {'ucb1': True, 'uniform': False}
+    """
+    column = log.column(column)
+    summary = {row["cell"]: row for row in summary_rows(log, at, level, column=column)}
+    if not any(row["replications"] for row in summary.values()):
+        raise NotLogged(log.why_empty())
+    best = _best_cells(log, {cell: row[column] for cell, row in summary.items()}, column, at, 1 - level)
+    heads: list[Any]
+    if against is None:
+        heads, rows, settings = _by_environment(log.cells)
+    else:
+        heads, rows, settings = _by_parameter(log.cells, against)
+
+    def result(facts: CellInfo | None) -> Result:
+        if facts is None:
+            return Result()
+        row = summary[facts.cell]
+        return Result(row[column], (row["high"] - row["low"]) / 2, facts.cell in best)
+
+    results = {key: [result(row.get(head)) for head in heads] for key, row in rows.items()}
+    shown = [facts for row in rows.values() for facts in row.values()]
+    sizes = [summary[facts.cell]["replications"] for facts in shown]
+    rounds = [facts.checkpoint(at) for facts in shown]
+    caption = [
+        f"Mean {column.replace('_', ' ')} at {'T' if at is None else 't'} = {_span(rounds)}, ± the half-width of its "
+        f"{100 * level:g} % confidence interval over {_span([n for n in sizes if n])} {unit_of(shown)}s."
+    ]
+    if best:
+        paired = all(len({facts.noise for facts in own}) == 1 for own in by_environment(shown).values())
+        caption.append(
+            f"Bold: the best on each environment, and those not separated from it ({'paired ' * paired}t tests, Holm's "
+            f"correction, alpha = {1 - level:.3g})."
+        )
+    columns = [str(head).removesuffix(".0") if isinstance(head, float) else str(head) for head in heads]
+    heading = "environment" if against is None else label or against.rpartition(".")[2]
+    return ResultsTable(columns, results, heading, " ".join(caption + settings))
+
+
+def _by_environment(cells: Sequence[CellInfo]) -> tuple[list[str], Rows, list[str]]:
+    """A column for each environment, named by what tells it apart; and lines on what they share."""
+    environments = list(by_environment(cells))
+    heads, shared = tell_apart(environments)
+    head_of = dict(zip(environments, heads, strict=True))
+    rows: Rows = {}
+    for facts in cells:
+        rows.setdefault(("", facts.agent), {})[head_of[facts.environment]] = facts
+    return heads, rows, shared
+
+
+def _by_parameter(cells: Sequence[CellInfo], against: str) -> tuple[list[Any], Rows, list[str]]:
+    """A column for each value of a parameter; and lines on the environments."""
+    values, rows = arranged(cells, against)
+    groups = list(dict.fromkeys(group for group, _ in rows))
+    shown = {facts.environment for row in rows.values() for facts in row.values()}
+    lines = []
+    if len(groups) == 1:
+        rows = {("", agent): row for (_, agent), row in rows.items()}
+        lines.append(f"Environment: {groups[0]}.")
+    if missing := [name for name in by_environment(cells) if name not in shown]:
+        lines.append(f"Not shown, as {against} does not vary: {', '.join(missing)}.")
+    return values, rows, lines
+
+
+def _best_cells(log: Records, means: Mapping[str, float], column: str, at: int | None, alpha: float) -> set[str]:
+    """Keys of the best cell of each environment, and of those that are not separated from it."""
+    pairs = []
+    if column in LARGER_IS_BETTER | SMALLER_IS_BETTER:
+        with suppress(NotLogged):  # no environment has two agents
+            pairs = comparisons(log, at, column=column, alpha=alpha, most=0)
+    environments = by_environment(log.cells)
+    best = set()
+    for environment, own in grouped(pairs, lambda pair: pair.environment).items():
+        compared = {agent for pair in own for agent in (pair.agent, pair.other)}
+        cells = [f for f in environments[environment] if f.agent in compared and math.isfinite(means[f.cell])]
+        if not cells:
+            continue
+        leader = min(cells, key=lambda facts: cost_sign(column) * means[facts.cell]).agent
+        beaten = {pair.other for pair in own if pair.separated and leader in (pair.agent, pair.other)}
+        best |= {facts.cell for facts in cells if facts.agent not in beaten}
+    return best
+
+
+def _span(numbers: Sequence[int]) -> str:
+    """One number, or the range of several: "200", "180 to 200"."""
+    low, high = min(numbers, default=0), max(numbers, default=0)
+    return f"{low:,}" if low == high else f"{low:,} to {high:,}"
+
+
+def _decimals_of(result: Result) -> int:
+    """Decimals that show two digits of the half-width."""
+    if not math.isfinite(result.mean) or result.mean == 0:
+        return 0
+    decimals = SIGNIFICANT_DIGITS - 1 - math.floor(math.log10(abs(result.mean)))
+    if result.half_width > 0:
+        decimals = min(decimals, 1 - math.floor(math.log10(result.half_width)))
+    elif result.mean == round(result.mean):
+        decimals = 0
+    return max(0, decimals)
+
+
+def _numbers(result: Result, decimals: int) -> list[str]:
+    """The mean and the half-width as text, as far as they are known; a mean without any spread stands alone."""
+    if math.isnan(result.mean):
+        return []
+    values = [result.mean, result.half_width] if result.half_width > 0 else [result.mean]
+    return [f"{value:z,.{decimals}f}" for value in values]
+
+
+def _latex_entry(result: Result, decimals: int) -> latex.Entry:
+    numbers = _numbers(result, decimals)
+    if not numbers:
+        return latex.Entry.of("\u2013")
+    width = latex.text_width(" ± ".join(numbers).replace("-", "+")) - 0.38 * (len(numbers) - 1)  # thin spaces
+    formula = r"\,{\pm}\,".join(text.replace(",", "{,}").replace("inf", r"\infty") for text in numbers)
+    if result.best:
+        return latex.Entry.whole(f"$\\mathbf{{{formula}}}$", latex.BOLD * width)
+    return latex.Entry.whole(f"${formula}$", width)

@@ -1,0 +1,238 @@
+"""LaTeX: escaping of text, and tables with booktabs that fit the text width of the class ``article``.
+
+Widths are in em of Computer Modern, the default font; Times and Latin Modern are no wider.
+"""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import NamedTuple
+
+_SPECIAL = {
+    "\\": r"\textbackslash{}", "{": r"\{", "}": r"\}", "$": r"\$", "&": r"\&", "#": r"\#", "%": r"\%", "_": r"\_",
+    "~": r"\textasciitilde{}", "^": r"\textasciicircum{}", "<": r"\textless{}", ">": r"\textgreater{}",
+    "|": r"\textbar{}", "[": "{[}", "]": "{]}", "*": "{*}", '"': "''",
+    "\u2264": r"$\leq$", "\u2265": r"$\geq$", "\u00b1": r"$\pm$", "\u00d7": r"$\times$", "\u2013": "--",
+    "\u2014": "---", "\u2010": "-", "\u2011": "-", "\u2018": "`", "\u2019": "'", "\u201c": "``", "\u201d": "''",
+}  # fmt: skip  # a table of characters
+_GREEK_CAPITALS = ("GAMMA", "DELTA", "THETA", "LAMBDA", "XI", "PI", "SIGMA", "UPSILON", "PHI", "PSI", "OMEGA")
+_LETTERS_OF_WIDTH = {
+    0.28: "il.,:;'![]|",
+    0.36: "fj_-I ",
+    0.4: "rst()",
+    0.45: "cez",
+    0.5: '0123456789ago/*$\\^~"{}',
+    0.56: "bdhknpquvxyJS?",
+    0.84: "mw%#",
+    1.03: "MW\u2014",
+}
+_WIDTHS = {letter: width for width, letters in _LETTERS_OF_WIDTH.items() for letter in letters}
+_OTHER_WIDTH = 0.79  # of capitals and signs
+BOLD = 1.15  # width of a bold digit over that of a plain one
+TEXT_WIDTH = 31.3  # of article at 11 points, the narrowest in em, less the indent of a paragraph
+_LONGEST_WORD = 7.5  # a longer one may be broken anywhere
+_WIDE_HEAD = 7.5  # a wider head is wrapped, if its numbers are narrower
+_WIDE_NAME = 12.0  # a wider name of a row is wrapped, if the table needs the room
+_PAGE_LINES = 34  # of a table's body, on a page of article at 12 points
+NEEDS_BOOKTABS = "% needs \\usepackage{booktabs}\n"
+
+Titled = tuple[str, Sequence[Sequence[str]]]
+"""Rows of entries that are LaTeX already, with their title."""
+
+
+class _Size(NamedTuple):
+    """A font size: its commands, the room on a line, and the space around a column, both in its own em."""
+
+    commands: str
+    room: float
+    padding: float
+
+
+_SIZES = (
+    _Size("", TEXT_WIDTH, 1.2),
+    _Size(r"\small\setlength{\tabcolsep}{0.45em}", TEXT_WIDTH / 0.935, 0.9),
+    _Size(r"\footnotesize\setlength{\tabcolsep}{0.4em}", TEXT_WIDTH / 0.855, 0.8),
+)
+
+
+def latex_text(text: str) -> str:
+    """Text that LaTeX prints as it stands; Greek through mathematics, letters that its fonts lack by their number."""
+    return "".join(_SPECIAL.get(c) or _letter(c) for c in text)
+
+
+def _letter(c: str) -> str:
+    if c.isascii():
+        return c if c.isprintable() else " "
+    if "\u00c0" <= c <= "\u017e" and c.isalpha():
+        return c
+    words = unicodedata.name(c, "").replace("LAMDA", "LAMBDA").split()
+    if len(words) == 4 and words[0] == "GREEK":
+        if words[1] == "SMALL" and words[3] != "OMICRON":
+            return f"$\\{words[3].lower()}$"
+        if words[3] in _GREEK_CAPITALS:  # the others look like Latin letters
+            return f"$\\{words[3].capitalize()}$"
+    base = "".join(part for part in unicodedata.normalize("NFKD", c) if not unicodedata.combining(part))
+    base = base.replace("\u2044", "/")  # of fractions
+    if base.isascii() and base.isprintable():
+        return latex_text(base)
+    return f"U+{ord(c):04X}"
+
+
+def text_width(text: str) -> float:
+    """Width of plain text, rather too large than too small."""
+    spelt = "".join(latex_text(c) if latex_text(c).startswith("U+") else c for c in text)
+    return sum(_WIDTHS.get(c, _OTHER_WIDTH) for c in spelt)
+
+
+class Piece(NamedTuple):
+    """LaTeX within which no line ends, and its width."""
+
+    latex: str
+    width: float
+
+
+@dataclass(frozen=True)
+class Entry:
+    """An entry of a table, as the pieces between which a line may end."""
+
+    pieces: Sequence[Piece]
+
+    @classmethod
+    def of(cls, text: str, *, math: bool = False) -> Entry:
+        """The entry that shows a text; with ``math``, what stands between dollar signs is LaTeX already."""
+        pieces = []
+        for k, part in enumerate(re.split(r"(\$[^$]+\$)", text) if math else [text]):
+            if k % 2:
+                pieces.append(Piece(part, _formula_width(part)))
+                continue
+            for word in re.findall(r"[^ _=,(/]*[_=,(/]? *", part):
+                parts = [word] if text_width(word) <= _LONGEST_WORD else list(word)
+                pieces += [Piece(latex_text(each), text_width(each)) for each in parts if each]
+        return cls(pieces)
+
+    @classmethod
+    def whole(cls, latex: str, width: float) -> Entry:
+        """An entry that stays on one line, such as a number."""
+        return cls([Piece(latex, width)])
+
+    @property
+    def latex(self) -> str:
+        """The entry on one line."""
+        return "".join(piece.latex for piece in self.pieces)
+
+    @property
+    def width(self) -> float:
+        """Its width on one line."""
+        return sum(piece.width for piece in self.pieces)
+
+    @property
+    def least_width(self) -> float:
+        """The least width that it can be wrapped to."""
+        return max((piece.width for piece in self.pieces), default=0.0)
+
+    def within(self, width: float, *, head: bool = False) -> str:
+        """The entry, wrapped if it is wider; a head grows upwards and keeps to the right."""
+        if self.width <= width:
+            return self.latex
+        breakable = "".join(p.latex if p.latex.endswith(" ") else p.latex + r"\allowbreak{}" for p in self.pieces[:-1])
+        anchor, side = ("b", "raggedleft") if head else ("t", "raggedright")
+        return f"\\parbox[{anchor}]{{{width:.2f}em}}{{\\{side}\\strut {breakable}{self.pieces[-1].latex}\\strut}}"
+
+
+def _formula_width(formula: str) -> float:
+    """Width of mathematics: a command counts as one capital, and a relation has space around it."""
+    letters = re.sub(r"[${}_^ ]", "", re.sub(r"\\[a-zA-Z]+", "X", formula))
+    return 1.1 * text_width(letters) + 0.56 * len(re.findall(r"[=<>+-]", letters))
+
+
+class Group(NamedTuple):
+    """Rows of a table below a title, which may be empty. The first entry of a row is its name."""
+
+    title: Entry
+    rows: Sequence[Sequence[Entry]]
+
+
+class Layout(NamedTuple):
+    """A way to set a table: its font size, the width of each column, and the columns of each block."""
+
+    size: _Size
+    widths: list[float]
+    blocks: list[list[int]]
+
+
+def layout_of(head: Sequence[Entry], groups: Sequence[Group]) -> Layout:
+    """Choose the largest font with the fewest blocks: columns that do not fit continue in a block below."""
+    columns = list(zip(head, *(row for group in groups for row in group.rows), strict=True))
+    widths = []
+    for top, *entries in columns[1:]:
+        widths.append(max(top.least_width, min(top.width, _WIDE_HEAD), *(entry.width for entry in entries)))
+    name_width = max(entry.width for entry in columns[0])
+    narrow_names = max(min(name_width, _WIDE_NAME), *(entry.least_width for entry in columns[0]))
+    layouts = []
+    for size in _SIZES:
+        blocks = _blocks([width + size.padding for width in widths], size.room - narrow_names - size.padding)
+        taken = max(sum(widths[j - 1] + size.padding for j in block) for block in blocks)
+        names = min(name_width, max(narrow_names, size.room - taken - size.padding))
+        layouts.append(Layout(size, [names, *widths], blocks))
+    return min(layouts, key=lambda layout: (len(layout.blocks), layout.widths[0] < name_width <= 2 * _WIDE_NAME))
+
+
+def _blocks(widths: Sequence[float], room: float) -> list[list[int]]:
+    """Split columns 1, 2, ... into the fewest blocks of about equal length that each fit into the room."""
+    numbers = list(range(1, len(widths) + 1))
+    for n_blocks in numbers:
+        length = -(-len(numbers) // n_blocks)
+        blocks = [numbers[start : start + length] for start in range(0, len(numbers), length)]
+        if length == 1 or all(sum(widths[j - 1] for j in block) <= room for block in blocks):
+            return blocks
+    return [[]]
+
+
+def fitted_tabular(head: Sequence[Entry], groups: Sequence[Group]) -> str:
+    """A table that fits the text width: in a smaller font, with wrapped labels, or in several blocks."""
+    size, widths, blocks = layout_of(head, groups)
+    tabulars = []
+    for block in blocks:
+        shown = [0, *block]
+        inner = sum(widths[j] + size.padding for j in shown) - size.padding
+        room = max(inner, min(size.room - size.padding, 20.0))  # a narrow table widens for its titles
+        body = [
+            (group.title.within(room), [[row[j].within(widths[j]) for j in shown] for row in group.rows])
+            for group in groups
+        ]
+        heads = [head[j].within(widths[j], head=j > 0) for j in shown]
+        tabulars += [tabular(heads, page) for page in _pages(body)]
+    text = "\\par\\medskip\n".join(tabulars)
+    if size.commands:
+        return f"{{{size.commands}%\n{text.rstrip()}}}\n"
+    return text
+
+
+def _pages(groups: Sequence[Titled]) -> list[list[Titled]]:
+    """Split the rows of a table that is higher than a page: a page can end only between two tabulars."""
+    pages: list[list[Titled]] = [[]]
+    lines = 0
+    for title, rows in groups:
+        for start in range(0, len(rows), _PAGE_LINES):
+            part = rows[start : start + _PAGE_LINES]
+            needed = len(part) + 3 * bool(title)
+            if pages[-1] and lines + needed > _PAGE_LINES:
+                pages.append([])
+                lines = 0
+            pages[-1].append((title, part))
+            lines += needed
+    return pages
+
+
+def tabular(head: Sequence[str], groups: Sequence[Titled]) -> str:
+    """A ``tabular`` of entries that are LaTeX already: rows in groups, each below its title unless that is empty."""
+    lines = [f"\\begin{{tabular}}{{l{'r' * (len(head) - 1)}}}", "\\toprule", " & ".join(head) + r" \\"]
+    for title, rows in groups:
+        lines.append("\\midrule")
+        if title:
+            lines += [f"\\multicolumn{{{len(head)}}}{{l}}{{{title}}} \\\\", "\\midrule"]
+        lines += [" & ".join(row) + r" \\" for row in rows]
+    return "\n".join([*lines, "\\bottomrule", "\\end{tabular}"]) + "\n"
