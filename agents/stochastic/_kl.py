@@ -124,6 +124,12 @@ class Evidence:
         if self._precision is None and self._family is None:
             refresh_entropy(self.entropy, mean, action, lanes)
 
+    def bernoulli_state(self) -> tuple[FloatArray, FloatArray, FloatArray, FloatArray] | None:
+        """The arrays that `bernoulli_evidence` takes after means and pulls; None for another family of rewards."""
+        if self._precision is not None or self._family is not None:
+            return None
+        return self.entropy, self._best, self._log_best, self._log_rest
+
     def against(self, mean: FloatArray, pulls: FloatArray, out: FloatArray) -> None:
         """Write ``pulls * kl(mean, max mean)`` into ``out``, shape (K, B); 0 for an arm that was never played."""
         best_means(mean, pulls, self._best)

@@ -22,14 +22,16 @@ References:
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any
 
 import numpy as np
 
 from bandits import checks
-from bandits.numerics.kernels import kernel, lane_of, unsigned
+from bandits.numerics.kernels import argmax, kernel, lane_of, unsigned
+from bandits.numerics.philox import INTEGER_SERIES, UNIFORM_SERIES, Key, uniform_of_round
 from bandits.numerics.streams import Streams
-from bandits.protocol import FloatArray, IntArray, Problem
+from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
 from bandits.registry import register_agent
 
 from ._index import IndexPolicy, Tie
@@ -42,6 +44,16 @@ def explore(uniform: FloatArray, epsilon: float, random_arm: IntArray, action: I
     """Replace the action where the uniform lies below epsilon."""
     for b in range(action.size):
         action[b] = random_arm[b] if uniform[b] < epsilon else action[b]
+
+
+@kernel
+def _act(mean: FloatArray, key: Key, fixed: float, slope: float, best: FloatArray, t: int, action: IntArray) -> None:
+    """`EpsilonGreedy.act` for the compiled loop, with the same random numbers; ``slope`` is NaN without decay."""
+    epsilon = fixed if np.isnan(slope) else min(1.0, slope / t)
+    argmax(mean, action, best)
+    for b in range(action.size):
+        if uniform_of_round(key, b, t, UNIFORM_SERIES) < epsilon:
+            action[b] = int(uniform_of_round(key, b, t, INTEGER_SERIES) * mean.shape[0])
 
 
 @kernel
@@ -125,6 +137,12 @@ class EpsilonGreedy(IndexPolicy):
             super().learn_each(t, action, reward, lanes)
         else:
             track(self.mean, self.pulls, self._step_size, self._has_initial, action, reward, lanes)
+
+    def round_kernels(self, last: int) -> RoundKernels | None:
+        if self._step_size is not None:
+            return None
+        slope = np.nan if self._slope is None else float(self._slope)
+        return self._kernels(partial(_act, self.mean, self._stream.key, float(self._fixed), slope, self._best))
 
     def propensities(self, t: int) -> FloatArray:
         """The probabilities (K, B) with which `act` has just chosen."""

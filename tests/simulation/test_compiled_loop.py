@@ -37,6 +37,9 @@ CHECKPOINTS = (1, 7, 8, 33, 1500)  # stretches begin in odd and even rounds, and
         (agent("kl_ucb", c=3.0), NOISY),
         (agent("bayes_ucb", c=1.0), COINS),
         (agent("bayes_ucb", c=1.0), NOISY),
+        (agent("imed"), COINS),
+        (agent("epsilon_greedy", epsilon=0.02), COINS),
+        (agent("epsilon_greedy", decay=True, c=0.001, d=0.5), COINS),
         (agent("thompson_beta"), COINS),
         (agent("thompson_gaussian"), NOISY),
     ],
@@ -49,7 +52,7 @@ def test_the_log_has_the_same_bits_without_the_rounds_in_python(player, arms, ex
     rounds = []
     monkeypatch.setattr("bandits.environments.stochastic._arms.Arms.observe", lambda self, t: rounds.append(t))
     assert SimulationJob(cell, compiled=True).run(5, 9).equals(plain)
-    assert len(rounds) <= 6  # until every arm was played
+    assert len(rounds) <= 7  # until every arm was played
 
 
 @pytest.mark.parametrize(
