@@ -11,11 +11,12 @@ from collections.abc import Callable
 from typing import Any
 
 from ..errors import PlayError
-from ..io.plugins.user_code import UserCode, user_code
+from ..io.plugins.user_code import NOTHING, UserCode, user_code
 from .calls import Call
 from .gpus import slots_of
 from .jobs import Job
 from .progress import Progress, SilentProgress
+from .settings import Settings
 from .worker import Worker, WorkerEnded
 
 PATIENCE_S = 60.0  # after which a message names the slow call
@@ -37,6 +38,11 @@ class IsolatedCall:
         self._progress = progress or SilentProgress()
         self._code = user_code() if code is None else code
         self._worker: Worker | None = None
+
+    @staticmethod
+    def of(settings: Settings, progress: Progress | None = None) -> IsolatedCall:
+        """Return that of a run. For a debugger, it calls in this process."""
+        return IsolatedCall(settings.task_timeout, progress, NOTHING if settings.debug else None)
 
     def __enter__(self) -> IsolatedCall:
         return self

@@ -1,0 +1,66 @@
+"""``--pdb`` opens the debugger in the frame of the user's code that raised."""
+
+from __future__ import annotations
+
+import pdb
+import traceback
+
+import pytest
+
+MINE = """
+import numpy as np
+from bandits import register_agent
+
+@register_agent("mine")
+class Mine:
+    def __init__(self, problem, streams, *, fault: str):
+        self.size = streams.size
+        self.fault = fault
+        if fault == "constructor":
+            raise ValueError("no")
+
+    def act(self, t, context=None):
+        if t == 7 and self.fault == "library":
+            np.linalg.inv(np.zeros((2, 2)))
+        return np.full(self.size, -5 if self.fault == "action" else 0)
+
+    def update(self, t, action, feedback):
+        pass
+"""
+
+
+@pytest.fixture
+def debug(bandits, plugin, monkeypatch):
+    """Run an agent with a fault. Return the answer, and the frames in which a debugger was opened."""
+    opened = []
+    monkeypatch.setattr(pdb, "post_mortem", lambda frames: opened.append([*traceback.walk_tb(frames)][-1][0]))
+
+    def run(fault, *more):
+        sizes = ("--horizon", 20, "--replications", 2, "--out", "r")
+        agents = ("--plugin", plugin(MINE), "--agents", f"mine(fault={fault})")
+        return bandits("run", "quickstart", *agents, *sizes, "--pdb", *more), opened
+
+    return run
+
+
+def test_the_debugger_opens_in_the_users_frame_above_a_library(debug):
+    answer, (frame,) = debug("library")
+    assert (answer.code, frame.f_code.co_name, frame.f_locals["t"]) == (1, "act", 7)
+
+
+def test_a_failure_that_the_users_code_did_not_raise_opens_none(debug):
+    answer, opened = debug("action")
+    assert (answer.code, opened) == (1, [])
+    assert "step_through" in answer.err
+    assert "chose arm -5" in answer.err
+
+
+def test_a_run_without_a_fault_finishes(debug):
+    answer, opened = debug("none")
+    assert (answer.code, opened) == (0, [])
+
+
+def test_worker_processes_are_refused(debug):
+    answer, _ = debug("none", "--backend", "pool")
+    assert answer.code == 2
+    assert "--pdb plays in this process" in answer.err
