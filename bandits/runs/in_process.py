@@ -12,7 +12,7 @@ from ..errors import BadParameter
 from ..scheduler.settings import Settings
 from ..simulation.cell import left_out_lines
 from ..simulation.experiment import Experiment
-from ..simulation.job import job_of
+from ..simulation.job import jobs_of
 from ..simulation.specs import Spec
 from .progress_line import progress_line
 
@@ -95,10 +95,10 @@ def play_here(experiment: Experiment) -> Log:
         warnings.warn(line, stacklevel=3)
     tables = {}
     with progress_line() as show:
-        for i, cell in enumerate(cells):
+        for i, job in enumerate(jobs_of(cells, Settings())):
 
-            def on_progress(share: float, before: int = i, label: str = cell.label) -> None:
+            def on_progress(share: float, before: int = i, label: str = job.label) -> None:
                 show((before + share) / len(cells), label)
 
-            tables[cell.key] = job_of(cell, Settings()).rows(0, cell.replications, on_progress)
+            tables[job.key] = job.rows(0, job.replications, on_progress)
     return Log.in_memory(pa.Table.from_pylist(*experiment.describe(cells)), tables)

@@ -62,6 +62,11 @@ class Job(ABC):
         return ""
 
     @property
+    def kind(self) -> str:
+        """Jobs of one kind need the same preparation, and take about as long. By default, each is its own."""
+        return self.key
+
+    @property
     def requires(self) -> Sequence[str]:
         """Keys of the jobs that have to be done before."""
         return ()
@@ -72,7 +77,7 @@ class Job(ABC):
 
     @abstractmethod
     def prepare(self) -> None:
-        """Compile or load what `run` needs, once per process, so that timing does not count it."""
+        """Compile or load what `run` needs, once per process and `kind`, so that timing does not count it."""
 
     @abstractmethod
     def estimate(self) -> Estimate:

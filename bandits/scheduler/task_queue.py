@@ -2,8 +2,8 @@
 
 Profiling is itself a task, so it runs where simulation does: on all workers in parallel, alongside jobs that are ready,
 and outside the process that writes the log. A job that cannot be split is profiled only to decide whether more workers
-are worthwhile. A job waits for its dependencies, which are scheduled first. Results never depend on how work is split,
-where it runs, or in which order.
+are worthwhile. Short jobs are profiled once for their kind. A job waits for its dependencies, which are scheduled
+first. Results never depend on how work is split, where it runs, or in which order.
 """
 
 from __future__ import annotations
@@ -23,6 +23,7 @@ _log = logging.getLogger(__name__)
 
 TASK_SECONDS = 2.0  # how long a task should take: see benchmarks/speed/cluster_overhead.py
 MAX_ROWS = 2_000_000  # log rows per task: bounds the memory of a worker
+SHORT_SECONDS = 0.25  # no task is cut shorter, so a job that takes less needs no measurement
 NEAR = 200  # jobs that are looked at for the next task, so that thousands of others cost nothing
 MAX_ATTEMPTS = 3  # a task that ends its worker so often is to blame
 PATIENCE_S, PATIENCE = 3600.0, 100.0  # a task may take an hour, or so many times what was predicted
@@ -79,6 +80,7 @@ class TaskQueue:
         self._alone: list[Task] = []  # to be tried a last time, with the machine's memory to itself
         self._measuring_s: list[float] = []
         self._whole_s: list[float] = []  # of tasks that were played without being measured
+        self._short_s: dict[str, float] = {}  # of the latest job of each kind, while that is short
         self.running: dict[object, tuple[Task, float]] = {}
         self.waiting: list[str] = []
         self.stalled = Event()
@@ -107,14 +109,17 @@ class TaskQueue:
     def seconds(self) -> float:
         """Predicted core seconds of what was not handed out yet.
 
-        A job that was not measured will take what the others took on average, to measure (which compiles) and to play.
-        So will those beyond the first `NEAR`.
+        A job that was not measured will take as long as the latest of its kind, if that was short. Else it will take
+        what the others took on average, to measure (which compiles) and to play. Those beyond the first `NEAR` are
+        taken to be like these.
         """
         near = self._near()
         known = [backlog.seconds for backlog in near if backlog.estimate is not None]
+        usual = _mean(self._measuring_s) + _mean(known + self._whole_s)
+        kinds = [backlog.job.kind for backlog in near if backlog.estimate is None and backlog.ranges]
+        unknown = [self._short_s.get(kind, usual) for kind in kinds]
         far = len(self._backlogs) - len(near)
-        unknown = far + sum(backlog.estimate is None and bool(backlog.ranges) for backlog in near)
-        return sum(known) + unknown * (_mean(self._measuring_s) + _mean(known + self._whole_s))
+        return sum(known) + sum(unknown) + far * _mean(unknown or [usual])
 
     def next(self, workers: int, after: Task | None = None, accepts: JobFilter = lambda job: True) -> Task | None:
         """Hand out the next task; None if there is none until others are done.
@@ -158,7 +163,7 @@ class TaskQueue:
         ]
 
     def _choose_of(self, free: list[_Backlog], workers: int, after: Task | None) -> Task | None:
-        """Make a task of one of these jobs: a measurement, an unsplittable job, or a piece of a measured one.
+        """Make a task of one of these jobs: a measurement, an unsplittable job, a piece of one, or a short one.
 
         Args:
             free: Jobs that have work to hand out.
@@ -166,11 +171,13 @@ class TaskQueue:
             after: The last task of the worker that asks.
         """
         new = [backlog for backlog in free if backlog.estimate is None and not backlog.running]
+        short = next((backlog for backlog in new if backlog.job.kind in self._short_s), None)
+        new = [backlog for backlog in new if backlog.job.kind not in self._short_s]
         whole = [backlog for backlog in new if backlog.job.one_batch and workers > 1]
         unknown = [backlog for backlog in new if not (backlog.job.one_batch and workers > 1)]
         ready = [backlog for backlog in free if backlog.estimate is not None]
         measuring = sum(task.measure for task, _ in self.running.values())
-        if unknown and (not (ready or whole) or measuring < max(1, workers - 1)):  # one worker plays meanwhile
+        if unknown and (not (ready or whole or short) or measuring < max(1, workers - 1)):  # one worker plays meanwhile
             unknown[0].running += 1
             return Task(unknown[0].job, *unknown[0].ranges[0], measure=True, limit=self._limit(0.0))
         if whole:  # prefer the family whose models this worker has loaded, then one that no other worker is loading
@@ -182,6 +189,9 @@ class TaskQueue:
         if ready:
             # a job that may yet end or hang its workers gets one of them, as long as there is other work
             return self._cut_off(min(ready, key=lambda backlog: backlog.running > 0 and not backlog.proven), workers)
+        if short is not None:
+            short.running += 1
+            return Task(short.job, *short.ranges.pop(0), limit=self._limit(SHORT_SECONDS))
         return None
 
     def _cut_off(self, backlog: _Backlog, workers: int) -> Task:
@@ -220,6 +230,8 @@ class TaskQueue:
             backlog.estimate = result.estimate
             _log.debug("%s: estimated %.3g s for each replication", task.job.label, result.estimate.seconds)
             self._measuring_s.append(time.monotonic() - since)
+            if result.estimate.measured:
+                self._note_pace(task.job, result.estimate.seconds)
             return None
         if result.data is None:
             self._give_up(task.job.key)
@@ -240,6 +252,7 @@ class TaskQueue:
     def _learn(self, backlog: _Backlog, result: Result) -> None:
         """Update a job's estimate from a finished task, and remove the job if that was its last."""
         backlog.proven = True
+        self._note_pace(backlog.job, result.seconds / result.task.count)
         if backlog.estimate is None:
             self._whole_s.append(result.seconds)
         elif result.task.count >= backlog.estimate.least:  # a smaller task is mostly overhead
@@ -247,6 +260,13 @@ class TaskQueue:
             backlog.estimate = replace(backlog.estimate, seconds=seconds, measured=True)
         if not backlog.ranges and not backlog.running:
             self._forget(backlog.job.key)
+
+    def _note_pace(self, job: Job, seconds: float) -> None:
+        """Note whether jobs of this kind are short, from the seconds of one replication."""
+        if (whole := seconds * job.replications) < SHORT_SECONDS:
+            self._short_s[job.kind] = whole
+        else:
+            self._short_s.pop(job.kind, None)
 
     def _give_up(self, key: str) -> None:
         """Remove a failed job, and all jobs that depend on it."""
@@ -279,7 +299,7 @@ def task_seconds(left: float, workers: int) -> float:
     """Return the target duration of a task, where ``left`` core seconds of work remain."""
     if workers <= 1:
         return TASK_SECONDS
-    return min(TASK_SECONDS, max(0.25, left / (4 * workers)))  # shorter at the end, so that no worker idles for long
+    return min(TASK_SECONDS, max(SHORT_SECONDS, left / (4 * workers)))  # shorter at the end: no worker idles for long
 
 
 def cut(job: Job, first: int, count: int, estimate: Estimate, target: float) -> Iterator[Task]:

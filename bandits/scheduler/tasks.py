@@ -15,7 +15,7 @@ from ..io.store.parts import encode, identity
 from .gpu_state import cuda_is_broken, garbage_freed, memory_remedy
 from .jobs import Estimate, Job, Output
 
-_prepared: set[str] = set()  # keys of the jobs that this process has prepared
+_prepared: set[str] = set()  # kinds of jobs that this process has prepared
 
 
 @dataclass(frozen=True)
@@ -61,10 +61,10 @@ class Task:
             code.load()
         except BanditsError as error:
             return self._failed(f"{self.what}: {error}")
-        if self.job.key not in _prepared:
+        if self.job.kind not in _prepared:
             with suppress(Exception, SystemExit):  # what is broken here breaks in `run` too, which says where
                 self.job.prepare()
-                _prepared.add(self.job.key)
+                _prepared.add(self.job.kind)
         try:
             return self.execute_unguarded()
         except BanditsError as error:

@@ -6,6 +6,7 @@ import dataclasses
 import json
 import math
 from collections.abc import Sequence
+from functools import cached_property
 from typing import Any
 
 import numpy as np
@@ -30,26 +31,54 @@ def describe(cells: Sequence[Cell]) -> tuple[list[dict[str, Any]], pa.Schema]:
     """Rows of cells.parquet and its schema; the bound is taken from a built environment."""
     environments = _labels([cell.environment for cell in cells])
     agents = _labels([cell.agent for cell in cells])
-    return [_row(*labelled) for labelled in zip(cells, environments, agents, strict=True)], _CELLS
+    rows = []
+    instance = None
+    for cell, environment_label, agent_label in zip(cells, environments, agents, strict=True):
+        if instance is None or not instance.is_played_by(cell):  # a plan has the cells of an environment in a row
+            instance = _Instance(cell, environment_label)
+        rows.append(_row(cell, instance, agent_label))
+    return rows, _CELLS
 
 
-def _row(cell: Cell, environment_label: str, agent_label: str) -> dict[str, Any]:
-    environment = cell.build_environment(Streams(cell.seed, 2))
+class _Instance:
+    """An environment, built once for all its cells: its lower bound may need a linear program."""
+
+    def __init__(self, cell: Cell, label: str) -> None:
+        self._cell = cell
+        self.label = label
+        self.environment = cell.build_environment(Streams(cell.seed, 2))
+        self.parameters = json.dumps(cell.environment.declared)
+        arrivals = cell.environment.arrivals
+        self.share_seen = 1.0 if arrivals is None else arrivals.share_seen
+
+    def is_played_by(self, cell: Cell) -> bool:
+        """Whether a cell builds the same environment."""
+        first = self._cell
+        return cell.environment is first.environment and (cell.seed, cell.horizon) == (first.seed, first.horizon)
+
+    @cached_property
+    def bound_columns(self) -> dict[str, Any]:
+        """The columns that describe its lower bounds."""
+        return _bound_columns(_bounds(self.environment, self.label, self.share_seen), self.environment)
+
+
+def _row(cell: Cell, instance: _Instance, agent_label: str) -> dict[str, Any]:
+    environment = instance.environment
     traits = Traits.of(environment)
     n_learners = environment.problem.n_learners
     if cell.block > 1 and (reason := _needs_each_replication(cell, traits)):
         raise BadParameter(f"{cell.label} cannot be summarised: {reason}. Use --log full, not --log summary")
     if "trace" in cell.extras and environment.problem.box is not None:
         raise BadParameter(f"{cell.label} has no trace: its actions are points, not arms. Leave out --trace")
-    share = 1.0 if cell.environment.arrivals is None else cell.environment.arrivals.share_seen
     row: dict[str, Any] = dict.fromkeys(_CELLS.names)  # a column that does not apply stays null
-    row |= _bound_columns(_bounds(cell, environment, environment_label, share), environment)
+    if not cell.agent.gives_answers:  # an agent that stops loses nothing more
+        row |= instance.bound_columns
     row |= {
         "cell": cell.key,
-        "environment": environment_label,
+        "environment": instance.label,
         "agent": agent_label,
         "environment_name": cell.environment.name,
-        "environment_parameters": json.dumps(cell.environment.declared),
+        "environment_parameters": instance.parameters,
         "agent_name": cell.agent.name,
         "agent_parameters": json.dumps(cell.agent.declared),
         "n_arms": environment.problem.n_arms,
@@ -58,7 +87,7 @@ def _row(cell: Cell, environment_label: str, agent_label: str) -> dict[str, Any]
         "seed": str(cell.seed),  # as text: it may exceed int64
         "upper_bound": _upper_bound(cell, environment),
         "checkpoints": list(cell.checkpoints),
-        "fewest_samples": _fewest_samples(cell, environment, share),
+        "fewest_samples": _fewest_samples(cell, environment, instance.share_seen),
         "regret_unknown": traits.regret_unknown or None,
         "note": traits.note,
         "metric": traits.leading_metric,
@@ -89,12 +118,11 @@ def _bound_columns(bounds: Sequence[Bound], environment: Any) -> dict[str, Any]:
     return columns
 
 
-def _bounds(cell: Cell, environment: Any, label: str, share: float | None) -> list[Bound]:
-    """Return the lower bounds of a cell, the main one first.
+def _bounds(environment: Any, label: str, share: float | None) -> list[Bound]:
+    """Return the lower bounds of an environment, the main one first.
 
     Args:
-        cell: The cell.
-        environment: Its environment, as built for a batch.
+        environment: The environment, as built for a batch.
         label: The environment's label, for messages.
         share: Share of the rewards that ever reach the agent; None if that depends on the reward.
     """
@@ -112,8 +140,7 @@ def _bounds(cell: Cell, environment: Any, label: str, share: float | None) -> li
             f"environment {label}: the bound's allocation has shape {np.shape(bound.allocation)}, "
             f"expected ({n_arms},): plays per ln t of each arm"
         )
-    # none where every replication has an instance of its own, nor for an agent that stops and loses nothing more
-    if bound is None or share is None or bound.constants.ndim > 1 or cell.agent.gives_answers:
+    if bound is None or share is None or bound.constants.ndim > 1:  # the last: each replication has its own instance
         return []
     more = environment.more_bounds() if supports(environment, SupportsMoreBounds) else []
     return [_with_missing_rewards(each, share) for each in (bound, *more)]
@@ -123,6 +150,7 @@ def _upper_bound(cell: Cell, environment: Any) -> float | None:
     """The constant of the agent's guarantee, where the environment evaluates one."""
     if not supports(environment, SupportsUpperBoundOf):
         return None
+    environment = cell.build_environment(Streams(cell.seed, 2))  # of its own: it may watch the agent
     try:
         agent = cell.build_agent(environment, Streams(cell.seed, 2))
     except Exception:  # the cell fails when it is played, with the cause; the others go on
@@ -179,9 +207,11 @@ def _written_bound(bound: Bound) -> dict[str, Any]:
 
 def _labels(specs: Sequence[Spec]) -> list[str]:
     """Return a label for each spec: the short ones, or all in full if two short ones would be equal."""
-    distinct = {(spec.name, json.dumps(spec.declared)): spec for spec in specs}
+    objects = {id(spec): spec for spec in specs}  # many cells share each
+    distinct = {(spec.name, json.dumps(spec.declared)): spec for spec in objects.values()}
     short = len({spec.label for spec in distinct.values()}) == len(distinct)
-    return [spec.label if short else spec.full_label for spec in specs]
+    labels = {key: spec.label if short else spec.full_label for key, spec in objects.items()}
+    return [labels[id(spec)] for spec in specs]
 
 
 _CELLS = pa.schema(

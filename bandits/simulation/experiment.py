@@ -23,7 +23,7 @@ from ..errors import BadParameter, BanditsError, UnsupportedProblem, UsageError,
 from ..interfaces import SupportsRemarks, supports
 from ..registry import lookup
 from .blocks import block_of
-from .cell import Cell, LeftOut
+from .cell import Cell, LeftOut, kind_of_problem
 from .declarations import ignored_abilities, ignored_traits
 from .sizes import MAX_HORIZON, MAX_REPLICATIONS, common, declared, log_spaced, read_checkpoints, whole
 from .specs import Spec, alike, only_known, written
@@ -253,8 +253,9 @@ class Experiment:
             if not env_spec.built_in:
                 for line in ignored_traits(env):
                     warnings.warn(f"{env_spec.label}: {line}", stacklevel=2)
+            kind = kind_of_problem(env_spec, env.problem)
             for agent_spec in (spec for spec in self.agents if in_step(self.tied, env_spec, spec)):
-                cell = Cell(env_spec, agent_spec, *shared)
+                cell = Cell(env_spec, agent_spec, *shared, problem_kind=kind)
                 try:
                     if agent_spec.full_label not in unbuilt:
                         player = cell.build_agent(env, Streams(self.seed, 2))
@@ -320,9 +321,9 @@ class Experiment:
             settings: The scheduler's settings; only neural agents need them.
             batch: Replications that play at once; None chooses by the size of the cache.
         """
-        from .job import job_of
+        from .job import jobs_of
 
-        return [job_of(cell, settings, batch) for cell in cells]
+        return [*jobs_of(cells, settings, batch)]
 
     def moved(self, **places: str) -> Experiment:
         """Raise an error: agents and environments use no pre-trained model, images or text."""

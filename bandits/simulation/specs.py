@@ -23,6 +23,7 @@ import json
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import cache
 from typing import Any, Literal
 
 from ..errors import BadParameter, BanditsError, UsageError, did_you_mean, location_of, with_location
@@ -158,7 +159,8 @@ class Spec:
     def arrivals(self) -> Arrivals | None:
         """The delays of an environment's feedback; None if it is immediate."""
         own = keywords(self._entry.target)
-        return Arrivals.of({name: value for name, value in self.parameters.items() if name not in own})
+        others = {name: value for name, value in self.parameters.items() if name not in own}
+        return Arrivals.of(others) if others else None
 
     @property
     def built_in(self) -> bool:
@@ -491,7 +493,12 @@ def _resolve(spec: Spec) -> dict[str, Any]:
 
 def _agent_keywords(target: Any) -> list[str]:
     """Return the names of the parameters that take agents."""
-    return [name for name, hint in known_hints(target).items() if Spec in options(hint)]
+    return _hinted_agents(target) if known_hints(target) else []
+
+
+@cache
+def _hinted_agents(target: Any) -> list[str]:
+    return [name for name, hint in type_hints(target).items() if Spec in options(hint)]
 
 
 def _as_agent(outer: Spec, parameter: str, value: Any) -> Spec | None:

@@ -41,6 +41,8 @@ def build_batched(spec: Spec, streams: Streams) -> Any:
 
 def check_environment(spec: Spec, environment: Any) -> None:
     """Raise `BadParameter` unless an environment has a problem, and methods for all replications at once."""
+    if spec.built_in:  # the contract tests have checked it
+        return
     if not isinstance(getattr(environment, "problem", None), Problem):
         raise BadParameter(f"environment {spec.label} has no attribute 'problem' of type Problem. {REMEDY}")
     for name, arguments in (("step", ("t", "action")), ("observe", ("t",))):

@@ -40,6 +40,8 @@ def plain(value: Any) -> Any:
 def _plain(value: Any, depth: int) -> Any:
     if depth > MAX_DEPTH:
         raise BadParameter(_TOO_DEEP)
+    if type(value) in _SCALARS:
+        return value
     if type(value) is list and depth < MAX_DEPTH:  # short cuts for long lists
         if depth + 1 < MAX_DEPTH and _is_edge_list(value):
             return list(map(list, value))

@@ -21,6 +21,12 @@ class Named:
     family: str = ""
     requires: tuple[str, ...] = ()
     label: str = "a job"
+    replications: int = 100
+    like: str = ""
+
+    @property
+    def kind(self):
+        return self.like or self.key
 
 
 A, B, C = Named("a"), Named("b"), Named("c")
@@ -198,3 +204,34 @@ def test_what_requires_a_job_that_failed_is_given_up():
     todo.settle(Result(todo.next(2), None, cause="broken"))
     assert todo.waiting == ["net", "trial"]
     assert todo.next(2).job == A
+
+
+def tasks_until_done(todo: TaskQueue, seconds: dict[str, float]) -> list[tuple[str, bool]]:
+    """Play a queue on one worker, each job in the given time, and return its tasks as (job, whether it measured)."""
+    tasks = []
+    while (task := todo.next(1)) is not None:
+        tasks.append((task.job.key, task.measure))
+        if task.measure:
+            measured(todo, task, seconds=seconds[task.job.key] / 100)
+        else:
+            todo.settle(Result(task, b"rows", seconds=seconds[task.job.key] * task.count / 100))
+    return tasks
+
+
+def test_short_jobs_are_measured_once_for_their_kind():
+    jobs = [Named("a", like="x"), Named("b", like="x"), Named("c", like="y"), Named("d", like="x")]
+    tasks = tasks_until_done(queue(*jobs), dict.fromkeys("abcd", 0.01))
+    assert [key for key, measures in tasks if measures] == ["a", "c"]
+    assert sorted(key for key, measures in tasks if not measures) == ["a", "b", "c", "d"]
+
+
+def test_after_a_long_job_its_kind_is_measured_again():
+    jobs = [Named(key, like="x") for key in "abc"]
+    tasks = tasks_until_done(queue(*jobs), {"a": 0.01, "b": 1.0, "c": 1.0})
+    assert tasks == [("a", True), ("a", False), ("b", False), ("c", True), ("c", False)]
+
+
+def test_the_prediction_for_short_jobs_counts_no_measurements():
+    todo = queue(*(Named(str(i), like="x") for i in range(1000)))
+    measured(todo, todo.next(1), seconds=1e-4)
+    assert todo.seconds == pytest.approx(10.0)

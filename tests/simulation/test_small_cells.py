@@ -1,0 +1,66 @@
+"""In a sweep of small cells, an agent is checked, timed and compiled for a kind of problem, not for each cell."""
+
+from __future__ import annotations
+
+import numpy as np
+import pytest
+
+from bandits import Experiment, agent, environment, simulate
+from bandits.errors import PlayError
+from bandits.scheduler.settings import Settings
+from bandits.simulation import job
+
+
+def coins(n, n_arms=3):
+    return [environment("bernoulli", means=np.linspace(0.1, 0.5 + i / 100, n_arms)) for i in range(n)]
+
+
+def jobs_of(environments, agents, horizon=1000):
+    study = Experiment(name="sweep", environments=environments, agents=agents, horizon=horizon, replications=20)
+    return study.jobs(study.cells(), Settings())
+
+
+class Turns:
+    def __init__(self, problem, streams, *, leak_from: int = 100):
+        self.n_arms = problem.n_arms
+        self.size = streams.size
+        self.leaks = problem.n_arms >= leak_from
+
+    def act(self, t, context=None):
+        return np.random.randint(self.n_arms, size=self.size) if self.leaks else np.full(self.size, t % self.n_arms)
+
+    def update(self, t, action, feedback):
+        pass
+
+
+def test_an_agent_is_probed_on_three_instances_of_each_kind_of_problem(monkeypatch):
+    probed = []
+    monkeypatch.setattr(job, "probe", lambda play, replications, n_arms, *others: probed.append(n_arms))
+    simulate([*coins(6), *coins(2, n_arms=4)], Turns, horizon=11, replications=2)
+    assert probed == [3, 3, 3, 4, 4]
+
+
+def test_a_slip_that_shows_only_on_a_later_kind_of_problem_is_found():
+    with pytest.raises(PlayError, match="played twice, the agent chooses differently"):
+        simulate([*coins(4), *coins(1, n_arms=4)], agent(Turns, leak_from=4), horizon=12, replications=2)
+
+
+def test_cells_are_of_one_kind_if_they_differ_in_the_instance_or_in_a_real_parameter():
+    assert len({one.kind for one in jobs_of(coins(3), ["ucb1(c=1)", "ucb1(c=2)"])}) == 1
+
+
+def test_sizes_delays_and_other_parameters_make_another_kind():
+    environments = [*coins(1), *coins(1, n_arms=4), coins(1)[0].late(delay=2)]
+    assert len({one.kind for one in jobs_of(environments, ["ucb1", "ucb1(tie=random)"])}) == 6
+
+
+def test_whether_to_compile_depends_on_all_cells_that_would_share_the_loop():
+    assert not jobs_of(coins(1), "ucb1")[0]._compiled
+    assert all(one._compiled for one in jobs_of(coins(20), "ucb1"))
+
+
+def test_each_cell_has_the_bound_of_its_own_instance():
+    together = simulate(coins(2), ["ucb1", "uniform"], horizon=10, replications=2).summary()["bound"].tolist()
+    alone = [simulate(one, "ucb1", horizon=10, replications=2).summary()["bound"].item() for one in coins(2)]
+    assert sorted(together) == sorted(2 * alone)
+    assert alone[0] != alone[1]
