@@ -48,6 +48,7 @@ __all__ = [
     "SupportsRejection",
     "SupportsRemarks",
     "SupportsResolve",
+    "SupportsRewardEstimates",
     "SupportsRoundKernel",
     "SupportsRoundKernels",
     "SupportsSampleComplexity",
@@ -165,6 +166,17 @@ class SupportsEstimate(Protocol):
     @abstractmethod
     def estimate(self) -> FloatArray:
         """The predicted mean of each arm, (K, B)."""
+
+
+class SupportsRewardEstimates(Protocol):
+    """Inspection: an agent that estimates each arm's reward, for ``Policy.estimates``."""
+
+    @abstractmethod
+    def estimate_rewards(self, context: Any) -> FloatArray:
+        """The mean reward of each arm in a context of ``act``, in the units of the rewards, (K, B); NaN if unknown.
+
+        It must not change what the agent does later.
+        """
 
 
 class SupportsActiveArms(Protocol):

@@ -38,6 +38,13 @@ class ExponentialFamily(NamedTuple):
         """The sufficient statistic of rewards (n,)."""
         return _log_ratios(reward, self.minimum, np.empty(reward.size)) if self.minimum else reward
 
+    def mean_reward(self, statistic: FloatArray) -> FloatArray:
+        """The mean reward of the member whose statistic has this mean; that of a Pareto law can be infinite."""
+        if not self.minimum:
+            return statistic
+        with np.errstate(divide="ignore"):
+            return self.minimum / np.maximum(1.0 - statistic, 0.0)
+
 
 def family_of(problem: Problem) -> ExponentialFamily | None:
     """The family that the problem names, if any.

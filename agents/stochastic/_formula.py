@@ -179,6 +179,11 @@ class FormulaPolicy(IndexPolicy):
             partial(self._loops[2], self._record, self.reward_sum, *self._rescaling),
         )
 
+    def estimate_rewards(self, context: Any = None) -> FloatArray:
+        """Return the empirical means in the units of the rewards, (K, B)."""
+        shift, factor = self._rescaling
+        return super().estimate_rewards() / factor + shift
+
 
 def _agent(formula: Formula, unplayed: bool, unit_interval: bool) -> type[FormulaPolicy]:
     """The class of an agent that plays by the formula, with its parameters as keyword arguments."""

@@ -21,6 +21,7 @@ from bandits.numerics.streams import Streams
 from bandits.problem import GrowingArms
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem, RoundKernels
 
+from .._estimates import where_observed
 from .._policy import ScorePolicy, Tie
 from ._rewards import need_unit_interval
 
@@ -152,6 +153,10 @@ class IndexPolicy(ScorePolicy):
     def _largest(self, write: partial[None]) -> partial[None]:
         """``choose(t, action)`` of a kernel ``write(t, out)`` that writes every index."""
         return partial(_largest_of(write.func), write.args, self._index, self._best)
+
+    def estimate_rewards(self, context: Any = None) -> FloatArray:
+        """Return the empirical means, (K, B)."""
+        return where_observed(self.mean, self.pulls)
 
 
 class CountingPolicy(IndexPolicy):

@@ -119,6 +119,10 @@ class Evidence:
         """The sufficient statistic of rewards (n,), which the empirical means average."""
         return reward if self._family is None else self._family.statistic(reward)
 
+    def mean_reward(self, statistic: FloatArray) -> FloatArray:
+        """The mean reward that goes with a mean of the statistic."""
+        return statistic if self._family is None else self._family.mean_reward(statistic)
+
     def refresh(self, mean: FloatArray, action: IntArray, lanes: IntArray | None = None) -> None:
         """Absorb the new mean of the arm that was played."""
         if self._precision is None and self._family is None:

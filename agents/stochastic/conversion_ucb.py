@@ -32,6 +32,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._estimates import average
 from .._policy import ScorePolicy
 from ._rewards import reward_interval
 
@@ -121,3 +122,7 @@ class ConversionUCB(ScorePolicy):
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         """Count conversions; that a play has none says nothing new."""
         self.won[action, np.arange(action.size)] += feedback.reward
+
+    def estimate_rewards(self, context: Any = None) -> FloatArray:
+        """Return the conversion rates, corrected for the conversions that are still to come, (K, B)."""
+        return average(self.won, self.plays - self.hidden - self.closed)

@@ -29,6 +29,7 @@ References:
 from __future__ import annotations
 
 import math
+from typing import Any
 
 import numpy as np
 
@@ -39,6 +40,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._estimates import average
 from .._requirements import known_horizon
 from ._index import IndexPolicy, Tie
 from ._rewards import twice_sub_gaussian
@@ -130,6 +132,10 @@ class DUCB(IndexPolicy):
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
         learn(self.total, self.pulls, self.rounds, self.latest, self.gamma, t, action, reward, lanes)
+
+    def estimate_rewards(self, context: Any = None) -> FloatArray:
+        """Return the discounted means, (K, B)."""
+        return average(self.total, self.pulls)
 
 
 def discount_factor(problem: Problem, changes: int, gamma: float | None) -> float:

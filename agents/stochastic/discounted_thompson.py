@@ -83,3 +83,7 @@ class DiscountedThompson(ScorePolicy):
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
         learn(self.reward_sum, self.pulls, self.rounds, self.latest, self.gamma, t, action, reward, lanes)
+
+    def estimate_rewards(self, context: Any = None) -> FloatArray:
+        """Return the posterior means, (K, B)."""
+        return (self.a + self.reward_sum) / (self.a + self.b + self.pulls)

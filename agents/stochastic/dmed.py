@@ -30,6 +30,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._estimates import where_observed
 from ._index import update_means
 from ._kl import Evidence
 
@@ -100,3 +101,7 @@ class DMED:
         strike(self.waiting, self.log_pulls, self.pulls, self._plus, action)
         self.evidence.against(self.mean, self.pulls, self._against)
         extend(self.waiting, self.following, self._against, self.log_pulls, log(t))
+
+    def estimate_rewards(self, context: Any = None) -> FloatArray:
+        """Return the maximum likelihood estimates of the mean rewards, (K, B)."""
+        return self.evidence.mean_reward(where_observed(self.mean, self.pulls))

@@ -203,6 +203,10 @@ class SmoothPolicy(ScorePolicy):
         best: IntArray = self.mean.argmax(axis=0)
         return best
 
+    def estimate_rewards(self, context: Any = None) -> FloatArray:
+        """Return the posterior means, (K, B)."""
+        return self.mean + (0.0 if self.noise is None else self.noise.first)
+
 
 def positions_of(positions: Sequence[float] | Sequence[Sequence[float]] | None, problem: Problem) -> FloatArray:
     """One row per arm, (K, n), each number as a share of the way from the lowest to the highest."""

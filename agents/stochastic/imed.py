@@ -19,6 +19,7 @@ References:
 from __future__ import annotations
 
 from functools import partial
+
 from typing import Any
 
 import numpy as np
@@ -96,3 +97,7 @@ class IMED(IndexPolicy):
         record = (self.mean, self.pulls, self.log_pulls)
         choose = self._largest(partial(_write, *record, state))
         return self._kernels(choose, partial(_learn, *record, self.reward_sum, self.evidence.entropy))
+
+    def estimate_rewards(self, context: Any = None) -> FloatArray:
+        """Return the maximum likelihood estimates of the mean rewards, (K, B)."""
+        return self.evidence.mean_reward(super().estimate_rewards())

@@ -282,6 +282,11 @@ class KLUCB(IndexPolicy):
     def refresh_offset(self, action: IntArray, lanes: IntArray | None) -> None:
         """Recompute the offset of the arm that was played."""
 
+    def estimate_rewards(self, context: Any = None) -> FloatArray:
+        """Return the maximum likelihood estimates of the mean rewards, (K, B)."""
+        means = super().estimate_rewards()
+        return means if self._family is None else self._family.mean_reward(means)
+
 
 @kernel
 def minus_log_pulls(offset: FloatArray, pulls: FloatArray, action: IntArray, lanes: IntArray | None) -> None:

@@ -154,3 +154,7 @@ class ThompsonBeta:
         size = self._stream.size
         learn = partial(draw_and_absorb, self._stream.key, *posteriors, np.empty(size))
         return RoundKernels(self._race.as_kernel(*posteriors), learn, np.empty(size, dtype=np.int64))
+
+    def estimate_rewards(self, context: Any = None) -> FloatArray:
+        """Return the posterior means, (K, B)."""
+        return self.mean.copy()

@@ -28,6 +28,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem, RoundKernels
 from bandits.registry import register_agent
 
+from .._estimates import where_observed
 from ._rewards import noise_scale
 
 __all__ = ["ThompsonGaussian"]
@@ -126,3 +127,7 @@ class ThompsonGaussian:
             partial(absorb, self.mean, self.pulls, self.width, self.scale),
             self._action,
         )
+
+    def estimate_rewards(self, context: Any = None) -> FloatArray:
+        """Return the empirical means, (K, B)."""
+        return where_observed(self.mean, self.pulls)

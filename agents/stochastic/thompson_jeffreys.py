@@ -15,6 +15,8 @@ References:
 
 from __future__ import annotations
 
+from typing import Any
+
 import numpy as np
 
 from bandits.numerics.streams import Streams
@@ -51,3 +53,7 @@ class ThompsonJeffreys(IndexPolicy):
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
         super().learn_each(t, action, self._family.statistic(reward), lanes)
+
+    def estimate_rewards(self, context: Any = None) -> FloatArray:
+        """Return the maximum likelihood estimates of the mean rewards, (K, B)."""
+        return self._family.mean_reward(super().estimate_rewards())

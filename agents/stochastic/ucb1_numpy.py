@@ -16,7 +16,7 @@ import numpy as np
 
 from bandits.numerics.kernels import log
 from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, IntArray, Problem
+from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from ._rewards import reward_scale
@@ -61,3 +61,7 @@ class UCB1NumPy:
         self.reward_sum[played] = total
         self.mean[played] = total / pulls
         self.width[played] = 1.0 / np.sqrt(pulls)
+
+    def estimate_rewards(self, context: Any = None) -> FloatArray:
+        """Return the empirical means, (K, B)."""
+        return np.where(self.pulls > 0, self.mean, np.nan)
