@@ -203,7 +203,7 @@ def test_entry_points_of_installed_packages_are_loaded(tmp_path):
 
 def test_a_task_names_its_replications_when_it_fails():
     class Broken:
-        key = label = "broken"
+        key = kind = label = "broken"
         gpus = 0.0
 
         def prepare(self):
