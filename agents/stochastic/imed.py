@@ -19,7 +19,6 @@ References:
 from __future__ import annotations
 
 from functools import partial
-
 from typing import Any
 
 import numpy as np

@@ -100,7 +100,7 @@ def step_through(
     forget_outdated_code()
     world = cell.build_environment(Streams(cell.seed, MIN_LANES, replication))
     check_environment(cell.environment, world)
-    player = cell.build_agent(world, Streams(cell.seed, MIN_LANES, replication))
+    player = cell.build_agent(world, Streams(cell.seed, MIN_LANES, replication, used=1))
     for line in ignored_log(player):
         warnings.warn(line, stacklevel=2)
     return _play_rounds(world, player, cell.horizon, replication)
