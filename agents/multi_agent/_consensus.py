@@ -56,15 +56,16 @@ class Consensus(Family, ABC):
 
     def __init__(self, problem: Problem, streams: Streams, *, r: int | None = None) -> None:
         checks.at_least("r", r, 1, "it is the size of a peer group", optional=True)
-        members = _peers(required(problem.design, "design"), r)
+        design = required(problem.design, "design")
+        members = _peers(design, r)
         network = required(problem.network, "network")
         self.mixer = network.mixer(members)
         self.n = self.mixer.size[:, None, None].astype(np.float64)
         self.sd = reward_width(problem) / 2.0
-        self.statistics = np.zeros((len(members), 2, problem.n_arms, streams.size))
+        self.statistics = np.zeros((network.n_learners, 2, problem.n_arms, streams.size))
         self.unshared = np.zeros_like(self.statistics)
         self._may_be_cut_off = self._keeps_unshared_apart and not network.reliable
-        peers = (members >= 0).sum(axis=1)
+        peers = design.group_size if members is None else (members >= 0).sum(axis=1)
         self.remarks = [
             f"the network connects learner {i} with {self.mixer.size[i] - 1} of its {peers[i] - 1} peers: learners "
             "average within their connected parts only"
@@ -107,15 +108,15 @@ class Consensus(Family, ABC):
         self.unshared = np.where(exchanged, 0.0, self.unshared)
 
 
-def _peers(design: Design, r: int | None) -> IntArray:
-    """The members of each learner's group, (N, r).
+def _peers(design: Design, r: int | None) -> IntArray | None:
+    """The members of each learner's group, (N, r); None if all learners are one group.
 
     Raises:
         UnsupportedProblem: There are several bandits, and no learner is known to share one with another.
     """
     most = int(design.group_size.max())
     if r is None and design.n_bandits == 1:
-        return np.tile(np.arange(most), (most, 1))
+        return None
     if (size := r or design.most_peers) is None:
         raise UnsupportedProblem(
             f"averages rewards, which must not be mixed across the {design.n_bandits} bandits: say how many learners "

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import numpy as np
-
 from bandits import checks
 from bandits.network import Design, Network
-from bandits.protocol import BoolArray, IntArray
+from bandits.network.edges import edges_to_peers
+from bandits.protocol import IntArray
 
-__all__ = ["contacts_of", "peer_groups"]
+__all__ = ["peer_groups"]
 
 
 def peer_groups(design: Design, network: Network, r: int) -> tuple[IntArray, list[str]]:
@@ -22,18 +21,12 @@ def peer_groups(design: Design, network: Network, r: int) -> tuple[IntArray, lis
     elif r > fewest:
         remarks.append(f"a bandit has {fewest} learners, fewer than r = {r}, so its groups are smaller")
     members = design.groups(min(r, most))
-    extra_links = contacts_of(members) & ~network.hears
-    np.fill_diagonal(extra_links, False)
-    if extra_links.any():
-        i, j = np.argwhere(extra_links)[0]
+    peers = edges_to_peers(members)
+    extra_links = peers.select(network.neighbours.look_up(peers.asker, peers.partner) == 0)
+    if extra_links.partner.size:
+        i, j = extra_links.asker[0], extra_links.partner[0]
         remarks.append(
             f"peers talk outside the graph, such as learners {i} and {j}, which are no neighbours: the results are "
             "those of the graph with these links added"
         )
     return members, remarks
-
-
-def contacts_of(members: IntArray) -> BoolArray:
-    """Whether the column's learner is in the row's group, shape (N, N)."""
-    knows: BoolArray = (members[:, :, None] == np.arange(len(members))).any(axis=1)
-    return knows

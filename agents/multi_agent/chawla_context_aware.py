@@ -27,11 +27,12 @@ from typing import Any, Literal
 import numpy as np
 
 from bandits.network import Messages
+from bandits.network.edges import edges_to_peers
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ._peers import contacts_of, peer_groups
+from ._peers import peer_groups
 from ._population import required
 from .chawla_context_unaware import ChawlaContextUnaware
 
@@ -62,7 +63,7 @@ class ChawlaContextAware(ChawlaContextUnaware):
     ) -> None:
         design = required(problem.design, "design")
         self.members, remarks = peer_groups(design, required(problem.network, "network"), r)
-        self.contacts = contacts_of(self.members)
+        self.contacts = edges_to_peers(self.members)
         self.r = self.members.shape[1]
         self._n_bandits = design.n_bandits
         self._always = recommendation == "always"

@@ -27,6 +27,7 @@ from typing import Any
 import numpy as np
 
 from bandits.network import Messages
+from bandits.network.edges import Edges, edges_to_peers
 from bandits.numerics.kernels import kernel
 from bandits.numerics.philox import Key, uniform_at
 from bandits.numerics.streams import Streams
@@ -34,7 +35,7 @@ from bandits.protocol import BoolArray, IntArray, Problem
 from bandits.registry import former_version, register_agent
 
 from ._gossip import Gossip
-from ._peers import contacts_of, peer_groups
+from ._peers import peer_groups
 from ._population import required
 
 __all__ = ["GosineContextAware"]
@@ -78,9 +79,9 @@ class GosineContextAware(Gossip):
         self._key = streams.agent.key
 
     @property
-    def contacts(self) -> BoolArray:
-        """Links between peers, which are outside the gossip graph, shape (N, N)."""
-        return contacts_of(self.members)
+    def contacts(self) -> Edges:
+        """Links between peers, which are outside the gossip graph."""
+        return edges_to_peers(self.members)
 
     def finish_phase(self, t: int) -> None:
         """Recommend, keep the winner, begin to count anew, ask a peer and a partner."""

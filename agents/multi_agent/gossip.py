@@ -33,6 +33,7 @@ from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, IntArray, Problem
 from bandits.registry import former_version, register_agent
+from bandits.simulation.agent_log import find_log
 from bandits.simulation.pairing import copies_of
 from bandits.simulation.specs import Spec
 
@@ -98,6 +99,7 @@ class GossipWrapper:
         self._sticky = sticky_sets(design, streams, n_arms, sticky, sizes)
         self.pulls = np.zeros(self._sticky.shape, dtype=np.int64)
         self.learners = copies_of(learner, problem, streams, sizes.size, active=self._sticky)
+        self.log = find_log(self.learners, problem, streams.size)
         self._phase_end = first_phase
         self._growth = growth
         self._arms = np.arange(n_arms)[:, None, None]

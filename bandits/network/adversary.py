@@ -10,7 +10,7 @@ times its pulls of the arms that it lies about. It knows the means of its own ba
     praise_worst    the five worst arms pay the most      one of these five
     forge           as hide_best, and it relays its own statistics in the name of every learner
 
-Provenance: the attacks are this project's. Malicious recommendations are the setting of [1], from memory.
+Provenance: the attacks are this project's. Malicious recommendations are the setting of [1].
 
 References:
     [1] Vial, Shakkottai and Srikant, "Robust Multi-Agent Multi-Armed Bandits", MobiHoc 2021.
@@ -38,15 +38,15 @@ class Adversary:
         stream: Network stream of the batch.
         learners: The malicious learners, shape (L,).
         attack: The kind of lie.
-        means: The means of each one's bandit, shape (L, K).
-        extremes: The least and the largest reward that they pretend to get.
+        means: The means of each one's bandit, shape (L, K, 1), or (L, K, B) if replications differ.
+        extremes: The least and the largest reward that they pretend to get, shape (2, 1) or (2, B).
 
     Attributes:
         learners, attack: As given.
     """
 
     def __init__(
-        self, stream: Stream, learners: IntArray, attack: Attack, means: FloatArray, extremes: tuple[float, float]
+        self, stream: Stream, learners: IntArray, attack: Attack, means: FloatArray, extremes: FloatArray
     ) -> None:
         self.learners = learners
         self.attack = attack
@@ -54,7 +54,7 @@ class Adversary:
         self._low, self._high = extremes
         best = means == means.max(axis=1, keepdims=True)
         rank = np.argsort(np.argsort(means, axis=1, kind="stable"), axis=1)  # 0 for the worst arm
-        self._targets: BoolArray  # arms that always seem to pay `_false_reward`, (L, K)
+        self._targets: BoolArray  # arms that always seem to pay `_false_reward`, in the shape of the means
         self._recommended: BoolArray
         if attack == "invert":
             self._targets = np.zeros_like(best)
@@ -72,24 +72,24 @@ class Adversary:
         if self.attack == "invert":
             reward[self.learners] = self._low + self._high - true
         else:
-            targeted = np.take_along_axis(self._targets, action[self.learners], axis=1)
+            targeted = np.take_along_axis(self._targets, action[self.learners, None], axis=1)[:, 0]
             reward[self.learners] = np.where(targeted, self._false_reward, true)
 
     def false_offers(self, t: int, offers: IntArray) -> IntArray:
         """Return the arms (N, B) that learners recommend, with a bad one for each malicious learner that replies."""
         # Normals, because partners and losses are drawn from the uniforms of this stream.
-        draws = self._stream.normals(t, self._recommended.size).reshape(*self._recommended.shape, -1)
-        bad_arm = np.where(self._recommended[:, :, None], draws, -np.inf).argmax(axis=1)
+        n_liars, n_arms, _ = self._recommended.shape
+        draws = self._stream.normals(t, n_liars * n_arms).reshape(n_liars, n_arms, -1)
+        bad_arm = np.where(self._recommended, draws, -np.inf).argmax(axis=1)
         offers = offers.copy()
         offers[self.learners] = np.where(offers[self.learners] < 0, -1, bad_arm)
         return offers
 
     def false_statistics(self, pulls: FloatArray, sums: FloatArray) -> tuple[FloatArray, FloatArray]:
         """Return the pulls and sums of rewards, both (N, K, B), with those of the malicious learners exaggerated."""
-        targets = self._targets[:, :, None]
         claimed = _EXAGGERATION * (pulls[self.learners] + 1.0)
         pulls = pulls.copy()
         sums = sums.copy()
-        pulls[self.learners] = np.where(targets, claimed, pulls[self.learners])
-        sums[self.learners] = np.where(targets, claimed * self._false_reward, sums[self.learners])
+        pulls[self.learners] = np.where(self._targets, claimed, pulls[self.learners])
+        sums[self.learners] = np.where(self._targets, claimed * self._false_reward, sums[self.learners])
         return pulls, sums

@@ -23,10 +23,11 @@ class Design:
     """
 
     def __init__(self, bandit: IntArray, most_peers: int | None = None) -> None:
-        self._bandit = bandit
         self.most_peers = most_peers
         self.n_bandits = int(bandit.max()) + 1
-        self.rank = np.array([int((bandit[:i] == m).sum()) for i, m in enumerate(bandit)], dtype=np.int64)
+        self._by_bandit = np.argsort(bandit, kind="stable")  # the learners, sorted by bandit and then by rank
+        self._first = np.searchsorted(bandit[self._by_bandit], bandit)  # where each one's bandit begins there
+        self.rank = np.argsort(self._by_bandit) - self._first
         self.group_size = np.bincount(bandit)[bandit].astype(np.int64)
 
     def groups(self, r: int) -> IntArray:
@@ -43,8 +44,6 @@ class Design:
                 f"needs groups of {r}, but the environment has peers={self.most_peers}. Use smaller groups, or "
                 "increase peers."
             )
-        members = np.full((self.rank.size, r), -1, dtype=np.int64)
-        for i, (m, q) in enumerate(zip(self._bandit, self.rank, strict=True)):
-            together = np.flatnonzero((self._bandit == m) & (self.rank // r == q // r))
-            members[i, : together.size] = together
-        return members
+        ranks = (self.rank // r * r)[:, None] + np.arange(r)
+        exists = ranks < self.group_size[:, None]
+        return np.where(exists, self._by_bandit[self._first[:, None] + ranks * exists], -1)

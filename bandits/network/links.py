@@ -15,26 +15,79 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from ..numerics.arrays import BoolArray, FloatArray, IntArray
+from ..numerics.arrays import BoolArray, IntArray
 from ..numerics.kernels import inline, kernel
-from ..numerics.philox import Key, choose, uniform_at
+from ..numerics.philox import Key, uniform_at
 from ..numerics.streams import Stream
+from .edges import Edges
 
 
 class Faults(NamedTuple):
     """The faults that the messages of one round meet.
 
     Attributes:
-        up_now: Whether the link between two learners is up in the round of sending, (N, N).
-        up_on_arrival: Whether it is up after the delay, (N, N).
+        part_now: The part of the network that each learner is in when a message is sent, (N,); -1 if it is away.
+        part_on_arrival: The same after the delay.
         loss: Probability that a message is lost.
         budget: Largest number of messages to a learner.
     """
 
-    up_now: BoolArray
-    up_on_arrival: BoolArray
+    part_now: IntArray
+    part_on_arrival: IntArray
     loss: float
     budget: int
+
+
+class Questions(NamedTuple):
+    """The questions of one round of gossip.
+
+    Attributes:
+        first_slot: Slots ``first_slot + i`` and ``first_slot + N + i`` of the uniforms belong to learner i.
+        partners: Whom each learner may ask, with the `running_sums` of the odds as weights.
+        asking: Whether each learner asks, (N, B).
+        offers: The arm that each learner replies with, (N, B); -1 for no reply.
+        members: Each learner's group, (N, r), to which replies are handed over; r may be 0.
+        charge_asker: Count a reply that is handed over for the learner that asked, not for its receiver.
+    """
+
+    first_slot: int
+    partners: Edges
+    asking: BoolArray
+    offers: IntArray
+    members: IntArray
+    charge_asker: bool = False
+
+
+@kernel
+def running_sums(edges: Edges) -> Edges:
+    """Replace the weights of each row by their running sum."""
+    sums = edges.weight.copy()
+    for i in range(edges.start.size - 1):
+        for e in range(edges.start[i] + 1, edges.start[i + 1]):
+            sums[e] += sums[e - 1]
+    return Edges(edges.start, edges.partner, sums)
+
+
+@inline
+def draw_partner(partners: Edges, asker: int, uniform: float) -> int:
+    """The partner at which the running sum of the odds passes the uniform's share; -1 if there is none."""
+    low, high = partners.start[asker], partners.start[asker + 1] - 1
+    if high < low:
+        return -1
+    target = uniform * partners.weight[high]
+    while low < high:
+        middle = (low + high) // 2
+        if partners.weight[middle] > target:
+            high = middle
+        else:
+            low = middle + 1
+    return int(partners.partner[low])
+
+
+@inline
+def is_up(part: IntArray, i: int, j: int) -> bool:
+    """Whether messages pass between two learners."""
+    return bool(part[i] >= 0 and part[i] == part[j])
 
 
 @inline
@@ -51,53 +104,39 @@ def receiver_of(asker: int, partner: int, arm: int, group: IntArray) -> int:
 
 
 @kernel
-def exchange(
-    key: Key,
-    t: int,
-    first_slot: int,
-    weights: FloatArray,
-    faults: Faults,
-    members: IntArray,
-    charge_asker: bool,
-    offers: IntArray,
-    asking: BoolArray,
-    messages: IntArray,
-) -> IntArray:
+def exchange(key: Key, t: int, questions: Questions, faults: Faults, messages: IntArray) -> IntArray:
     """Serve every learner that asks: draw its partner, count the reply, lose it or deliver it.
 
     Args:
         key: Of the network stream.
         t: Round.
-        first_slot: Slots ``first_slot + i`` and ``first_slot + N + i`` of the uniforms belong to learner i.
-        weights: Odds that the row's learner asks the column's, (N, N).
+        questions: Who asks whom, and the replies.
         faults: The faults of this round.
-        members: Each learner's group, (N, r), to which replies are handed over; r may be 0.
-        charge_asker: Count a reply that is handed over for the learner that asked, not for its receiver.
-        offers: The arm that each learner replies with, (N, B); -1 for no reply.
-        asking: Whether each learner asks, (N, B).
         messages: Count of messages to each learner, (N, B); it is updated.
 
     Returns:
         Sender, receiver and arm as in `Messages`, and the partner that replied, even if in vain: (4, N, B).
     """
+    offers = questions.offers
     n_learners, size = offers.shape
     replies = np.full((4, n_learners, size), -1)
     for i in range(n_learners):
         for b in range(size):
-            if not asking[i, b]:
+            if not questions.asking[i, b]:
                 continue
-            partner = choose(weights[i], uniform_at(key, b, t, first_slot + i))
-            if partner < 0 or not faults.up_now[i, partner] or offers[partner, b] < 0:
+            slot = questions.first_slot + i
+            partner = draw_partner(questions.partners, i, uniform_at(key, b, t, slot))
+            if partner < 0 or not is_up(faults.part_now, i, partner) or offers[partner, b] < 0:
                 continue
-            receiver = receiver_of(i, partner, offers[partner, b], members[i])
-            payer = i if charge_asker else receiver
-            if messages[payer, b] >= faults.budget or not faults.up_now[payer, partner]:
+            receiver = receiver_of(i, partner, offers[partner, b], questions.members[i])
+            payer = i if questions.charge_asker else receiver
+            if messages[payer, b] >= faults.budget or not is_up(faults.part_now, payer, partner):
                 continue
             messages[payer, b] += 1
             replies[3, i, b] = partner
-            if faults.loss > 0.0 and uniform_at(key, b, t, first_slot + n_learners + i) < faults.loss:
+            if faults.loss > 0.0 and uniform_at(key, b, t, slot + n_learners) < faults.loss:
                 continue
-            if faults.up_now[receiver, partner] and faults.up_on_arrival[receiver, partner]:
+            if is_up(faults.part_now, receiver, partner) and is_up(faults.part_on_arrival, receiver, partner):
                 replies[0, i, b] = partner
                 replies[1, i, b] = receiver
                 replies[2, i, b] = offers[partner, b]
@@ -131,7 +170,7 @@ def transmit(
     arrives = np.zeros((pairs.shape[0], size), dtype=np.bool_)
     for e in range(pairs.shape[0]):
         i, j = pairs[e, 0], pairs[e, 1]
-        if not faults.up_now[i, j]:
+        if not is_up(faults.part_now, i, j):
             continue
         for b in range(size):
             if sizes[e, b] < 0 or messages[i, b] >= faults.budget or (both_ways and messages[j, b] >= faults.budget):
@@ -142,7 +181,7 @@ def transmit(
                 messages[j, b] += 1
                 bits[j, b] += sizes[e, b]
             lost = faults.loss > 0.0 and uniform_at(key, b, t, (4 + i) * n_learners + j) < faults.loss
-            arrives[e, b] = faults.up_on_arrival[i, j] and not lost
+            arrives[e, b] = is_up(faults.part_on_arrival, i, j) and not lost
     return arrives
 
 
@@ -170,8 +209,10 @@ class Links:
         budget: int | None,
         away: Sequence[Sequence[int]],
         splits: Sequence[Sequence[int]],
+        cuts_in_transit: bool,
     ) -> None:
         self.delay = delay
+        self._cuts_in_transit = cuts_in_transit
         self.messages = np.zeros((n_learners, stream.size), dtype=np.int64)
         self.bits = np.zeros_like(self.messages)
         self._key = stream.key
@@ -180,22 +221,10 @@ class Links:
         self._away = [tuple(spell) for spell in away]
         self._splits = [tuple(spell) for spell in splits]
 
-    def ask(
-        self,
-        t: int,
-        slot: int,
-        weights: FloatArray,
-        members: IntArray,
-        offers: IntArray,
-        asking: BoolArray,
-        bits: int,
-        *,
-        charge_asker: bool = False,
-    ) -> IntArray:
+    def ask(self, t: int, questions: Questions, bits: int) -> IntArray:
         """Carry replies of so many ``bits`` each: see `exchange`."""
         before = self.messages.copy()
-        faults = self._faults(t)
-        replies = exchange(self._key, t, slot, weights, faults, members, charge_asker, offers, asking, self.messages)
+        replies = exchange(self._key, t, questions, self._faults(t), self.messages)
         self.bits += (self.messages - before) * bits
         return replies
 
@@ -219,17 +248,17 @@ class Links:
         return bits_of(values) // self.messages.size
 
     def _faults(self, t: int) -> Faults:
-        up_now = self._up(t)
-        up_on_arrival = self._up(t + self.delay) if self.delay else up_now
-        return Faults(up_now, up_on_arrival, self._loss, self._budget)
+        now = self._parts(t)
+        on_arrival = self._parts(t + self.delay) if self.delay and self._cuts_in_transit else now
+        return Faults(now, on_arrival, self._loss, self._budget)
 
-    def _up(self, t: int) -> BoolArray:
-        """Mark the pairs of learners between which messages pass in round t, shape (N, N)."""
-        up = np.ones((len(self.messages),) * 2, dtype=np.bool_)
-        for learner, first, last in self._away:
-            if first <= t <= last:
-                up[learner] = up[:, learner] = False
+    def _parts(self, t: int) -> IntArray:
+        """Number the parts into which splits cut the network in round t, (N,); a learner that is away has -1."""
+        part = np.zeros(len(self.messages), dtype=np.int64)
         for first, last, n in self._splits:
             if first <= t <= last:
-                up[:n, n:] = up[n:, :n] = False
-        return up
+                part[n:] += 1
+        for learner, first, last in self._away:
+            if first <= t <= last:
+                part[learner] = -1
+        return part

@@ -17,13 +17,14 @@ import numpy as np
 from ..errors import UnsupportedProblem
 from ..numerics.arrays import BoolArray, FloatArray, IntArray
 from ..numerics.kernels import kernel
+from .edges import Edges, edges_of_matrix
 from .links import Links
 
 _DIGITS = 7  # of what comes from LAPACK, whose last digits differ between machines
 
 
-def metropolis(gossip: FloatArray, together: BoolArray) -> FloatArray:
-    """Metropolis weights (N, N) of a gossip matrix, on the links between learners that are ``together`` (N, N).
+def metropolis(links: Edges, has_own_weight: BoolArray) -> Edges:
+    """Return the Metropolis weights on some links of a gossip matrix, whose diagonal is positive where marked, (N,).
 
     A learner with d neighbours, unless it has a weight of its own, keeps ``1 / (d + 1)`` and offers the rest in
     proportion to its row. A link gets the smaller of its two offers: ``1 / (1 + max(d_i, d_j))`` without edge weights.
@@ -32,31 +33,29 @@ def metropolis(gossip: FloatArray, together: BoolArray) -> FloatArray:
     Raises:
         UnsupportedProblem: A link has one direction only.
     """
-    offers = np.where(together, gossip, 0.0)
-    np.fill_diagonal(offers, 0.0)
-    for i, j in np.argwhere((offers > 0) & (offers.T == 0)):
+    asker = links.asker
+    degree = np.diff(links.start)[asker]
+    factor = degree / (degree + 1) / links.row_sums()[asker]
+    offers = links._replace(weight=np.where(has_own_weight[asker], links.weight, links.weight * factor))
+    returned = offers.look_up(links.partner, asker)
+    for i, j in zip(asker[returned == 0], links.partner[returned == 0], strict=True):
         raise UnsupportedProblem(
             f"needs an undirected network to mix, but learner {i} hears learner {j}, who does not hear it: "
             "add the reverse edge"
         )
-    for i, row in enumerate(offers):
-        if gossip[i, i] == 0 and (degree := np.count_nonzero(row)):
-            row *= degree / (degree + 1) / np.cumsum(row)[-1]  # summed in order: the same bits on any machine
-    weights: FloatArray = np.minimum(offers, offers.T)
-    np.fill_diagonal(weights, 1.0 - np.cumsum(weights, axis=1)[:, -1])
-    return weights
+    return links._replace(weight=np.minimum(offers.weight, returned))
 
 
 @kernel
 def flows(weights: FloatArray, pairs: IntArray, arrives: BoolArray, values: FloatArray) -> FloatArray:
-    """``(W - I) values`` over those of the links (E, 2) that work, (E, B); values and the result are (N, n, B)."""
+    """``(W - I) values`` over the links (E, 2) with weights (E,) that work, (E, B); values are (N, n, B)."""
     change = np.zeros_like(values)
     weight = np.empty(values.shape[2])
     flow = np.empty(values.shape[2])
     for e in range(pairs.shape[0]):
         i, j = pairs[e, 0], pairs[e, 1]
         for b in range(weight.size):
-            weight[b] = weights[i, j] if arrives[e, b] else 0.0
+            weight[b] = weights[e] if arrives[e, b] else 0.0
         for k in range(values.shape[1]):
             for b in range(weight.size):
                 flow[b] = weight[b] * (values[j, k, b] - values[i, k, b])
@@ -71,22 +70,23 @@ class Mixer:
     """Average consensus on one array of every learner. `Network.mixer` makes one.
 
     Attributes:
-        weights: The mixing matrix W, symmetric and doubly stochastic, shape (N, N).
         size: Number of learners that each is connected with, including itself, shape (N,). Values tend to their mean
             over these.
         rounds: Rounds that one step takes: 1 and the delay.
     """
 
-    def __init__(self, links: Links, weights: FloatArray) -> None:
+    def __init__(self, links: Links, weights: FloatArray | Edges) -> None:
         from scipy.sparse.csgraph import connected_components
 
-        self.weights = weights
+        edges = edges_of_matrix(weights)
+        self._edges = edges.select(edges.asker != edges.partner)
         self.rounds = links.delay + 1
-        component = connected_components(weights > 0, directed=False)[1]
-        self._connected = component[:, None] == component
-        self.size: IntArray = self._connected.sum(axis=1)
+        self._component = connected_components(self._edges.to_scipy(), directed=False)[1]
+        self.size: IntArray = np.bincount(self._component)[self._component]
         self._links = links
-        self._pairs = np.ascontiguousarray(np.argwhere(np.triu(weights, 1) > 0))
+        once = edges.select(edges.asker < edges.partner)
+        self._pairs = np.stack([once.asker, once.partner], axis=1)
+        self._pair_weights = once.weight
         self._under_way: FloatArray | None = None
         self._arrives = np.zeros((len(self._pairs), links.messages.shape[1]), dtype=np.bool_)
         self._due = self._last = 0
@@ -105,7 +105,7 @@ class Mixer:
         if self._under_way is None:
             self._arrives = self._links.carry(t, self._pairs, self._links.row_bits(values), both_ways=True)
             table = np.ascontiguousarray(values).reshape(len(values), -1, values.shape[-1])
-            self._under_way = flows(self.weights, self._pairs, self._arrives, table).reshape(values.shape)
+            self._under_way = flows(self._pair_weights, self._pairs, self._arrives, table).reshape(values.shape)
             self._due = t + self.rounds - 1
         if t < self._due:
             return values.copy()
@@ -120,6 +120,13 @@ class Mixer:
         link, lane = np.nonzero(self._arrives)
         works[self._pairs[link].T, lane] = True
         return works
+
+    @cached_property
+    def weights(self) -> FloatArray:
+        """The mixing matrix W, symmetric and doubly stochastic, shape (N, N). Mixing does not need it in this form."""
+        matrix = self._edges.to_dense()
+        np.fill_diagonal(matrix, 1.0 - self._edges.row_sums())
+        return matrix
 
     @cached_property
     def second_eigenvalue(self) -> float:
@@ -139,4 +146,5 @@ class Mixer:
     @cached_property
     def _spectrum(self) -> tuple[FloatArray, FloatArray]:
         """Eigenvalues and eigenvectors of W without its limit."""
-        return np.linalg.eigh(self.weights - self._connected / self.size)
+        connected = self._component[:, None] == self._component
+        return np.linalg.eigh(self.weights - connected / self.size)

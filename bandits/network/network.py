@@ -12,7 +12,8 @@ from numpy.typing import NDArray
 from ..numerics.arrays import BoolArray, FloatArray, IntArray
 from ..numerics.streams import Stream
 from .adversary import Adversary
-from .links import Links
+from .edges import Edges, edges_of_matrix, edges_to_peers
+from .links import Links, Questions, running_sums
 from .messages import Arrays, Messages
 from .mixing import Mixer, metropolis
 
@@ -24,8 +25,8 @@ class Network:
 
     Args:
         stream: Network stream of the batch.
-        gossip: Probability that the learner of the row asks the learner of the column, shape (N, N). Where it is
-            positive, the second is a neighbour of the first. A learner with a row of zeros hears no other.
+        gossip: Probability that the learner of the row asks the learner of the column, shape (N, N), or its
+            `Edges`. Where it is positive, the second is a neighbour of the first. A row of zeros hears no learner.
         n_arms: Number of arms K. An arm has ``ceil(log2 K)`` bits.
         delay: Rounds until a message arrives. A reply is from the round of the question. It is lost if an outage or a
             split has cut its link by then.
@@ -34,6 +35,7 @@ class Network:
         away: Periods (learner, first round, last round) in which a learner neither sends nor receives.
         splits: Periods (first round, last round, n) in which nothing passes between learners below n and the others.
         adversary: The malicious learners, if there are any.
+        cuts_in_transit: False lets a message arrive although its link is down by then.
 
     Attributes:
         messages: Number of messages to each learner so far, including lost ones, shape (N, B).
@@ -42,7 +44,7 @@ class Network:
         faults: Names of the faults in force, among "loss", "budget", "away" and "splits".
         reliable: Whether every message arrives, if late: there is none of these faults.
         silent: Whether no message ever arrives, for the loss is 1 or the budget 0.
-        hears: Whether the column's learner is a neighbour of the row's, shape (N, N).
+        neighbours: The gossip matrix without its diagonal, as `Edges`.
         complete: Whether all learners are each other's neighbours.
         forgers: The malicious learners that relay their own statistics in the name of others, shape (L,).
     """
@@ -50,7 +52,7 @@ class Network:
     def __init__(
         self,
         stream: Stream,
-        gossip: FloatArray,
+        gossip: FloatArray | Edges,
         n_arms: int,
         *,
         delay: int = 0,
@@ -59,10 +61,12 @@ class Network:
         away: Sequence[Sequence[int]] = (),
         splits: Sequence[Sequence[int]] = (),
         adversary: Adversary | None = None,
+        cuts_in_transit: bool = True,
     ) -> None:
-        self.n_learners = gossip.shape[0]
+        self._gossip = edges_of_matrix(gossip)
+        self.n_learners = self._gossip.n_learners
         self.bits_per_message = max(1, (n_arms - 1).bit_length())
-        self._links = Links(stream, self.n_learners, delay, loss, budget, away, splits)
+        self._links = Links(stream, self.n_learners, delay, loss, budget, away, splits, cuts_in_transit)
         self.messages = self._links.messages
         self.bits = self._links.bits
         self.delay = delay
@@ -70,19 +74,32 @@ class Network:
         self.faults = [name for name, holds in in_force.items() if holds]
         self.reliable = not self.faults
         self.silent = loss == 1 or budget == 0
-        itself = np.eye(self.n_learners, dtype=np.bool_)
-        self.hears: BoolArray = (gossip > 0) & ~itself
-        self.complete = bool((self.hears | itself).all())
+        is_loop = self._gossip.asker == self._gossip.partner
+        self.neighbours = self._gossip.select(~is_loop) if is_loop.any() else self._gossip
+        self.complete = self.neighbours.partner.size == self.n_learners * (self.n_learners - 1)
         self.forgers = np.empty(0, dtype=np.int64)
         if adversary is not None and adversary.attack == "forge":
             self.forgers = adversary.learners
         self._adversary = adversary
-        self._gossip = np.ascontiguousarray(gossip)
         self._n_arms = n_arms
         self._everyone = np.ones_like(self.messages, dtype=np.bool_)
         self._nobody = np.empty((self.n_learners, 0), dtype=np.int64)
         self._under_way: dict[int, list[Messages]] = {}
         self._arrays_under_way: dict[int, list[Arrays]] = {}
+
+    @cached_property
+    def hears(self) -> BoolArray:
+        """Whether the column's learner is a neighbour of the row's, shape (N, N). For large N, use ``neighbours``."""
+        return self.neighbours.to_dense() > 0
+
+    @cached_property
+    def pairs(self) -> IntArray:
+        """Receiver and sender of each link, shape (E, 2), sorted by receiver."""
+        return np.stack([self.neighbours.asker, self.neighbours.partner], axis=1)
+
+    @cached_property
+    def _partners(self) -> Edges:
+        return running_sums(self._gossip)
 
     # --- arms
 
@@ -108,23 +125,25 @@ class Network:
             charge_asker: Count a reply that is handed over for the learner that asked, not for its receiver, which
                 may then get more messages than its budget.
         """
-        weights = self._gossip
+        partners = self._partners
         if among is not None:
-            weights = np.where(among[:, None] == among[None, :], weights, 0.0)
+            gossip = self._gossip
+            partners = running_sums(gossip.select(among[gossip.asker] == among[gossip.partner]))
         members = self._nobody if hand_over is None else hand_over
         asking = self._everyone if asking is None else asking
-        self._ask(t, 0, weights, members, offers, asking, charge_asker=charge_asker)
+        self._ask(t, Questions(0, partners, asking, offers, members, charge_asker))
 
     def pull_peer(self, t: int, offers: IntArray, members: IntArray) -> None:
         """Let every learner ask a random peer, outside the graph. ``members`` is like ``hand_over`` in `pull`."""
-        self._ask(t, 2 * self.n_learners, self._peers(members).astype(np.float64), self._nobody, offers, self._everyone)
+        peers = running_sums(edges_to_peers(members))
+        self._ask(t, Questions(2 * self.n_learners, peers, self._everyone, offers, self._nobody))
 
     def pull_all_peers(self, t: int, offers: IntArray, members: IntArray, topic: str = "") -> None:
         """Let every learner ask each of its peers. The replies of each rank arrive together, with this ``topic``."""
         n = self.n_learners
         for rank in range(members.shape[1]):
-            weights = self._peers(members[:, rank, None]).astype(np.float64)
-            self._ask(t, (4 + n + 2 * rank) * n, weights, self._nobody, offers, self._everyone, topic)
+            peer = running_sums(edges_to_peers(members[:, rank, None]))
+            self._ask(t, Questions((4 + n + 2 * rank) * n, peer, self._everyone, offers, self._nobody), topic)
 
     def arrivals(self, t: int) -> list[Messages]:
         """Return the arms that arrive in round t, in the order of the questions."""
@@ -143,7 +162,8 @@ class Network:
             request_bits: Size of each learner's request, shape (N, B) or one for all. It is counted with the reply.
         """
         any_arm = np.zeros_like(self.messages)
-        sender, _, _, partner = self._links.ask(t, 0, self._gossip, self._nobody, any_arm, self._everyone, bits=0)
+        questions = Questions(0, self._partners, self._everyone, any_arm, self._nobody)
+        sender, _, _, partner = self._links.ask(t, questions, bits=0)
         reply_bits: IntArray | int
         if callable(values):
             replies, reply_bits = values(partner)
@@ -160,7 +180,8 @@ class Network:
 
         Each number costs the bits of its type: 64 for float64, 8 for int8, 1 for bool.
         """
-        pairs, position = self._edges
+        pairs = self.pairs
+        position = np.arange(len(pairs)) - self.neighbours.start[pairs[:, 0]]  # among the receiver's neighbours
         arrives = self._links.carry(t, pairs, self._links.row_bits(values))
         n_learners, size = self.messages.shape
         sender = np.full((n_learners, position.max(initial=0) + 1, size), -1)
@@ -181,22 +202,27 @@ class Network:
         Raises:
             UnsupportedProblem: The network is directed.
         """
-        together = np.ones(self._gossip.shape, dtype=np.bool_) if members is None else self._peers(members)
-        return Mixer(self._links, metropolis(self._gossip, together))
+        links = self.neighbours
+        if members is not None:
+            links = links.select(edges_to_peers(members).look_up(links.asker, links.partner) > 0)
+        learner = np.arange(self.n_learners)
+        return Mixer(self._links, metropolis(links, self._gossip.look_up(learner, learner) > 0))
 
     def route(self, t: int, sizes: IntArray) -> BoolArray:
         """Count single messages between neighbours, and return whether each arrives. The caller keeps them meanwhile.
 
         Args:
             t: Round.
-            sizes: Bits of the message from the column's learner to the row's, shape (N, N, B); -1 for none.
+            sizes: Bits of the message on each link of `pairs`, shape (E, B); -1 for none. Or of that from the column's
+                learner to the row's, shape (N, N, B).
 
         Returns:
-            Whether it arrives in round ``t + delay``, shape (N, N, B).
+            Whether it arrives in round ``t + delay``, in the shape of ``sizes``.
         """
-        pairs = self._edges[0]
+        if sizes.ndim == 2:
+            return self._links.carry(t, self.pairs, sizes)
         arrives = np.zeros(sizes.shape, dtype=np.bool_)
-        arrives[self.hears] = self._links.carry(t, pairs, sizes[self.hears])
+        arrives[self.hears] = self._links.carry(t, self.pairs, sizes[self.hears])
         return arrives
 
     def reported(self, pulls: FloatArray, sums: FloatArray) -> tuple[FloatArray, FloatArray]:
@@ -210,37 +236,16 @@ class Network:
         self.messages += messages
         self.bits += messages * bits_each
 
-    @cached_property
-    def _edges(self) -> tuple[IntArray, IntArray]:
-        """Pairs (learner, neighbour), shape (E, 2), and the position of each among the learner's, (E,)."""
-        return np.ascontiguousarray(np.argwhere(self.hears)), np.cumsum(self.hears, axis=1)[self.hears] - 1
-
-    def _peers(self, members: IntArray) -> BoolArray:
-        """Whether the column's learner is another member of the row's group, shape (N, N)."""
-        learner = np.arange(self.n_learners)
-        peers: BoolArray = (members[:, :, None] == learner).any(axis=1) & (learner[:, None] != learner)
-        return peers
-
-    def _ask(
-        self,
-        t: int,
-        slot: int,
-        weights: FloatArray,
-        members: IntArray,
-        offers: IntArray,
-        asking: BoolArray,
-        topic: str = "",
-        *,
-        charge_asker: bool = False,
-    ) -> None:
-        """Ask with the random numbers from ``slot`` on, which is 0 for partners from the gossip matrix."""
+    def _ask(self, t: int, questions: Questions, topic: str = "") -> None:
+        """Check the questions, and send the replies on their way."""
+        offers = questions.offers
         shape = self.messages.shape  # compiled code does not check it
         if offers.shape != shape or offers.dtype != np.int64:
             raise ValueError(f"offers must be int64 of shape {shape}, got {offers.dtype} of shape {offers.shape}")
-        if asking.shape != shape or len(members) != shape[0]:
+        if questions.asking.shape != shape or len(questions.members) != shape[0]:
             raise ValueError(
-                f"asking must have shape {shape}, and hand_over a row for each learner, got {asking.shape} and "
-                f"{len(members)} rows"
+                f"asking must have shape {shape}, and hand_over a row for each learner, got "
+                f"{questions.asking.shape} and {len(questions.members)} rows"
             )
         if (largest := offers.max()) >= self._n_arms:
             raise ValueError(
@@ -248,11 +253,9 @@ class Network:
                 "network.send or network.pull_array"
             )
         if self._adversary is not None:
-            offers = self._adversary.false_offers(t, offers)
-        sender, receiver, arm, _ = self._links.ask(
-            t, slot, weights, members, offers, asking, self.bits_per_message, charge_asker=charge_asker
-        )
-        replies = Messages(sender, receiver, arm, slot > 0, t, topic)
+            questions = questions._replace(offers=self._adversary.false_offers(t, offers))
+        sender, receiver, arm, _ = self._links.ask(t, questions, self.bits_per_message)
+        replies = Messages(sender, receiver, arm, questions.first_slot > 0, t, topic)
         self._under_way.setdefault(t + self.delay, []).append(replies)
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -118,7 +119,8 @@ def reopen(place: str | Path, progress: Progress | None = None) -> tuple[RunFold
             progress.say(line)
     try:
         _add_defaults(facts["experiment"], folder)
-        experiment = _in_stored_versions(read_declaration(facts["experiment"]), folder)
+        release = facts["versions"].get("bandits", __version__)
+        experiment = _in_stored_versions(read_declaration(facts["experiment"]), folder, release)
     except (KeyError, TypeError, AttributeError) as error:
         raise RunFolderError(f"{place}/run.json has no valid experiment declaration: {in_one_line(error)}") from error
     except BadParameter as error:
@@ -144,9 +146,12 @@ def begun_by(facts: Mapping[str, Any]) -> str:
     return f"bandits {version}"
 
 
-def _in_stored_versions(experiment: Any, folder: RunFolder) -> Declaration:
+def _in_stored_versions(experiment: Any, folder: RunFolder, release: str) -> Declaration:
     """Give agents and environments the former version that their stored cells have. Only the keys of these tell it."""
-    kinds = {kind: [_versions(spec) for spec in getattr(experiment, kind, ())] for kind in ("environments", "agents")}
+    kinds = {
+        kind: [_versions(spec, release) for spec in getattr(experiment, kind, ())]
+        for kind in ("environments", "agents")
+    }
     pairs = [pair for pair in product(*kinds.values()) if max(map(len, pair)) > 1]
     if not pairs:
         return cast(Declaration, experiment)
@@ -167,10 +172,18 @@ def _in_stored_versions(experiment: Any, folder: RunFolder) -> Declaration:
     return cast(Declaration, experiment.replace(**stored))
 
 
-def _versions(spec: Spec) -> list[Spec]:
-    """Return the specification, followed by a copy for each former version that its class can still play."""
+def _versions(spec: Spec, release: str) -> list[Spec]:
+    """Return the specification, followed by a copy for each former version that this release may have stored."""
     entry = find(spec.kind, spec.name) if spec.version is None else None
-    return [spec, *(replace(spec, version=version) for version in former_versions(entry and entry.target))]
+    candidates = [spec]
+    for version, former in sorted(former_versions(entry and entry.target).items()):
+        if _numbers_of(release) <= _numbers_of(getattr(former, "last_release", release)):
+            candidates.append(replace(spec, version=version))
+    return candidates
+
+
+def _numbers_of(release: str) -> list[int]:
+    return [int(number) for number in re.findall(r"\d+", release)]
 
 
 def _add_defaults(declared: dict[str, Any], folder: RunFolder) -> None:

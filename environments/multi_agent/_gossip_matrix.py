@@ -1,7 +1,12 @@
-"""Build the gossip matrix from a named topology, a matrix, a file or a graph, and compute reachability."""
+"""Build the gossip matrix from a named topology, a matrix, a file or a graph.
+
+A declaration holds a user's graph as its N x N gossip matrix. Of a large one, it holds the *entries*: three lists, with
+the row, the column and the value of each positive entry.
+"""
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Mapping, Sequence, Sized
 from dataclasses import replace
 from numbers import Real
@@ -13,15 +18,15 @@ from bandits.io.graphs.graph import Graph, Nodes, numbered, of_matrix
 from bandits.io.graphs.names import by_name, given_names, keys_as_names, matched, values_in_order
 from bandits.io.graphs.read import is_edge_list, is_given_graph, load, read_graph
 from bandits.io.tables.matrices import Cells, names_file, read_matrix, square_matrix
-from bandits.numerics.streams import Streams
+from bandits.network.edges import Edges, edges_of_matrix, edges_of_pairs
 from bandits.protocol import BoolArray, FloatArray, IntArray
 
-__all__ = ["NETWORKS", "gossip_matrix", "reached", "resolve"]
+from ._topologies import NETWORKS, named_network, random_network
 
+__all__ = ["gossip_matrix", "resolve"]
 
-NETWORKS = ("complete", "ring", "star", "grid", "erdos_renyi", "same_bandit")
-MAX_LEARNERS = 5_000  # of a given network: a declaration holds its N x N gossip matrix
-_ATTEMPTS = 10_000
+MAX_LEARNERS = 200_000  # of a given network: a run stores every edge as text
+_MOST_IN_MATRIX = 1_000  # learners; the matrix of more would be megabytes of zeros
 _LEARNERS = 24  # the default of the environment
 
 
@@ -31,11 +36,11 @@ def gossip_matrix(
     edge_probability: float | None,
     seed: int,
     connect_bandits: bool = False,
-) -> FloatArray:
-    """Probability that the row's learner asks the column's, shape (N, N), checked.
+) -> Edges:
+    """Return the probabilities with which the row's learner asks the column's, checked.
 
     Args:
-        network: One of `NETWORKS`, each uniform over neighbours, or N lists of N numbers.
+        network: One of `NETWORKS`, each uniform over neighbours, N lists of N numbers, or their entries.
         bandit: The bandit that each learner learns, shape (N,).
         edge_probability: Probability of each edge of "erdos_renyi", 0.3 if None.
         seed: Decides the random graph, the same for all replications.
@@ -46,12 +51,14 @@ def gossip_matrix(
     if connect_bandits and network != "erdos_renyi":
         raise ValueError("connect_bandits=True applies only to network='erdos_renyi': leave it out")
     if not isinstance(network, str):
-        return _stochastic(network, bandit.size)
+        if _holds_entries(network, bandit.size):
+            return _edges_of_entries(network, bandit.size)
+        return edges_of_matrix(_stochastic(network, bandit.size))
     if network == "erdos_renyi":
         probability = 0.3 if edge_probability is None else edge_probability
-        return _in_proportion(_random_graph(bandit, probability, seed, connect_bandits).astype(np.float64))
+        return random_network(bandit, probability, seed, connect_bandits)
     if network in NETWORKS:
-        return _in_proportion(_edges(network, bandit))
+        return named_network(network, bandit)
     raise ValueError(
         f"network must be {', '.join(NETWORKS)}, an N x N gossip matrix, or the name of a file, such as network.csv, "
         f"got '{network}'"
@@ -73,7 +80,7 @@ def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
     assignment = parameters.get("assignment")
     if n is None and isinstance(assignment, Sized):
         n = len(assignment)
-    if not isinstance(n, Real | None):
+    if n is not None and not (isinstance(n, Real) and abs(n) < 2**63 and n == int(float(n))):
         return plain  # the check of types refuses it
     learners = Nodes("network", "learner", MAX_LEARNERS, None if n is None else int(float(n)))
     names = given_names(parameters.get("learner_names"), learners)
@@ -84,9 +91,9 @@ def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
     if names is not None:
         size = len(names)
         learners = replace(learners, n=size)
-    if is_given_graph(parameters.get("network"), NETWORKS):
-        plain["network"], names = _read(parameters["network"], learners, names, assignment)
-        size = len(plain["network"])
+    network = parameters.get("network")
+    if is_given_graph(network, NETWORKS) and not _holds_entries(network, learners.n):
+        plain["network"], size, names = _read(network, learners, names, assignment)
     if keyed is not None:
         names = names or keys_as_names(keyed)
         plain["assignment"] = values_in_order(keyed, names or numbered(len(keyed)), "assignment")
@@ -109,8 +116,8 @@ def _means_in(file: Any) -> list[list[float | None]]:
 
 def _read(
     network: Any, learners: Nodes, names: tuple[str, ...] | None, assignment: Any
-) -> tuple[list[list[float]], tuple[str, ...] | None]:
-    """The gossip matrix of a network in any form, and the names of its learners.
+) -> tuple[list[list[float]], int, tuple[str, ...] | None]:
+    """The gossip matrix of a network in any form, or its entries, and the number and names of its learners.
 
     A gossip matrix that is given as such is checked later, by `_stochastic`.
     """
@@ -120,17 +127,43 @@ def _read(
         rows = [[entry or 0.0 for entry in row] for row in table.rows]
         if _holds_probabilities(rows, learners.n):
             if table.header is None or len(table.header) != len(rows):
-                return rows, names
+                return rows, len(rows), names
             graph = matched(
                 of_matrix(np.array(rows), learners, table.header), learners, names, "assignment", assignment
             )
-            return _weight_matrix(graph).tolist(), graph.names
+            return _weights_of(graph).to_dense().tolist(), graph.n, graph.names
     graph = matched(read_graph(found, learners), learners, names, "assignment", assignment)
-    weights = _weight_matrix(graph)
-    if graph.form == "matrix" and _sum_to_one(weights).all():  # a sparse gossip matrix
-        return weights.tolist(), graph.names
-    np.fill_diagonal(weights, 0.0)
-    return _in_proportion(weights).tolist(), graph.names
+    weights = _weights_of(graph)
+    is_gossip = graph.form == "matrix" and _are_one_or_zero(weights.row_sums()).all()
+    if not is_gossip:
+        weights = weights.select(weights.asker != weights.partner)
+    if graph.n > _MOST_IN_MATRIX and weights.partner.size > 3:  # else the entries would look like three edges
+        shares = _rows_in_proportion(weights).weight
+        return [weights.asker.tolist(), weights.partner.tolist(), shares.tolist()], graph.n, graph.names
+    matrix = weights.to_dense() if is_gossip else _in_proportion(weights.to_dense())
+    return matrix.tolist(), graph.n, graph.names
+
+
+def _holds_entries(network: Any, n: int | None) -> bool:
+    """Whether a network is three long lists: no matrix and no edge list has this shape."""
+    if n is None or n <= _MOST_IN_MATRIX or not isinstance(network, list | tuple) or len(network) != 3:
+        return False
+    return all(isinstance(row, list) and len(row) == len(network[0]) > 3 for row in network)
+
+
+def _edges_of_entries(entries: Sequence[Sequence[float]], n: int) -> Edges:
+    """Check the entries of a gossip matrix."""
+    table = np.array(entries, dtype=np.float64)
+    if not np.isin(table[:2], np.arange(n)).all() or not (np.isfinite(table[2]) & (table[2] > 0)).all():
+        raise ValueError(
+            f"network has three rows, expected the askers and partners 0..{n - 1} of its edges, and positive weights"
+        )
+    return _rows_in_proportion(edges_of_pairs(n, table[0].astype(np.int64), table[1].astype(np.int64), table[2]))
+
+
+def _rows_in_proportion(edges: Edges) -> Edges:
+    """Divide the weights of each row by their sum."""
+    return edges._replace(weight=edges.weight / edges.row_sums()[edges.asker])
 
 
 def _holds_probabilities(rows: list[list[float]], n: int | None) -> bool:
@@ -147,7 +180,7 @@ def _holds_probabilities(rows: list[list[float]], n: int | None) -> bool:
     may_be_edges = width in (2, 3) and (whole & (matrix >= 0))[:, :2].all()
     if may_be_edges and height != width:
         return False
-    if width == (n or height) and (matrix >= 0).all() and _sum_to_one(matrix).all():
+    if width == (n or height) and (matrix >= 0).all() and _are_one_or_zero(matrix.sum(axis=1)).all():
         return True
     if may_be_edges:
         return False
@@ -157,13 +190,13 @@ def _holds_probabilities(rows: list[list[float]], n: int | None) -> bool:
     return not (weights or np.isin(matrix, (0, 1)).all())
 
 
-def _weight_matrix(graph: Graph) -> FloatArray:
-    """Weight with which the row's learner asks the column's, (N, N).
+def _weights_of(graph: Graph) -> Edges:
+    """Return the weights with which the row's learner asks the column's.
 
     An edge of a directed graph points from the learner that asks to the one that is asked. Parallel edges add up, but
     an undirected edge list may name an edge in both directions.
     """
-    weights = np.zeros((graph.n, graph.n))
+    weights: defaultdict[tuple[int, int], float] = defaultdict(float)
     repeats = graph.form == "edges" and not graph.directed
     for i, j, weight in graph.edges():
         if repeats and weights[i, j] not in (0.0, weight):
@@ -178,12 +211,13 @@ def _weight_matrix(graph: Graph) -> FloatArray:
             weights[i, j] += weight
         if not graph.directed:
             weights[j, i] = weights[i, j]
-    return weights
+    asker, partner = np.array(list(weights), dtype=np.int64).reshape(-1, 2).T
+    edges = edges_of_pairs(graph.n, asker, partner, np.array(list(weights.values())))
+    return edges.select(edges.weight != 0)
 
 
-def _sum_to_one(matrix: FloatArray) -> BoolArray:
-    """Mark the rows that sum to 1, as closely as float32 can, or to 0."""
-    total = matrix.sum(axis=1)
+def _are_one_or_zero(total: FloatArray) -> BoolArray:
+    """Mark the sums of rows that are 1, as closely as float32 can, or 0."""
     right: BoolArray = (np.abs(total - 1.0) <= 1e-6) | (total == 0.0)
     return right
 
@@ -198,7 +232,7 @@ def _stochastic(rows: Sequence[Sequence[float]], n: int) -> FloatArray:
     matrix = np.array(rows, dtype=np.float64)
     for i, j in np.argwhere(~(matrix >= 0) | np.isinf(matrix)):
         raise ValueError(f"network[{i}][{j}] = {matrix[i, j]:g} is not a probability: entries are at least 0")
-    for asker in np.flatnonzero(~_sum_to_one(matrix)):
+    for asker in np.flatnonzero(~_are_one_or_zero(matrix.sum(axis=1))):
         raise ValueError(
             f"row {asker} of network sums to {matrix[asker].sum():.10g}, expected 1 (or all zeros if it never asks). "
             "If the entries are weights, divide each row by its sum."
@@ -211,55 +245,3 @@ def _in_proportion(weights: FloatArray) -> FloatArray:
     total = weights.sum(axis=1, keepdims=True)
     shares: FloatArray = np.divide(weights, total, out=np.zeros_like(weights), where=total > 0)
     return shares
-
-
-def _edges(network: str, bandit: IntArray) -> FloatArray:
-    """Adjacency matrix of a named graph that is not random."""
-    n = bandit.size
-    learner = np.arange(n)
-    apart = learner[:, None] - learner[None, :]
-    if network == "complete":
-        edges = apart != 0
-    elif network == "same_bandit":
-        edges = (apart != 0) & (bandit[:, None] == bandit[None, :])
-    elif network == "ring":
-        edges = (apart != 0) & ((apart % n == 1) | (-apart % n == 1))
-    elif network == "star":
-        edges = (apart != 0) & ((learner[:, None] == 0) | (learner[None, :] == 0))
-    else:  # a grid, as square as n allows
-        width = next(w for w in range(int(np.sqrt(n)), 0, -1) if n % w == 0)
-        row, column = learner // width, learner % width
-        steps = np.abs(row[:, None] - row[None, :]) + np.abs(column[:, None] - column[None, :])
-        edges = steps == 1
-    return np.asarray(edges, dtype=np.float64)
-
-
-def _random_graph(bandit: IntArray, edge_probability: float, seed: int, connect_bandits: bool) -> BoolArray:
-    """Erdos-Renyi graph; to ``connect_bandits``, it is drawn anew until each one's learners are connected."""
-    if not 0 < edge_probability <= 1:
-        raise ValueError(f"edge_probability must lie in (0, 1], got {edge_probability}")
-    n = bandit.size
-    upper = np.triu_indices(n, 1)
-    stream = Streams(seed, 1).network
-    alike = bandit[:, None] == bandit
-    firsts = alike.argmax(axis=1) == np.arange(n)  # one learner of each bandit
-    for attempt in range(_ATTEMPTS):
-        edges = np.zeros((n, n), dtype=np.bool_)
-        edges[upper] = stream.uniforms(attempt, upper[0].size)[:, 0] < edge_probability
-        edges |= edges.T
-        if not connect_bandits or reached(edges & alike, firsts).all():
-            return edges
-    raise ValueError(
-        f"no random graph with edge_probability {edge_probability} connects the learners of each bandit, "
-        f"in {_ATTEMPTS} attempts. Increase edge_probability, or leave out connect_bandits."
-    )
-
-
-def reached(edges: BoolArray, sources: BoolArray) -> BoolArray:
-    """Mark the learners that have a path to one of the sources (n,); edge (i, j) means that i asks j."""
-    heard = sources.copy()
-    while True:
-        more = heard | (edges & heard[None, :]).any(axis=1)
-        if (more == heard).all():
-            return heard
-        heard = more

@@ -13,13 +13,15 @@ import numpy as np
 
 from bandits.interfaces import SupportsStickyArms, supports
 from bandits.network import Network
+from bandits.network.edges import Edges, edges_of_matrix, edges_of_pairs
 from bandits.protocol import Abilities, BoolArray, FloatArray, IntArray
 
-from ._gossip_matrix import reached
+from ._topologies import reached
 
 __all__ = ["Unreached", "spreading_warnings", "unreached"]
 
 _LIKELY = 0.05  # probability of a miss from which random sticky sets cannot be relied on
+_MOST_NAMED = 24  # learners of one bandit in a warning
 
 
 class Unreached(NamedTuple):
@@ -47,7 +49,7 @@ def unreached(agent: Any, network: Network, bandit: IntArray, wanted: BoolArray)
     has_source = np.zeros_like(served)
     for arm in np.flatnonzero(wanted.any(axis=0)):
         keen = wanted[:, arm]
-        paths = edges & keen & keen[:, None]
+        paths = edges.select(keen[edges.asker] & keen[edges.partner])
         if isinstance(share, np.ndarray):
             served |= _likely_served(paths, keen, share)
             has_source |= keen
@@ -71,36 +73,43 @@ def unreached(agent: Any, network: Network, bandit: IntArray, wanted: BoolArray)
 def spreading_warnings(agent: Any, network: Network, missed: Sequence[Unreached], names: Sequence[str]) -> list[str]:
     """Warn of the learners that are ``missed``, by their ``names``, or else of a budget that may end too soon."""
     if missed:
-        parts = [f"bandit {m}: learners {', '.join(names[i] for i in group)} ({cause})" for m, group, cause in missed]
+        parts = [f"bandit {m}: learners {_list_names(group, names)} ({cause})" for m, group, cause in missed]
         return ["its best arm cannot be relied on to reach, so expect linear regret, " + "; ".join(parts)]
     if "budget" in network.faults and supports(agent, SupportsStickyArms):
         return ["a learner that has not heard of its best arm when its budget of messages ends has linear regret"]
     return []
 
 
-def _edges_of(agent: Any, network: Network, bandit: IntArray) -> BoolArray:
-    """Whether the row's learner ever gets an arm from the column's, (N, N)."""
-    edges = network.hears.copy()
+def _list_names(learners: IntArray, names: Sequence[str]) -> str:
+    listed = ", ".join(names[i] for i in learners[:_MOST_NAMED])
+    return listed if learners.size <= _MOST_NAMED else f"{listed} and {learners.size - _MOST_NAMED:,} more"
+
+
+def _edges_of(agent: Any, network: Network, bandit: IntArray) -> Edges:
+    """Return an edge from each learner to those from which it ever gets an arm."""
+    edges = network.neighbours
     contacts = getattr(agent, "contacts", None)
-    if isinstance(contacts, np.ndarray) and contacts.shape == edges.shape:
-        edges |= contacts != 0
+    if isinstance(contacts, np.ndarray) and contacts.shape == (bandit.size, bandit.size):
+        contacts = edges_of_matrix(contacts != 0)
+    if isinstance(contacts, Edges):
+        asker = np.append(edges.asker, contacts.asker)
+        edges = edges_of_pairs(bandit.size, asker, np.append(edges.partner, contacts.partner))
     if Abilities.of(agent).knows_bandits:
-        edges &= bandit[:, None] == bandit
+        edges = edges.select(bandit[edges.asker] == bandit[edges.partner])
     if network.silent:
-        edges.fill(False)
+        edges = edges.select(np.zeros(edges.partner.size, dtype=np.bool_))
     return edges
 
 
-def _likely_served(paths: BoolArray, keen: BoolArray, share: FloatArray) -> BoolArray:
+def _likely_served(paths: Edges, keen: BoolArray, share: FloatArray) -> BoolArray:
     """Mark the ``keen`` learners (N,) that an arm is likely to reach, if each keeps it with probability ``share``.
 
     Those that are connected with all others count as served: the agent itself states the risk that no learner keeps it.
     """
     from scipy.sparse.csgraph import connected_components
 
-    component = connected_components(paths, connection="strong")[1]
-    served = np.zeros_like(keen)
-    for label in np.unique(component[keen]):
-        inside = component == label
-        served[inside] = (inside == keen).all() or np.prod(1.0 - share[inside]) <= _LIKELY
-    return reached(paths, served)
+    n_components, component = connected_components(paths.to_scipy(), connection="strong")
+    miss = np.ones(n_components)  # probability that no learner of the component keeps the arm
+    np.multiply.at(miss, component, 1.0 - share)
+    has_all = np.bincount(component) == keen.sum()
+    return reached(paths, keen & (has_all | (miss <= _LIKELY))[component])

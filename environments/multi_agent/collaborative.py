@@ -13,10 +13,7 @@ recommending it.
 Malicious learners get false rewards, which the log has, too, and send false messages: see `bandits.network.adversary`.
 Their regret counts as 0, so that group regret is that of the honest ones.
 
-Both named instances are this project's own. With ``g = 0.6180339887498949``, arm k of bandit m has the mean
-
-    "reference"    0.8 frac((k + 1) g (m + 1)), but 0.95 at its best arm m floor(K / M), and 0.85 at the next arm
-    "similar"      0.1 + 0.8 frac((k + 1) g) + spread (2 frac((k + 1) (m + 1) sqrt(2)) - 1)
+With a ``prior``, each replication draws its own means, and has its own bounds. The network is one for all.
 
 References:
     [1] Chawla, Vial, Shakkottai and Srikant, "Collaborative Multi-Agent Heterogeneous Multi-Armed Bandits", ICML 2023.
@@ -26,7 +23,7 @@ References:
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from functools import cached_property
 from typing import Any, Literal
 
@@ -34,84 +31,27 @@ import numpy as np
 
 from bandits import checks
 from bandits.interfaces import SupportsActiveArms, SupportsUpperBound, supports
-from bandits.io.graphs.graph import describe, numbered
+from bandits.io.graphs.graph import describe_edges, numbered
 from bandits.network import Design, Network
 from bandits.network.adversary import Adversary, Attack
+from bandits.network.edges import Edges
 from bandits.numerics.arrays import empty
-from bandits.numerics.kernels import lean_kernel, unsigned
-from bandits.numerics.philox import Key, normal_pair, uniform_pair
 from bandits.numerics.streams import Streams
 from bandits.protocol import Abilities, BoolArray, Bound, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_environment
+from bandits.registry import former_version, register_environment
 
 from .._base import BaseEnvironment
 from ..stochastic.bernoulli import bernoulli_lai_robbins
 from ..stochastic.gaussian import gaussian_lai_robbins
+from ._bandit_means import check_instance, draw_means, given_means, named_means, reference_means
 from ._gossip_matrix import gossip_matrix, resolve
+from ._rewards import Instance, Outcome, draw_noise, pay, play_round
 from ._spreading import Unreached, spreading_warnings, unreached
 
 __all__ = ["Collaborative", "reference_means"]
 
-_GOLDEN = 0.6180339887498949
 
-
-@lean_kernel
-def draw_noise(key: Key, t: int, gaussian: bool, out: FloatArray) -> None:
-    """One number per learner and replication, (N, B): standard normal or uniform, keyed by (round, learner).
-
-    They are those of `Stream.normals` and `uniforms`, whose checks would take a tenth of a round of few replications.
-    """
-    n_learners, size = out.shape
-    for j in range((n_learners + 1) // 2):
-        x, y = out[2 * j], out[min(2 * j + 1, n_learners - 1)]  # an odd last row is written twice, x last
-        if gaussian:
-            for b in range(size):
-                u, v = normal_pair(key, b, t, j)
-                y[b] = v
-                x[b] = u
-        else:
-            for b in range(size):
-                u, v = uniform_pair(key, b, t, j)
-                y[b] = v
-                x[b] = u
-
-
-@lean_kernel
-def pay(
-    means: FloatArray, top: FloatArray, sd: float, learners: IntArray, noise: FloatArray,
-    arm: IntArray, reward: FloatArray, regret: FloatArray,
-) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Reward and regret of the arms of some learners (G,), all (G, B); sd < 0 for Bernoulli arms.
-
-    Every learner has its means (N, K), the largest of them (N,) and its noise (N, B).
-    """
-    for g in range(learners.size):
-        own = means[learners[g]]
-        best = top[learners[g]]
-        z = noise[learners[g]]
-        for b in range(arm.shape[1]):  # the look-up is a loop of its own: else none is vectorised
-            reward[g, b] = own[unsigned(arm[g, b])]
-        for b in range(arm.shape[1]):
-            mean = reward[g, b]
-            success = 1.0 if z[b] < mean else 0.0
-            reward[g, b] = mean + sd * z[b] if sd >= 0.0 else success
-            regret[g, b] = best - mean
-
-
-@lean_kernel
-def play_round(
-    key: Key, means: FloatArray, top: FloatArray, sd: float, everyone: IntArray, noise: FloatArray,
-    t: int, action: IntArray, reward: FloatArray, regret: FloatArray, total_regret: FloatArray,
-) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Draw the noise of round t, `pay` all learners, and add up each one's regret, (N, B)."""
-    draw_noise(key, t, sd >= 0.0, noise)
-    pay(means, top, sd, everyone, noise, action, reward, regret)
-    for i in range(regret.shape[0]):
-        for b in range(regret.shape[1]):
-            total_regret[i, b] += regret[i, b]
-
-
-@register_environment("collaborative", source="Chawla, Vial, Shakkottai and Srikant (2023)")
+@register_environment("collaborative", source="Chawla, Vial, Shakkottai and Srikant (2023)", version=2)
 class Collaborative(BaseEnvironment):
     """Decentralised multi-agent bandit: N learners on M bandits exchange arms or statistics over a graph.
 
@@ -125,8 +65,8 @@ class Collaborative(BaseEnvironment):
         assignment: The bandit of each learner, as a list or by name. Default: learner i learns bandit i mod M.
         network: Communication graph: "complete", "ring", "star", "grid", "erdos_renyi" (one graph for all replications)
             or "same_bandit"; a learner asks a uniformly random neighbour. Or an N x N gossip matrix, whose row i has
-            the probabilities with which learner i asks each learner, or zeros if it never asks. Or a graph of at most
-            5,000 nodes, which also gives ``n_learners``: an adjacency or weight matrix, an edge list, a networkx graph,
+            the probabilities with which learner i asks each learner, or zeros if it never asks. Or a graph,
+            which also gives ``n_learners``: an adjacency or weight matrix, an edge list, a networkx graph,
             or a file (CSV, SNAP, KONECT, GML, GraphML, GEXF, Pajek, Matrix Market). In a directed graph, an edge from i
             to j means that i asks j: messages run against the arrows. Pass ``G.reverse()`` to turn them.
         edge_probability: Probability of an edge between two learners, for "erdos_renyi" only. None means 0.3.
@@ -146,6 +86,13 @@ class Collaborative(BaseEnvironment):
         malicious: The learners that recommend bad arms and report false statistics. Their regret does not count.
         attack: Their lie: "hide_best" (the best arm never pays), "invert" (high rewards are low), "praise_worst" (the
             five worst arms always pay), or "forge" ("hide_best", also in the name of others whose records they relay).
+        prior: Draw all means independently for each replication: from "uniform" (on (0, 1)) or "uniform:0.1,0.9"; for
+            Bernoulli rewards also "beta:2,5" or "jeffreys", and for Gaussian ones "normal" or "normal:5,2".
+
+    Attributes:
+        means: Shape (M, K); with a prior, (M, K, B).
+        best: The first best arm of each bandit, (M,); with a prior, (M, B).
+        bandit: The bandit of each learner, (N,).
     """
 
     examples = (
@@ -171,10 +118,19 @@ class Collaborative(BaseEnvironment):
             "peers": 2,
         },
         {"n_learners": 4, "n_bandits": 2, "n_arms": 7, "instance": "similar"},
+        {"n_learners": 4, "n_bandits": 2, "n_arms": 7, "prior": "uniform"},
     )
-    later_parameters = ("learner_names", "instance", "spread", "connect_bandits", "malicious", "attack")
+    later_parameters = ("learner_names", "instance", "spread", "connect_bandits", "malicious", "attack", "prior")
     naming_parameters = ("learner_names",)
     resolve = staticmethod(resolve)
+    _always_connects_bandits = False
+    _cuts_in_transit = True
+
+    @staticmethod
+    def differs_between_versions(parameters: Mapping[str, Any]) -> bool:
+        """Whether it has a random graph that may be unconnected, or links that fail while messages are under way."""
+        is_unconditioned = parameters["network"] == "erdos_renyi" and not parameters.get("connect_bandits")
+        return is_unconditioned or bool(parameters["delay"] and (parameters["away"] or parameters["splits"]))
 
     def __init__(
         self,
@@ -201,12 +157,17 @@ class Collaborative(BaseEnvironment):
         connect_bandits: bool = False,
         malicious: Sequence[int] = (),
         attack: Attack = "hide_best",
+        prior: str | None = None,
     ) -> None:
-        _check_instance(instance, means, spread, rewards)
-        if means is None:
-            self.means = _named_means(instance, n_bandits, n_arms, spread)
+        check_instance(instance, means, prior, spread, rewards)
+        self._is_drawn = prior is not None
+        if prior is not None:
+            self.means = draw_means(streams, prior, n_bandits, n_arms, rewards)
+        elif means is not None:
+            self.means = given_means(means, n_bandits, n_arms, rewards)
         else:
-            self.means = _given_means(means, n_bandits, n_arms, rewards)
+            self.means = named_means(instance, n_bandits, n_arms, spread)
+        self._means = np.ascontiguousarray(np.atleast_3d(self.means))  # (M, K, 1) or (M, K, B)
         self.bandit = _assignment(assignment, n_learners, self.means.shape[0])
         checks.at_least("sd", sd, 0)
         checks.at_least("delay", delay, 0)
@@ -218,24 +179,25 @@ class Collaborative(BaseEnvironment):
         if peers is not None:
             checks.at_least("peers", peers, 1)
         n_arms = self.means.shape[1]
-        self.gossip = gossip_matrix(network, self.bandit, edge_probability, streams.seed, connect_bandits)
-        self.note = None if isinstance(network, str) else _network_note(self.gossip)
+        connect_bandits |= self._always_connects_bandits and network == "erdos_renyi"
+        self._gossip = gossip_matrix(network, self.bandit, edge_probability, streams.seed, connect_bandits)
+        self.note = None if isinstance(network, str) else _network_note(self._gossip)
         self._names = learner_names or numbered(n_learners)
         self.honest = _honest(malicious, attack, n_learners)
         self._gaussian = rewards == "gaussian"
         self._sd = sd if self._gaussian else -1.0
         self._adversary = None if self.honest.all() else self._adversary_of(streams, attack)
         faults: dict[str, Any] = {"delay": delay, "loss": loss, "budget": budget, "away": away, "splits": splits}
-        self.network = Network(streams.network, self.gossip, n_arms, adversary=self._adversary, **faults)
+        faults["cuts_in_transit"] = self._cuts_in_transit
+        self.network = Network(streams.network, self._gossip, n_arms, adversary=self._adversary, **faults)
         self._false_rewards = True
         self.best = np.argmax(self.means, axis=1).astype(np.int64)
-        self._gaps = self.means.max(axis=1, keepdims=True) - self.means
+        self._gaps = self._means.max(axis=1, keepdims=True) - self._means
         self._key = streams.reward.key
         shape = (n_learners, streams.size)
-        self._noise = empty(shape)
-        self._arms = self.means[self.bandit], self.means.max(axis=1)[self.bandit], self._sd
-        self._feedback = Feedback(empty(shape), empty(shape))
-        self._total_regret = np.zeros(shape)
+        self._instance = Instance(self._means, self._means.max(axis=1), self.bandit, self._sd)
+        self._outcome = Outcome(empty(shape), empty(shape), empty(shape), np.zeros(shape))
+        self._feedback = Feedback(self._outcome.reward, self._outcome.regret)
         self._has_played = np.zeros(n_learners, dtype=np.bool_)
         self._played = np.empty(shape, dtype=np.int64)
         self._in_turn = False  # whether any learner has played in this round yet
@@ -250,12 +212,18 @@ class Collaborative(BaseEnvironment):
             design=Design(self.bandit, peers),
         )
 
+    @cached_property
+    def gossip(self) -> FloatArray:
+        """The gossip matrix, shape (N, N). Playing does not need it in this form."""
+        return self._gossip.to_dense()
+
     def _adversary_of(self, streams: Streams, attack: Attack) -> Adversary:
-        extremes = (0.0, 1.0)
+        means = self._means
+        extremes = np.array([[0.0], [1.0]])
         if self._gaussian:
-            extremes = (self.means.min() - self._sd, self.means.max() + self._sd)
+            extremes = np.array([means.min(axis=(0, 1)) - self._sd, means.max(axis=(0, 1)) + self._sd])
         liars = np.flatnonzero(~self.honest)
-        return Adversary(streams.network, liars, attack, self.means[self.bandit[liars]], extremes)
+        return Adversary(streams.network, liars, attack, means[self.bandit[liars]], extremes)
 
     def step(self, t: int, action: IntArray) -> Feedback:
         """Play one round of all learners: action, reward and regret are (N, B)."""
@@ -267,8 +235,7 @@ class Collaborative(BaseEnvironment):
                 )
             self._has_played[:] = self._in_turn = False
         out = self._feedback
-        results = (out.reward, out.regret, self._total_regret)
-        play_round(self._key, *self._arms, self._everyone, self._noise, t, action, *results)
+        play_round(self._key, self._instance, self._everyone, t, action, self._outcome)
         if self._adversary is not None:
             out.regret[self._adversary.learners] = 0.0
             if self._false_rewards:
@@ -286,16 +253,17 @@ class Collaborative(BaseEnvironment):
                 f"one of the learners {learners.tolist()} has already played in this round: each plays once"
             )
         if not self._in_turn:
-            draw_noise(self._key, t, self._gaussian, self._noise)
+            draw_noise(self._key, t, self._gaussian, self._outcome.noise)
         self._has_played[learners] = self._in_turn = True
         self._played[learners] = arm
         reward = np.empty(arm.shape)
-        pay(*self._arms, learners, self._noise, arm, reward, np.empty(arm.shape))
+        pay(self._instance, learners, self._outcome.noise, arm, reward, np.empty(arm.shape))
         return reward
 
     def best_action(self, t: int) -> IntArray:
         """The best arm of each learner's bandit: int64 (N, B)."""
-        return np.repeat(self.best[self.bandit, None], self._noise.shape[1], axis=1)
+        best = self.best.reshape(len(self.best), -1)[self.bandit]
+        return np.broadcast_to(best, self._played.shape).copy()
 
     def watch(self, agent: Any) -> None:
         """Log from now on which learners hold their bandit's best arm, if the agent says so."""
@@ -309,31 +277,32 @@ class Collaborative(BaseEnvironment):
         ``worst_regret`` has the regret of the honest learner that has most, and 0 for all others, so that its sum over
         learners is their maximum.
         """
-        regret = self._total_regret * self.honest[:, None]
+        regret = self._outcome.total_regret * self.honest[:, None]
         is_worst = self._everyone[:, None] == regret.argmax(axis=0)
         columns: dict[str, Any] = {"messages": self.network.messages, "bits": self.network.bits}
         columns["worst_regret"] = regret * is_worst
         if self._watched is not None:
-            held = [self._watched.holds(arm) for arm in self._best_arms]
-            columns["holders"] = np.logical_or.reduce(held).astype(np.int64)
+            columns["holders"] = self._find_holders(self._watched).astype(np.int64)
         return columns
 
-    @cached_property
-    def _best_arms(self) -> list[IntArray]:
-        """Each learner's first best arm, its second, and so on, each (N,); a learner with fewer repeats its last."""
-        tied = (self._gaps == 0.0)[self.bandit]
-        rank = np.cumsum(tied, axis=1)
-        last = tied.sum(axis=1)
-        return [(rank == np.minimum(j + 1, last)[:, None]).argmax(axis=1) for j in range(last.max())]
+    def _find_holders(self, agent: SupportsActiveArms) -> BoolArray:
+        """Mark the learners that have a best arm of their bandit in their active set, (N, B)."""
+        is_best = self._gaps == 0.0
+        holders = np.zeros(self._played.shape, dtype=np.bool_)
+        for arm in np.flatnonzero(is_best.any(axis=(0, 2))):
+            holders |= is_best[self.bandit, arm] & agent.holds(np.full_like(self.bandit, arm))
+        return holders
 
     def remarks(self, agent: Any) -> list[str]:
         """Warn of learners that a bandit's best arm cannot reach, and pass on the agent's own warnings."""
         remarks = getattr(agent, "remarks", None)
         lines = list(remarks) if isinstance(remarks, list | tuple) else []
-        return lines + spreading_warnings(agent, self.network, self._unreached(agent), self._names)
+        missed = self._unreached(agent)
+        where = "in the first replication, " if missed and self._is_drawn else ""
+        return lines + [where + line for line in spreading_warnings(agent, self.network, missed, self._names)]
 
     def _unreached(self, agent: Any) -> list[Unreached]:
-        best = (self._gaps == 0.0)[self.bandit]
+        best = self._gaps[self.bandit, :, 0] == 0.0
         return unreached(agent, self.network, self.bandit, best & self.honest[:, None])
 
     def bound(self) -> Bound:
@@ -343,8 +312,13 @@ class Collaborative(BaseEnvironment):
 
         Provenance: this project's derivation.
         """
-        terms = self._terms()[np.unique(self.bandit[self.honest])]
-        return Bound("lower bound, full cooperation", np.array([terms.sum()]))
+        played = np.unique(self.bandit[self.honest])
+        constants = [self._terms(lane)[played].sum() for lane in range(self._means.shape[2])]
+        return self._bound_of("lower bound, full cooperation", constants)
+
+    def bound_constants(self, count: int) -> FloatArray | None:
+        """The constant of `bound` in each of the first lanes, (count,); None unless the means are drawn."""
+        return self.bound().constants[0, :count] if self._is_drawn else None
 
     def more_bounds(self) -> tuple[Bound, ...]:
         """Lower bound on the group regret of policies that use a message only as a recommendation of an arm.
@@ -356,91 +330,53 @@ class Collaborative(BaseEnvironment):
 
         Provenance: this project's derivation.
         """
-        constant = self._terms()[:, np.unique(self.best)][self.bandit[self.honest]].sum()
-        return (Bound("lower bound, context unaware", np.array([constant])),)
+        constants = []
+        for lane in range(self._means.shape[2]):
+            best_arms = np.unique(self._means[:, :, lane].argmax(axis=1))
+            constants.append(self._terms(lane)[:, best_arms][self.bandit[self.honest]].sum())
+        return (self._bound_of("lower bound, context unaware", constants),)
+
+    def _bound_of(self, name: str, constants: list[float]) -> Bound:
+        return Bound(name, np.array([constants] if self._is_drawn else constants))
 
     def upper_bound_of(self, agent: Any) -> float | None:
-        """An agent's guarantee on group regret per ln T; None if it has none, or the best arms cannot spread."""
+        """An agent's guarantee on group regret per ln T; None without one, with a prior, or if best arms are stuck."""
         messages_end = self.network.silent or "budget" in self.network.faults
         if messages_end or self._adversary is not None or not supports(agent, SupportsUpperBound):
             return None
-        if self._unreached(agent):
+        if self._is_drawn or self._unreached(agent):
             return None
-        constants = agent.upper_bound(self._gaps[self.bandit])
+        constants = agent.upper_bound(self._gaps[self.bandit, :, 0])
         return None if constants is None else float(np.sum(constants))
 
-    def _terms(self) -> FloatArray:
-        """Regret per log T of each bandit's arms, shape (M, K)."""
+    def _terms(self, lane: int) -> FloatArray:
+        """Regret per log T of each bandit's arms in a lane, shape (M, K)."""
+        means = np.ascontiguousarray(self._means[:, :, lane])
         if self._gaussian:
-            return gaussian_lai_robbins(self.means.T, np.full(self.means.shape[1], self._sd)).T
-        return bernoulli_lai_robbins(self.means.T).T
+            return gaussian_lai_robbins(means.T, np.full(means.shape[1], self._sd)).T
+        return bernoulli_lai_robbins(means.T).T
 
 
-def reference_means(n_bandits: int, n_arms: int) -> FloatArray:
-    """The reference instance, shape (M, K)."""
-    m = np.arange(n_bandits)[:, None]
-    k = np.arange(n_arms)[None, :]
-    means: FloatArray = 0.8 * np.modf((k + 1) * _GOLDEN * (m + 1))[0]
-    best = np.arange(n_bandits) * (n_arms // n_bandits)
-    means[np.arange(n_bandits), (best + 1) % n_arms] = 0.85
-    means[np.arange(n_bandits), best] = 0.95
-    return means
+@former_version(1)
+class _Version1(Collaborative):
+    """For stored runs of 0.4.0: it plays as today's, but under the keys of version 0."""
 
 
-def _network_note(gossip: FloatArray) -> str:
+@former_version(0)
+class _Version0(Collaborative):
+    """For stored runs up to 0.3.0: random graphs connect each bandit's learners, and a message under way arrives."""
+
+    last_release = "0.3.0"
+    _always_connects_bandits = True
+    _cuts_in_transit = False
+
+
+def _network_note(gossip: Edges) -> str:
     """The line in which a run says which network it plays."""
-    asks = gossip > 0
-    if np.array_equal(asks, asks.T):
-        return f"Network: {describe(asks)}."
-    return f"Network: {describe(asks)}; an edge from i to j lets i hear j."
-
-
-def _check_instance(instance: str, means: Any, spread: float | None, rewards: str) -> None:
-    if means is not None and instance != "reference":
-        raise ValueError(f"instance='{instance}' and means both give the means: leave out one of them")
-    if spread is None:
-        return
-    if instance != "similar":
-        raise ValueError(f"spread={spread} applies only to instance='similar': leave it out")
-    checks.at_least("spread", spread, 0)
-    if rewards == "bernoulli" and spread > 0.1:
-        raise ValueError(f"spread must be at most 0.1, got {spread}: the mean of a Bernoulli arm lies in [0, 1]")
-
-
-def _named_means(instance: str, n_bandits: int | None, n_arms: int | None, spread: float | None) -> FloatArray:
-    """Means (M, K) of a named instance."""
-    n_bandits = 4 if n_bandits is None else n_bandits
-    n_arms = 40 if n_arms is None else n_arms
-    if instance == "similar":
-        checks.at_least("n_bandits", n_bandits, 1)
-        checks.at_least("n_arms", n_arms, 1)
-        return _similar_means(n_bandits, n_arms, 0.05 if spread is None else spread)
-    if n_bandits < 1 or n_arms < n_bandits:
-        raise ValueError(f"n_arms ({n_arms}) must be at least n_bandits ({n_bandits}), which must be at least 1")
-    return reference_means(n_bandits, n_arms)
-
-
-def _similar_means(n_bandits: int, n_arms: int, spread: float) -> FloatArray:
-    """The instance of similar bandits, shape (M, K)."""
-    m = np.arange(n_bandits)[:, None]
-    k = np.arange(n_arms)[None, :]
-    common = 0.1 + 0.8 * np.modf((k + 1) * _GOLDEN)[0]
-    deviation = 2.0 * np.modf((k + 1) * (m + 1) * np.sqrt(2.0))[0] - 1.0
-    means: FloatArray = common + spread * deviation
-    return means
-
-
-def _given_means(
-    means: Sequence[Sequence[float]], n_bandits: int | None, n_arms: int | None, rewards: str
-) -> FloatArray:
-    """Means (M, K), checked."""
-    rows = checks.matrix("means", means, "bandit", "arm")
-    checks.implied("n_bandits", n_bandits, rows.shape[0], "means")
-    checks.implied("n_arms", n_arms, rows.shape[1], "means")
-    if rewards == "bernoulli":
-        for m, k in np.argwhere((rows < 0) | (rows > 1)):
-            raise ValueError(f"means[{m}][{k}] = {rows[m, k]:g}: the mean of a Bernoulli arm lies in [0, 1]")
-    return rows
+    described = describe_edges(gossip.n_learners, gossip.asker, gossip.partner)
+    if (gossip.look_up(gossip.partner, gossip.asker) > 0).all():
+        return f"Network: {described}."
+    return f"Network: {described}; an edge from i to j lets i hear j."
 
 
 def _assignment(assignment: Sequence[int] | None, n_learners: int, n_bandits: int) -> IntArray:
@@ -454,9 +390,8 @@ def _assignment(assignment: Sequence[int] | None, n_learners: int, n_bandits: in
     for i, m in enumerate(assignment):
         if not 0 <= m < n_bandits:
             raise ValueError(f"assignment[{i}] = {m}, expected a bandit 0..{n_bandits - 1}")
-    for m in range(n_bandits):
-        if m not in assignment:
-            raise ValueError(f"bandit {m} has no learner. Give it one in assignment, or remove the bandit.")
+    for m in sorted(set(range(n_bandits)) - set(assignment)):
+        raise ValueError(f"bandit {m} has no learner. Give it one in assignment, or remove the bandit.")
     return np.array(assignment, dtype=np.int64)
 
 

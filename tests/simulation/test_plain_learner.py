@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 import numpy as np
 import pytest
 
@@ -81,10 +83,10 @@ def test_a_dict_addresses_single_neighbours():
     ("returned", "words"),
     [
         ({0: 1.0}, r"learner 0 returned a message for 0, expected one of its neighbours, \[1, 2\]"),
-        ("hello", "message 'hello', expected a number or an array"),
-        ((1, [2, 3]), "expected a number or an array"),
+        ("hello", "message with 'hello', expected a number, an array"),
+        ((1, [2, None]), "message with None, expected a number"),
     ],
-    ids=["no neighbour", "text", "ragged"],
+    ids=["no neighbour", "text", "empty field"],
 )
 def test_a_message_that_cannot_be_sent_is_refused(returned, words):
     class Wrong(Diarist):
@@ -93,6 +95,43 @@ def test_a_message_that_cannot_be_sent_is_refused(returned, words):
 
     with pytest.raises((ValueError, TypeError), match=words):
         played(TEAM, 1, Wrong)
+
+
+class Report(NamedTuple):
+    arm: int
+    mean: float
+
+
+@pytest.mark.parametrize(
+    ("write", "arrives", "bits"),
+    [
+        (lambda view: (1, 7, 0.5), (1, 7, 0.5), 192),
+        (lambda view: (view.as_arm(np.int64(1)), np.uint16(7), 0.5), (1, np.uint16(7), 0.5), 1 + 16 + 64),
+        (lambda view: Report(1, np.float32(0.5)), Report(1, np.float32(0.5)), 96),
+        (lambda view: [1, 0.5, True], [1, 0.5, True], 129),
+        (lambda view: [view.as_arm(0), view.as_arm(1)], [0, 1], 2),
+        (lambda view: (1, [2, 3]), (1, np.array([2, 3])), 192),
+        (lambda view: [[1, 2], [3, 4]], np.array([[1, 2], [3, 4]]), 256),
+        (lambda view: np.uint8(200), 200, 8),
+    ],
+)
+def test_the_fields_of_a_message_keep_their_types_and_cost_their_own_bits(write, arrives, bits):
+    class Reporter(Diarist):
+        def send(self, t):
+            return write(self.view)
+
+        def receive(self, t, sender, message):
+            self.heard.append(message)
+
+    network, learners = played(TEAM, 1, Reporter)
+    assert repr(learners[1].heard) == repr([arrives])
+    assert network.bits[1, 0] == bits
+
+
+def test_a_number_that_is_no_arm_cannot_be_sent_at_the_price_of_one():
+    _, learners = played(TEAM, 1)
+    with pytest.raises(ValueError, match=r"an arm 0\.\.1, got 2"):
+        learners[0].view.as_arm(2)
 
 
 def test_learners_have_random_numbers_of_their_own_in_any_batch():

@@ -11,16 +11,16 @@ import inspect
 import operator
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from typing import Any, Protocol, TypeVar
+from itertools import compress
+from typing import Any, NamedTuple, Protocol, TypeVar
 
 import numpy as np
-from numpy.typing import NDArray
 
 from ...errors import BadParameter, UnsupportedProblem
-from ...network.links import bits_of
 from ...numerics.streams import Streams
 from ...protocol import Feedback, IntArray, Problem, method
 from ...registry import register_agent
+from .learner_messages import Arm, pack
 
 T = TypeVar("T", bound=type)
 
@@ -47,6 +47,18 @@ class LocalView:
     noise_sd: float | None
     rng: np.random.Generator
 
+    def as_arm(self, number: int) -> int:
+        """Mark a number in a message as an arm: it then costs ``ceil(log2 K)`` bits, as for the built-in agents.
+
+        Raises:
+            ValueError: It is no arm.
+        """
+        if not 0 <= operator.index(number) < self.n_arms:
+            raise ValueError(
+                f"as_arm expects an arm 0..{self.n_arms - 1}, got {number}: send other numbers as they are"
+            )
+        return Arm(number)
+
 
 class PlainLearner(Protocol):
     """Interface of one learner; in each round, the methods are called in this order."""
@@ -64,6 +76,17 @@ class PlainLearner(Protocol):
         """Take in one message."""
 
 
+class _Message(NamedTuple):
+    """A message on one link. ``copy()`` returns its content for the receiver."""
+
+    link: int
+    receiver: int
+    sender: int
+    lane: int
+    copy: Callable[[], Any]
+    bits: int
+
+
 class _Population:
     """Plays one object for each learner and replication, and carries their messages over the network."""
 
@@ -74,21 +97,23 @@ class _Population:
         if problem.network is None:
             raise UnsupportedProblem("sends messages, but the environment has no network: run it on collaborative")
         self._network = problem.network
-        self._neighbours = [tuple(np.flatnonzero(column).tolist()) for column in self._network.hears.T]
+        n_learners = self._network.n_learners
+        self._links: list[dict[int, int]] = [{} for _ in range(n_learners)]  # of each sender, by receiver
+        for link, (receiver, sender) in enumerate(self._network.pairs.tolist()):
+            self._links[sender][receiver] = link
         self._learners: dict[tuple[int, int], PlainLearner] = {}  # by learner and lane
         noise_sd = None if problem.noise_sd is None else float(problem.noise_sd.max())
-        n_learners = len(self._neighbours)
         for lane, replication in enumerate(streams.replications.tolist()):
-            for i, neighbours in enumerate(self._neighbours):
+            for i, links in enumerate(self._links):
                 rng = np.random.default_rng(np.random.SeedSequence(streams.seed, spawn_key=(replication, i)))
-                view = LocalView(i, n_learners, problem.n_arms, neighbours, problem.reward_range, noise_sd, rng)
+                view = LocalView(i, n_learners, problem.n_arms, tuple(links), problem.reward_range, noise_sd, rng)
                 self._learners[i, lane] = type(self).make(view, **parameters)
         self._action = np.empty((n_learners, streams.size), dtype=np.int64)
-        self._under_way: dict[int, list[tuple[int, int, int, NDArray[Any]]]] = {}  # receiver, sender, lane, message
+        self._under_way: dict[int, list[_Message]] = {}  # by round of arrival
 
     def objects_of(self, lane: int) -> list[Any]:
         """Return the user's objects in a lane: one for each learner."""
-        return [self._learners[i, lane] for i in range(len(self._neighbours))]
+        return [self._learners[i, lane] for i in range(len(self._links))]
 
     def act(self, t: int, context: Any = None) -> IntArray:
         for position, learner in self._learners.items():
@@ -104,44 +129,35 @@ class _Population:
         sent = []
         for (i, lane), learner in self._learners.items():
             learner.update(t, int(action[i, lane]), float(feedback.reward[i, lane]))
-            sent += [(receiver, i, lane, message) for receiver, message in self._addressed(i, learner.send(t))]
+            if (returned := learner.send(t)) is not None:
+                sent += self._address(i, lane, returned)
         if sent:
-            sizes = np.full((len(action), *action.shape), -1)
-            for receiver, sender, lane, message in sent:
-                sizes[receiver, sender, lane] = bits_of(message)
-            arrives = self._network.route(t, sizes)
-            self._under_way[t + self._network.delay] = [entry for entry in sent if arrives[entry[:3]]]
-        for receiver, sender, lane, message in self._under_way.pop(t, []):
-            self._learners[receiver, lane].receive(t, sender, message if message.ndim else message.item())
+            links = [message.link for message in sent]
+            lanes = [message.lane for message in sent]
+            sizes = np.full((len(self._network.pairs), action.shape[1]), -1)
+            sizes[links, lanes] = [message.bits for message in sent]
+            arrives = self._network.route(t, sizes)[links, lanes]
+            self._under_way[t + self._network.delay] = list(compress(sent, arrives))
+        for message in self._under_way.pop(t, []):
+            self._learners[message.receiver, message.lane].receive(t, message.sender, message.copy())
 
-    def _addressed(self, sender: int, returned: Any) -> list[tuple[int, NDArray[Any]]]:
-        """The receivers of what ``send`` has returned, each with a copy of its message."""
-        if returned is None:
-            return []
-        neighbours = self._neighbours[sender]
+    def _address(self, sender: int, lane: int, returned: Any) -> list[_Message]:
+        """Turn what ``send`` has returned into a message for each receiver."""
+        links = self._links[sender]
+        arm_bits = self._network.bits_per_message
         if not isinstance(returned, Mapping):
-            returned = dict.fromkeys(neighbours, returned)
+            packed = pack(returned, arm_bits)
+            return [_Message(link, receiver, sender, lane, *packed) for receiver, link in links.items()]
         for receiver in returned:
-            if receiver not in neighbours:
+            if receiver not in links:
                 raise ValueError(
                     f"send() of learner {sender} returned a message for {receiver!r}, expected one of its neighbours, "
-                    f"{list(neighbours)}: a dict maps receivers to messages"
+                    f"{list(links)}: a dict maps receivers to messages"
                 )
-        return [(int(receiver), _copied(message)) for receiver, message in returned.items()]
-
-
-def _copied(message: Any) -> NDArray[Any]:
-    """A message as a new array, so that sender and receiver share no memory."""
-    try:
-        numbers = np.array(message)
-    except ValueError:  # rows of different lengths
-        numbers = np.array(None)
-    if numbers.dtype.kind not in "biuf":
-        raise TypeError(
-            f"send() returned the message {message!r:.60}, expected a number or an array of numbers, whose bits can be "
-            "counted"
-        )
-    return numbers
+        return [
+            _Message(links[receiver], int(receiver), sender, lane, *pack(content, arm_bits))
+            for receiver, content in returned.items()
+        ]
 
 
 def _population_class(name: str, learner: type) -> type:
@@ -171,9 +187,11 @@ def register_learner(name: str, *, source: str = "", version: int = 1) -> Callab
     - ``send(t)``, which returns None, a message for all neighbours, or a dict with a message for some of them;
     - ``receive(t, sender, message)``, for each message that arrives.
 
-    A message is a number or an array. Each number costs the bits of its type: 64 for Python's, 8 for ``np.uint8``.
-    All faults of the network apply. Python is called for every learner and round, so this is much slower than an agent
-    on arrays.
+    A message is a number, an array, or a tuple of these, such as ``(arm, count, mean)``, whose fields keep their types.
+    Each number costs the bits of its type: 64 for Python's, 8 for ``np.uint8``, and ``ceil(log2 K)`` for
+    ``view.as_arm(arm)``. All faults of the network apply. An optional method ``log(t)`` returns numbers by name, such
+    as ``{"width": 0.3}``, which become columns of the log. Python is called for every learner and round, so this is
+    much slower than an agent on arrays.
 
     Args:
         name: The name of the agent, in snake case.

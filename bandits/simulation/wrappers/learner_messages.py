@@ -1,0 +1,72 @@
+"""Messages of plain learners: copies that keep their types, and their size in bits."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+import numpy as np
+
+from ...network.links import bits_of
+
+
+class Arm(int):
+    """The number of an arm in a message, where it costs ``ceil(log2 K)`` bits. Arithmetic on it gives a plain int."""
+
+    __slots__ = ()
+
+
+def pack(message: Any, arm_bits: int) -> tuple[Callable[[], Any], int]:
+    """Take a snapshot of a message, so that sender and receivers share no memory.
+
+    A tuple arrives as a tuple, and each of its fields keeps its type. So does a list, unless all its numbers have one
+    type: then it arrives as an array. A number on its own arrives as Python's, which does not overflow.
+
+    Args:
+        message: What ``send`` has returned for a receiver.
+        arm_bits: Size of an `Arm`.
+
+    Returns:
+        A function that returns a copy for one receiver, and the bits of the message.
+
+    Raises:
+        TypeError: It holds something other than numbers.
+    """
+    if isinstance(message, np.generic):
+        return message.item, _pack_field(message, arm_bits)[1]
+    return _pack_field(message, arm_bits)
+
+
+def _pack_field(field: Any, arm_bits: int) -> tuple[Callable[[], Any], int]:
+    if isinstance(field, Arm):
+        return lambda: field, arm_bits
+    if type(field) in (int, float):
+        return lambda: field, 64
+    if isinstance(field, tuple) or (isinstance(field, list) and not _is_array(field)):
+        parts = [_pack_field(part, arm_bits) for part in field]
+        make = getattr(field, "_make", type(field))  # of a named tuple
+        return lambda: make([copy() for copy, _ in parts]), sum(bits for _, bits in parts)
+    numbers = np.array(field)
+    if numbers.dtype.kind not in "biuf":
+        raise TypeError(
+            f"send() returned a message with {field!r:.60}, expected a number, an array of numbers, or a tuple of "
+            "these, whose bits can be counted"
+        )
+    if isinstance(field, bool | np.generic):
+        return lambda: field, bits_of(numbers)
+    return numbers.copy if numbers.ndim else numbers.item, bits_of(numbers)
+
+
+def _is_array(items: list[Any]) -> bool:
+    """Return whether a list becomes an array without a change of any number's type or size."""
+    kinds = _kinds(items)
+    return len(kinds) <= 1 and not any(kind is Arm for kind, _ in kinds)
+
+
+def _kinds(item: Any) -> set[tuple[Any, tuple[int, ...]]]:
+    """Return the types of the numbers in nested lists, each with the lengths of the lists around it."""
+    if isinstance(item, list | tuple):
+        return {(kind, (len(item), *shape)) for part in item for kind, shape in _kinds(part)}
+    if isinstance(item, Arm):
+        return {(Arm, ())}
+    return {(np.asarray(item).dtype, np.shape(item))}

@@ -1,0 +1,88 @@
+"""Kernels of a multi-agent round: the noise, the rewards and the regrets of all learners."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from bandits.numerics.kernels import lean_kernel, unsigned
+from bandits.numerics.philox import Key, normal_pair, uniform_pair
+from bandits.protocol import FloatArray, IntArray
+
+__all__ = ["Instance", "Outcome", "draw_noise", "pay", "play_round"]
+
+
+class Instance(NamedTuple):
+    """The bandits that the learners play. The last axis L is 1, or B if each replication has its own means.
+
+    Attributes:
+        means: Shape (M, K, L).
+        best_mean: The largest mean of each bandit, (M, L).
+        bandit: The bandit of each learner, (N,).
+        sd: Standard deviation of Gaussian rewards; negative for Bernoulli ones.
+    """
+
+    means: FloatArray
+    best_mean: FloatArray
+    bandit: IntArray
+    sd: float
+
+
+class Outcome(NamedTuple):
+    """The arrays that a round fills, each (N, B); ``total_regret`` is the sum over all rounds so far."""
+
+    noise: FloatArray
+    reward: FloatArray
+    regret: FloatArray
+    total_regret: FloatArray
+
+
+@lean_kernel
+def draw_noise(key: Key, t: int, gaussian: bool, out: FloatArray) -> None:
+    """One number per learner and replication, (N, B): standard normal or uniform, keyed by (round, learner).
+
+    They are those of `Stream.normals` and `uniforms`, whose checks would take a tenth of a round of few replications.
+    """
+    n_learners, size = out.shape
+    for j in range((n_learners + 1) // 2):
+        x, y = out[2 * j], out[min(2 * j + 1, n_learners - 1)]  # an odd last row is written twice, x last
+        if gaussian:
+            for b in range(size):
+                u, v = normal_pair(key, b, t, j)
+                y[b] = v
+                x[b] = u
+        else:
+            for b in range(size):
+                u, v = uniform_pair(key, b, t, j)
+                y[b] = v
+                x[b] = u
+
+
+@lean_kernel
+def pay(
+    instance: Instance, learners: IntArray, noise: FloatArray, arm: IntArray, reward: FloatArray, regret: FloatArray
+) -> None:
+    """Reward and regret of the arms of some learners (G,), all (G, B), from the noise of all learners, (N, B)."""
+    sd = instance.sd
+    stride = 0 if instance.means.shape[2] == 1 else 1  # 0 if all replications share their means
+    for g in range(learners.size):
+        i = learners[g]
+        m = unsigned(instance.bandit[i])
+        for b in range(arm.shape[1]):  # the look-up is a loop of its own: else none is vectorised
+            lane = unsigned(b * stride)
+            mean = instance.means[m, unsigned(arm[g, b]), lane]
+            reward[g, b] = mean
+            regret[g, b] = instance.best_mean[m, lane] - mean
+        z = noise[i]
+        for b in range(arm.shape[1]):
+            success = 1.0 if z[b] < reward[g, b] else 0.0
+            reward[g, b] = reward[g, b] + sd * z[b] if sd >= 0.0 else success
+
+
+@lean_kernel
+def play_round(key: Key, instance: Instance, everyone: IntArray, t: int, action: IntArray, out: Outcome) -> None:
+    """Draw the noise of round t, `pay` all learners, and add up each one's regret."""
+    draw_noise(key, t, instance.sd >= 0.0, out.noise)
+    pay(instance, everyone, out.noise, action, out.reward, out.regret)
+    for i in range(action.shape[0]):
+        for b in range(action.shape[1]):
+            out.total_regret[i, b] += out.regret[i, b]

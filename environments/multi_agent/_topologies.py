@@ -1,0 +1,88 @@
+"""Named communication graphs, as sparse gossip matrices: a learner asks each of its neighbours equally often."""
+
+from __future__ import annotations
+
+import math
+
+import numpy as np
+
+from bandits.network.edges import Edges, edges_of_matrix, edges_of_pairs
+from bandits.numerics.kernels import kernel
+from bandits.numerics.philox import Key, uniform_at
+from bandits.numerics.streams import Streams
+from bandits.protocol import BoolArray, IntArray
+
+__all__ = ["NETWORKS", "named_network", "random_network", "reached"]
+
+NETWORKS = ("complete", "ring", "star", "grid", "erdos_renyi", "same_bandit")
+_ATTEMPTS = 10_000  # at a random graph that connects the learners of each bandit
+
+
+def named_network(network: str, bandit: IntArray) -> Edges:
+    """Return the gossip matrix of one of `NETWORKS` that is not random; ``bandit`` (N,) has each learner's bandit."""
+    n = bandit.size
+    learner = np.arange(n)
+    if network == "complete":
+        return _uniform(edges_of_matrix(~np.eye(n, dtype=np.bool_)))
+    if network == "same_bandit":
+        return _uniform(edges_of_matrix((bandit[:, None] == bandit) & ~np.eye(n, dtype=np.bool_)))
+    if network == "ring":
+        return _undirected(n, learner, (learner + 1) % n)
+    if network == "star":
+        return _undirected(n, learner, np.zeros_like(learner))
+    width = next(w for w in range(math.isqrt(n), 0, -1) if n % w == 0)  # a grid, as square as n allows
+    left = learner[learner % width < width - 1]
+    upper = learner[: n - width]
+    return _undirected(n, np.append(left, upper), np.append(left + 1, upper + width))
+
+
+def random_network(bandit: IntArray, edge_probability: float, seed: int, connect_bandits: bool) -> Edges:
+    """Draw an Erdos-Renyi graph; to ``connect_bandits``, draw it anew until each one's learners are connected."""
+    if not 0 < edge_probability <= 1:
+        raise ValueError(f"edge_probability must lie in (0, 1], got {edge_probability}")
+    n = bandit.size
+    stream = Streams(seed, 1).network
+    firsts = np.isin(np.arange(n), np.unique(bandit, return_index=True)[1])  # one learner of each bandit
+    for attempt in range(_ATTEMPTS):
+        edges = _undirected(n, *np.divmod(draw_pairs(stream.key, attempt, n, edge_probability), n))
+        if not connect_bandits or reached(edges.select(bandit[edges.asker] == bandit[edges.partner]), firsts).all():
+            return edges
+    raise ValueError(
+        f"no random graph with edge_probability {edge_probability} connects the learners of each bandit, "
+        f"in {_ATTEMPTS} attempts. Increase edge_probability, or leave out connect_bandits."
+    )
+
+
+@kernel
+def draw_pairs(key: Key, attempt: int, n: int, probability: float) -> IntArray:
+    """Draw each pair i < j with this probability, and return those that are drawn as ``i n + j``."""
+    pairs = []
+    slot = 0
+    for i in range(n):
+        for j in range(i + 1, n):
+            if uniform_at(key, 0, attempt, slot) < probability:
+                pairs.append(i * n + j)
+            slot += 1
+    return np.array(pairs)
+
+
+def _undirected(n: int, one: IntArray, other: IntArray) -> Edges:
+    """Return the gossip matrix of the graph that links these pairs, without self-loops."""
+    asker = np.append(one, other)
+    partner = np.append(other, one)
+    return _uniform(edges_of_pairs(n, asker[asker != partner], partner[asker != partner]))
+
+
+def _uniform(edges: Edges) -> Edges:
+    degree = np.diff(edges.start)
+    return edges._replace(weight=1.0 / np.repeat(degree, degree))
+
+
+def reached(edges: Edges, sources: BoolArray) -> BoolArray:
+    """Mark the learners that have a path to one of the sources (N,); an edge from i to j means that i asks j."""
+    from scipy.sparse.csgraph import dijkstra
+
+    if not sources.any():
+        return sources.copy()
+    distance = dijkstra(edges.to_scipy().T, indices=np.flatnonzero(sources), unweighted=True, min_only=True)
+    return np.asarray(np.isfinite(distance))
