@@ -2,7 +2,7 @@
 
 A *sample* here has the pulls and the sum of rewards of every arm, shape (2, K). With the evidence e_k of `_evidence`
 for arm k, the *similarity* of two samples is ``L(A, B) = sum over k of max(e_k(A, B), -4)``: no single arm can veto.
-From its own sample and the records of the H learners that it has heard of, a learner does this, each time from scratch:
+From its own sample and the records of the H learners in its table, a learner does this, each time from scratch:
 
 1. Fit the share p of them that play its bandit, by five steps of EM. Let o be the log odds of p.
 2. Begin with pool = own. In descending order of L(own, j), learner j joins the *cluster* and its pool if
@@ -19,14 +19,17 @@ Every function but `borrow_all` sees the data of one learner only.
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 import numpy as np
 
 from bandits.numerics.kernels import exp, inline, kernel, lean_kernel, log
 from bandits.protocol import BoolArray, FloatArray, IntArray
 
 from ._evidence import Prior, evidence, fit_moments, prior_of
+from ._records import Table, Tables, table_of
 
-__all__ = ["MOST_ODDS", "borrow_all"]
+__all__ = ["MOST_ODDS", "Learner", "borrow_all"]
 
 MOST_ODDS = 1e100  # so that odds stay finite
 _VETO = 4.0  # most evidence, in nats, that one arm gives against a learner
@@ -34,6 +37,22 @@ _CONTEST = 2.0  # evidence beyond ln G that makes an arm contested
 _ALARM = 4.0  # factor on the squared share of contested arms
 _CAP = 4.0  # pulls that are borrowed from one member, for each own pull
 _EM_STEPS = 5
+
+
+class Learner(NamedTuple):
+    """The state of a learner, beside its table. For `borrow_all`, each array has the axes (B, N) before those here.
+
+    Attributes:
+        own: Its sample, (2, K).
+        moments: Mean and variance of its empirical prior, (2,); they are updated.
+        borrowed: Output, zeros before: the borrowed sample, (2, K).
+        odds: Output, zeros before: the posterior odds of the informative prior, (K,).
+    """
+
+    own: FloatArray
+    moments: FloatArray
+    borrowed: FloatArray
+    odds: FloatArray
 
 
 @inline
@@ -53,7 +72,7 @@ def similarity(sample: FloatArray, pulls: FloatArray, sums: FloatArray, prior: P
 
 @lean_kernel
 def log_odds_of_sharing(similarities: FloatArray, heard: BoolArray, n_heard: int) -> float:
-    """Step 1: the prior log odds that a learner which was ``heard`` of, (N,), plays the same bandit."""
+    """Step 1: the prior log odds that a learner which was ``heard`` of, (S,), plays the same bandit."""
     log_odds = -log(float(n_heard))
     for _ in range(_EM_STEPS):
         expected = 0.0
@@ -75,9 +94,9 @@ def grow_cluster(
     pool: FloatArray,
     members: IntArray,
 ) -> int:
-    """Step 2: list the cluster in ``members`` (N,), add its records (N, K) to the ``pool``, and return its size.
+    """Step 2: list the cluster in ``members`` (S,), add its records (S, K) to the ``pool``, and return its size.
 
-    The ``similarities`` (N,) are used up.
+    The ``similarities`` (S,) are used up.
     """
     size = 0
     while True:
@@ -158,57 +177,34 @@ def borrowed_entry(
 
 
 @kernel
-def borrow(
-    me: int,
-    own: FloatArray,
-    pulls: FloatArray,
-    sums: FloatArray,
-    version: IntArray,
-    gaussian: bool,
-    robust_weight: float,
-    moments: FloatArray,
-    in_cluster: BoolArray,
-    borrowed: FloatArray,
-    odds: FloatArray,
-) -> None:
-    """Find one learner's cluster, and borrow from it.
-
-    Args:
-        me: The learner's number.
-        own: Its sample, (2, K).
-        pulls: The pulls in its table of records, (N, K).
-        sums: The sums of rewards there, (N, K).
-        version: The versions of these records, (N,); 0 for a learner that it has not heard of.
-        gaussian: Whether rewards are Gaussian.
-        robust_weight: Least weight of the robust prior.
-        moments: Mean and variance of its empirical prior, (2,); they are updated.
-        in_cluster: Output, false before: whether each learner is in the cluster, (N,).
-        borrowed: Output, zeros before: the borrowed sample, (2, K).
-        odds: Output, zeros before: the posterior odds of the informative prior, (K,).
-    """
-    n_learners, n_arms = pulls.shape
-    heard = np.zeros(n_learners, dtype=np.bool_)
+def borrow(learner: Learner, table: Table, gaussian: bool, robust_weight: float) -> None:
+    """Find one learner's cluster, mark it in the table, whose marks are false before, and borrow from it."""
+    own, moments, borrowed, odds = learner
+    pulls = table.pulls
+    sums = table.sums
+    n_slots, n_arms = pulls.shape
+    heard = np.zeros(n_slots, dtype=np.bool_)
     n_heard = 0
-    for j in range(n_learners):
-        heard[j] = j != me and version[j] > 0
+    for j in range(n_slots):
+        heard[j] = j != table.own and table.version[j] > 0
         n_heard += heard[j]
     if n_heard == 0:
         return
     fit_moments(pulls, sums, gaussian, moments)
     prior = prior_of(moments[0], moments[1], gaussian)
 
-    similarities = np.full(n_learners, -np.inf)
-    for j in range(n_learners):
+    similarities = np.full(n_slots, -np.inf)
+    for j in range(n_slots):
         if heard[j]:
             similarities[j] = similarity(own, pulls[j], sums[j], prior)
     log_odds = log_odds_of_sharing(similarities, heard, n_heard)
     pool = own.copy()
-    members = np.empty(n_learners, dtype=np.int64)
+    members = np.empty(n_slots, dtype=np.int64)
     cluster = members[: grow_cluster(pulls, sums, similarities, log_odds, prior, pool, members)]
     if cluster.size == 0:
         return
     for j in cluster:
-        in_cluster[j] = True
+        table.in_cluster[j] = True
 
     spread = heterogeneity(own, pulls, sums, cluster, gaussian)
     contested = 0.0  # share of the arms
@@ -230,20 +226,9 @@ def borrow(
 
 
 @kernel
-def borrow_all(
-    own: FloatArray,
-    pulls: FloatArray,
-    sums: FloatArray,
-    version: IntArray,
-    gaussian: bool,
-    robust_weight: float,
-    moments: FloatArray,
-    in_cluster: BoolArray,
-    borrowed: FloatArray,
-    odds: FloatArray,
-) -> None:
-    """`borrow` for every learner of every replication: each array has the axes (B, N) before those named there."""
-    for b in range(own.shape[0]):
-        for i in range(own.shape[1]):
-            outputs = (moments[b, i], in_cluster[b, i], borrowed[b, i], odds[b, i])
-            borrow(i, own[b, i], pulls[b, i], sums[b, i], version[b, i], gaussian, robust_weight, *outputs)
+def borrow_all(learners: Learner, tables: Tables, gaussian: bool, robust_weight: float) -> None:
+    """`borrow` for every learner of every replication."""
+    for b in range(learners.own.shape[0]):
+        for i in range(learners.own.shape[1]):
+            learner = Learner(learners.own[b, i], learners.moments[b, i], learners.borrowed[b, i], learners.odds[b, i])
+            borrow(learner, table_of(tables, b, i), gaussian, robust_weight)

@@ -1,9 +1,9 @@
 """Versioned records of counts and sums, which learners spread by anti-entropy gossip.
 
 A *record* has the pulls and the sum of rewards of each arm, as one learner has published them. Its *version* is the
-last epoch in which it changed. Every learner has a table with the newest record that it knows of every learner. In each
-epoch it sends its versions to a partner, which replies with the entries that are newer, relayed ones included. These
-replace the old ones. Nothing is added up, so loss, delay and repeats cannot count a reward twice.
+last epoch in which it changed. Every learner has a table with the newest records that it knows of other learners. In
+each epoch it sends its versions to a partner, which replies with the entries that are newer, relayed ones included.
+These replace the old ones. Nothing is added up, so loss, delay and repeats cannot count a reward twice.
 
 A reply is a string of bits, so its size is what a real network would carry. With ``[x]`` for the Elias gamma code of
 x >= 1, and *steps* from one learner or arm to the next, the first from -1:
@@ -13,129 +13,99 @@ x >= 1, and *steps* from one learner or arm to the next, the first from -1:
     record     1, [step to its learner], [epoch - version + 1], the entries, 0
     entry      1, [step to its arm], [version - epoch of the entry + 1], [pulls], sum
 
-A sum of Bernoulli rewards has as many bits as its pulls. A Gaussian one is rounded to an eighth of its standard error,
-and sent as a sign and ``[size + 1]``. Gaussian rewards are in units of their standard deviation here.
+A table has S slots. If there are more learners than that, it is *bounded*: it holds the learner's own record, those of
+its cluster, and others that pass through. The request then lists the records that are held, and says how many others
+are wanted. The partner sends its freshest ones whole, and they take the slots of the oldest outside the cluster. So the
+memory, the bits and the work of a learner do not grow with N:
+
+    request    [wanted + 1], [records + 1], and for each record: [step to its learner], [epoch - version + 1]
+    record     has a further bit before its entries: 1 if it is whole
 """
 
 from __future__ import annotations
 
+from functools import partial
 from typing import NamedTuple
 
 import numpy as np
-from numpy.typing import NDArray
 
 from bandits.network import Network
 from bandits.numerics.kernels import inline, kernel, lean_kernel
-from bandits.protocol import FloatArray, IntArray
+from bandits.protocol import BoolArray, FloatArray, IntArray
 
-__all__ = ["Records"]
+from ._bit_strings import Bytes, gamma_length, read, read_gamma, read_statistics, write, write_gamma, write_statistics
 
-Bytes = NDArray[np.uint8]
+__all__ = ["Records", "Table", "Tables", "table_of"]
 
-_STEPS = 8.0  # of a Gaussian sum, in one standard error
-_MOST_STEPS = 2.0**60  # so that a sum fits into an integer
+# Shares of a bounded table's slots. With 64 slots and up to 400 learners, these kept the regret of unbounded tables.
+_MOST_NEW = 3 / 8  # new records that a learner without a cluster asks for
+_FEWEST_NEW = 1 / 16  # and one with a full cluster, whose records would otherwise grow old
+_FULL_CLUSTER = 3 / 4
 
 
 class Tables(NamedTuple):
-    """The table of each learner; the axes are replication, learner, author of the record, and arm.
+    """The table of each learner; the axes are replication, learner, slot, and arm.
 
     Attributes:
-        pulls, sums: The entries, (B, N, N, K).
-        changed: The epoch in which each entry was published, (B, N, N, K).
-        version: The latest of these in each record, (B, N, N); 0 for a learner that was never heard of.
+        pulls, sums: The entries, (B, N, S, K).
+        changed: The epoch in which each entry was published, (B, N, S, K).
+        version: The latest of these in each record, (B, N, S); 0 for a slot without one.
+        author: The learner whose record is in each slot, (B, N, S); -1 for none. Unless tables are bounded, that of
+            slot j is learner j.
+        in_cluster: Whether the author is in the learner's cluster, (B, N, S).
     """
 
     pulls: FloatArray
     sums: FloatArray
     changed: IntArray
     version: IntArray
+    author: IntArray
+    in_cluster: BoolArray
 
 
-# --- strings of bits: each function returns the position after what it has written or read
+class Table(NamedTuple):
+    """One learner's part of `Tables`, without the axes B and N, and the slot of its own record."""
+
+    pulls: FloatArray
+    sums: FloatArray
+    changed: IntArray
+    version: IntArray
+    author: IntArray
+    in_cluster: BoolArray
+    own: int
 
 
-@inline
-def bit_length(x: int) -> int:
-    """Number of binary digits of x >= 0."""
-    length = 0
-    while x >> length:
-        length += 1
-    return length
+class Code(NamedTuple):
+    """The format of messages: whether sums are Gaussian, and whether tables are bounded."""
 
-
-@lean_kernel
-def write(message: Bytes, at: int, x: int, width: int) -> int:
-    """Write x in ``width`` bits, the highest first, into zeros. An empty message only measures."""
-    if message.size:
-        for i in range(width):
-            message[(at + i) >> 3] |= ((x >> (width - 1 - i)) & 1) << ((at + i) & 7)
-    return at + width
-
-
-@lean_kernel
-def read(message: Bytes, at: int, width: int) -> tuple[int, int]:
-    """Read a number of ``width`` bits."""
-    x = 0
-    for i in range(at, at + width):
-        x = 2 * x + ((message[i >> 3] >> (i & 7)) & 1)
-    return x, at + width
-
-
-@lean_kernel
-def write_gamma(message: Bytes, at: int, x: int) -> int:
-    """Write x >= 1 in the Elias gamma code: a zero for each of its digits but the first, then the digits."""
-    width = bit_length(x)
-    return write(message, at + width - 1, x, width)
-
-
-@lean_kernel
-def read_gamma(message: Bytes, at: int) -> tuple[int, int]:
-    """Read a number in the Elias gamma code."""
-    width = 1
-    while read(message, at, 1)[0] == 0:
-        at += 1
-        width += 1
-    return read(message, at, width)
+    gaussian: bool
+    bounded: bool
 
 
 @inline
-def steps_of(pulls: float, total: float) -> int:
-    """A Gaussian sum as a whole number of steps."""
-    steps = np.rint(_STEPS * total / np.sqrt(pulls))
-    return int(min(max(steps, -_MOST_STEPS), _MOST_STEPS))
+def slot_of(authors: IntArray, author: int) -> int:
+    """The slot of a learner's record, by the ``authors`` (S,) of a table; -1 if it has none."""
+    if author < authors.size and authors[author] == author:
+        return author
+    for slot in range(authors.size):
+        if authors[slot] == author:
+            return slot
+    return -1
 
 
-@inline
-def sum_of(pulls: float, steps: int) -> float:
-    """The Gaussian sum that a number of steps stands for."""
-    return float(steps * np.sqrt(pulls) / _STEPS)
-
-
-@lean_kernel
-def write_statistics(message: Bytes, at: int, pulls: float, total: float, gaussian: bool) -> int:
-    """Write the pulls and the sum of one entry."""
-    at = write_gamma(message, at, int(pulls))
-    if not gaussian:
-        return write(message, at, int(total), bit_length(int(pulls)))
-    steps = steps_of(pulls, total)
-    at = write(message, at, int(steps < 0), 1)
-    return write_gamma(message, at, abs(steps) + 1)
-
-
-@lean_kernel
-def read_statistics(message: Bytes, at: int, gaussian: bool) -> tuple[float, float, int]:
-    """Read the pulls and the sum of one entry."""
-    pulls, at = read_gamma(message, at)
-    if not gaussian:
-        successes, at = read(message, at, bit_length(pulls))
-        return float(pulls), float(successes), at
-    negative, at = read(message, at, 1)
-    size, at = read_gamma(message, at)
-    steps = 1 - size if negative else size - 1
-    return float(pulls), sum_of(float(pulls), steps), at
-
-
-# --- the protocol
+@kernel
+def table_of(tables: Tables, b: int, i: int) -> Table:
+    """The table of learner i in lane b."""
+    authors = tables.author[b, i]
+    return Table(
+        tables.pulls[b, i],
+        tables.sums[b, i],
+        tables.changed[b, i],
+        tables.version[b, i],
+        authors,
+        tables.in_cluster[b, i],
+        slot_of(authors, i),
+    )
 
 
 @kernel
@@ -144,96 +114,183 @@ def publish(tables: Tables, epoch: int, pulls: FloatArray, sums: FloatArray, fac
     n_learners, n_arms, size = pulls.shape
     for b in range(size):
         for i in range(n_learners):
+            table = table_of(tables, b, i)
             for k in range(n_arms):
-                published = tables.pulls[b, i, i, k]
+                published = table.pulls[table.own, k]
                 if pulls[i, k, b] > published and pulls[i, k, b] >= factor * published:
-                    tables.pulls[b, i, i, k] = pulls[i, k, b]
-                    tables.sums[b, i, i, k] = sums[i, k, b]
-                    tables.changed[b, i, i, k] = epoch
-                    tables.version[b, i, i] = epoch
+                    table.pulls[table.own, k] = pulls[i, k, b]
+                    table.sums[table.own, k] = sums[i, k, b]
+                    table.changed[table.own, k] = epoch
+                    table.version[table.own] = epoch
+
+
+@lean_kernel
+def order_of(keys: IntArray, order: IntArray) -> None:
+    """Write the slots into ``order`` (S,) by ascending keys (S,), equal ones by slot. Insertion suits short tables."""
+    for slot in range(keys.size):
+        position = slot
+        while position > 0 and keys[order[position - 1]] > keys[slot]:
+            order[position] = order[position - 1]
+            position -= 1
+        order[position] = slot
 
 
 @kernel
-def request_sizes(version: IntArray, epoch: int) -> IntArray:
-    """Bits of each learner's request, (N, B)."""
-    size, n_learners, _ = version.shape
+def request_sizes(tables: Tables, epoch: int, wanted: IntArray, bounded: bool) -> IntArray:
+    """Bits of each learner's request, (N, B), in which it asks for so many ``wanted`` new records, (N, B)."""
+    size, n_learners, n_slots = tables.version.shape
     bits = np.zeros((n_learners, size), dtype=np.int64)
+    by_author = np.empty(n_slots, dtype=np.int64)
     for b in range(size):
         for i in range(n_learners):
-            for author in range(n_learners):
-                if author != i:
-                    bits[i, b] += 2 * bit_length(epoch - version[b, i, author] + 1) - 1
+            authors = tables.author[b, i]
+            order_of(authors, by_author)
+            last_author = -1
+            n_records = 0
+            for slot in by_author:
+                if authors[slot] < 0 or authors[slot] == i:
+                    continue
+                bits[i, b] += gamma_length(epoch - tables.version[b, i, slot] + 1)
+                if bounded:
+                    bits[i, b] += gamma_length(authors[slot] - last_author)
+                last_author = authors[slot]
+                n_records += 1
+            if bounded:
+                bits[i, b] += gamma_length(wanted[i, b] + 1) + gamma_length(n_records + 1)
     return bits
 
 
 @kernel
-def encode(tables: Tables, epoch: int, partner: IntArray, gaussian: bool, replies: Bytes) -> IntArray:
-    """Write the reply of each learner's partner (N, B) into ``replies``, (B, N, bytes), and return its bits, (N, B).
+def choose_news(tables: Tables, partner: IntArray, wanted: IntArray) -> IntArray:
+    """Let each learner's partner, (N, B), compare the request with its table.
 
-    Of the learner that asks, it reads only the versions, which are the request.
+    Of the learner that asks, it reads only the authors and versions, and the number of records ``wanted``, (N, B).
+
+    Returns:
+        For each of the partner's slots, the epoch after which its entries are to be sent, (B, N, S); -1 for no record.
     """
-    size, n_learners, _, n_arms = tables.pulls.shape
-    bits = np.zeros((n_learners, size), dtype=np.int64)
+    size, n_learners, n_slots = tables.version.shape
+    since = np.full((size, n_learners, n_slots), -1)
+    by_version = np.empty(n_slots, dtype=np.int64)
     for b in range(size):
         for i in range(n_learners):
             j = partner[i, b]
             if j < 0:
                 continue
-            message = replies[b, i]
-            at = write_gamma(message, 0, epoch)
-            last_author = -1
-            for author in range(n_learners):
-                known = tables.version[b, i, author]
-                version = tables.version[b, j, author]
-                if author == i or version <= known:
+            order_of(tables.version[b, j], by_version)
+            n_new = 0
+            for slot in by_version[::-1]:
+                author = tables.author[b, j, slot]
+                version = tables.version[b, j, slot]
+                if version == 0 or author == i:
                     continue
-                at = write(message, at, 1, 1)
-                at = write_gamma(message, at, author - last_author)
-                at = write_gamma(message, at, epoch - version + 1)
-                last_author = author
-                last_arm = -1
-                for k in range(n_arms):
-                    entry = (b, j, author, k)
-                    if tables.changed[entry] > known:
-                        at = write(message, at, 1, 1)
-                        at = write_gamma(message, at, k - last_arm)
-                        at = write_gamma(message, at, version - tables.changed[entry] + 1)
-                        at = write_statistics(message, at, tables.pulls[entry], tables.sums[entry], gaussian)
-                        last_arm = k
-                at += 1  # the 0 after the entries
-            bits[i, b] = at + 1  # and that after the records
-    return bits
+                held = slot_of(tables.author[b, i], author)
+                if held >= 0 and version > tables.version[b, i, held]:
+                    since[b, i, slot] = tables.version[b, i, held]
+                elif held < 0 and n_new < wanted[i, b]:
+                    since[b, i, slot] = 0
+                    n_new += 1
+    return since
 
 
 @kernel
-def decode(tables: Tables, sender: IntArray, gaussian: bool, replies: Bytes) -> None:
+def encode_reply(table: Table, epoch: int, since: IntArray, code: Code, message: Bytes) -> int:
+    """Write the entries of a table that have changed ``since``, (S,), and return the number of bits."""
+    by_author = np.empty(since.size, dtype=np.int64)
+    order_of(table.author, by_author)
+    at = write_gamma(message, 0, epoch)
+    last_author = -1
+    for slot in by_author:
+        if since[slot] < 0:
+            continue
+        at = write(message, at, 1, 1)
+        at = write_gamma(message, at, table.author[slot] - last_author)
+        at = write_gamma(message, at, epoch - table.version[slot] + 1)
+        if code.bounded:
+            at = write(message, at, int(since[slot] == 0), 1)
+        last_author = table.author[slot]
+        last_arm = -1
+        for k in range(table.pulls.shape[1]):
+            if table.changed[slot, k] > since[slot]:
+                at = write(message, at, 1, 1)
+                at = write_gamma(message, at, k - last_arm)
+                at = write_gamma(message, at, table.version[slot] - table.changed[slot, k] + 1)
+                at = write_statistics(message, at, table.pulls[slot, k], table.sums[slot, k], code.gaussian)
+                last_arm = k
+        at += 1  # the 0 after the entries
+    return at + 1  # and that after the records
+
+
+@kernel
+def encode(tables: Tables, epoch: int, partner: IntArray, since: IntArray, code: Code, replies: Bytes) -> IntArray:
+    """Write the reply of each learner's partner (N, B) into ``replies``, (B, N, bytes), and return its bits, (N, B)."""
+    bits = np.zeros(partner.shape, dtype=np.int64)
+    for b in range(partner.shape[1]):
+        for i in range(partner.shape[0]):
+            if partner[i, b] >= 0:
+                bits[i, b] = encode_reply(table_of(tables, b, partner[i, b]), epoch, since[b, i], code, replies[b, i])
+    return bits
+
+
+@lean_kernel
+def free_slot(table: Table, is_new: BoolArray) -> int:
+    """Empty the slot of the oldest record, if possible one outside the cluster, but none that ``is_new``, (S,)."""
+    oldest = -1
+    for slot in range(is_new.size):
+        if slot == table.own or is_new[slot]:
+            continue
+        rank = (table.in_cluster[slot], table.version[slot])
+        if oldest < 0 or rank < (table.in_cluster[oldest], table.version[oldest]):
+            oldest = slot
+    for k in range(table.pulls.shape[1]):
+        table.pulls[oldest, k] = table.sums[oldest, k] = 0.0
+        table.changed[oldest, k] = 0
+    table.version[oldest] = 0
+    table.in_cluster[oldest] = False
+    return oldest
+
+
+@kernel
+def decode_reply(table: Table, code: Code, message: Bytes) -> None:
+    """Merge a reply into a table."""
+    is_new = np.zeros(table.version.size, dtype=np.bool_)
+    epoch, at = read_gamma(message, 0)
+    author = -1
+    while read(message, at, 1)[0]:
+        step, at = read_gamma(message, at + 1)
+        age, at = read_gamma(message, at)
+        author += step
+        version = epoch - age + 1
+        slot = slot_of(table.author, author)
+        if code.bounded:
+            is_whole, at = read(message, at, 1)
+            if slot < 0 and is_whole:  # a part is of no use if the record has been dropped since the request
+                slot = free_slot(table, is_new)
+                table.author[slot] = author
+                is_new[slot] = True
+        is_newer = slot >= 0 and version > table.version[slot]  # a late reply may have been overtaken
+        k = -1
+        while read(message, at, 1)[0]:
+            step, at = read_gamma(message, at + 1)
+            age, at = read_gamma(message, at)
+            pulls, total, at = read_statistics(message, at, code.gaussian)
+            k += step
+            if is_newer:
+                table.pulls[slot, k] = pulls
+                table.sums[slot, k] = total
+                table.changed[slot, k] = version - age + 1
+        at += 1  # the 0 after the entries
+        if is_newer:
+            table.version[slot] = version
+
+
+@kernel
+def decode(tables: Tables, sender: IntArray, code: Code, replies: Bytes) -> None:
     """Merge the replies, (B, N, bytes), into the tables of the learners that have a ``sender``, (N, B)."""
     for b in range(sender.shape[1]):
         for i in range(sender.shape[0]):
-            if sender[i, b] < 0:
-                continue
-            message = replies[b, i]
-            epoch, at = read_gamma(message, 0)
-            author = -1
-            while read(message, at, 1)[0]:
-                step, at = read_gamma(message, at + 1)
-                age, at = read_gamma(message, at)
-                author += step
-                version = epoch - age + 1
-                is_newer = version > tables.version[b, i, author]  # a late reply may have been overtaken
-                k = -1
-                while read(message, at, 1)[0]:
-                    step, at = read_gamma(message, at + 1)
-                    age, at = read_gamma(message, at)
-                    pulls, total, at = read_statistics(message, at, gaussian)
-                    k += step
-                    if is_newer:
-                        tables.pulls[b, i, author, k] = pulls
-                        tables.sums[b, i, author, k] = total
-                        tables.changed[b, i, author, k] = version - age + 1
-                at += 1  # the 0 after the entries
-                if is_newer:
-                    tables.version[b, i, author] = version
+            if sender[i, b] >= 0:
+                decode_reply(table_of(tables, b, i), code, replies[b, i])
 
 
 class Records:
@@ -244,20 +301,35 @@ class Records:
         n_arms: Number of arms K.
         gaussian: Whether rewards are Gaussian, not Bernoulli.
         factor: An entry is published anew when its pulls have grown by this factor.
+        most_slots: Largest number of records in a table; None for no limit.
 
     Attributes:
         tables: The records that each learner knows.
         epoch: Number of requests so far.
     """
 
-    def __init__(self, network: Network, n_arms: int, *, gaussian: bool, factor: float) -> None:
+    def __init__(
+        self, network: Network, n_arms: int, *, gaussian: bool, factor: float, most_slots: int | None = None
+    ) -> None:
         n_learners, size = network.messages.shape
-        shape = (size, n_learners, n_learners, n_arms)
-        changed = np.zeros(shape, dtype=np.int64)
-        self.tables = Tables(np.zeros(shape), np.zeros(shape), changed, np.zeros(shape[:3], dtype=np.int64))
+        n_slots = min(n_learners, most_slots or n_learners)
+        self._code = Code(gaussian, bounded=n_slots < n_learners)
+        slots = (size, n_learners, n_slots)
+        author = np.full(slots, -1)
+        if self._code.bounded:
+            author[:, :, 0] = np.arange(n_learners)
+        else:
+            author[:] = np.arange(n_learners)
+        self.tables = Tables(
+            pulls=np.zeros((*slots, n_arms)),
+            sums=np.zeros((*slots, n_arms)),
+            changed=np.zeros((*slots, n_arms), dtype=np.int64),
+            version=np.zeros(slots, dtype=np.int64),
+            author=author,
+            in_cluster=np.zeros(slots, dtype=np.bool_),
+        )
         self.epoch = 0
         self._network = network
-        self._gaussian = gaussian
         self._factor = factor
 
     def request(self, t: int, pulls: FloatArray, sums: FloatArray) -> None:
@@ -266,26 +338,43 @@ class Records:
         publish(self.tables, self.epoch, np.ascontiguousarray(pulls), np.ascontiguousarray(sums), self._factor)
         for forger in self._network.forgers.tolist():
             self._forge(forger)
-        self._network.pull_array(t, self._respond, request_bits=request_sizes(self.tables.version, self.epoch))
+        wanted = self._count_wanted()
+        request_bits = request_sizes(self.tables, self.epoch, wanted, self._code.bounded)
+        self._network.pull_array(t, partial(self._respond, wanted), request_bits=request_bits)
+
+    def _count_wanted(self) -> IntArray:
+        """Return how many records that it does not hold each learner asks for, (N, B): fewer as its cluster grows."""
+        n_slots = self.tables.version.shape[2]
+        members = self.tables.in_cluster.sum(axis=2).T
+        share = np.maximum(_MOST_NEW * (1.0 - members / (_FULL_CLUSTER * n_slots)), _FEWEST_NEW)
+        return np.ascontiguousarray(np.rint(share * n_slots), dtype=np.int64)
 
     def receive(self, t: int) -> None:
         """Merge the replies that arrive in round t."""
         for message in self._network.received(t):
             replies = np.ascontiguousarray(np.moveaxis(message.values[:, 0], -1, 0))
-            decode(self.tables, np.ascontiguousarray(message.sender[:, 0]), self._gaussian, replies)
+            decode(self.tables, np.ascontiguousarray(message.sender[:, 0]), self._code, replies)
 
-    def _respond(self, partner: IntArray) -> tuple[Bytes, IntArray]:
+    def _respond(self, wanted: IntArray, partner: IntArray) -> tuple[Bytes, IntArray]:
         """Return the partners' replies, (N, bytes, B), padded with zeros to the longest, and their bits, (N, B)."""
         lanes = self.tables.version.shape[:2]
-        bits = encode(self.tables, self.epoch, partner, self._gaussian, np.zeros((*lanes, 0), dtype=np.uint8))
+        since = choose_news(self.tables, partner, wanted)
+        bits = encode(self.tables, self.epoch, partner, since, self._code, np.zeros((*lanes, 0), dtype=np.uint8))
         replies = np.zeros((*lanes, bits.max() // 8 + 1), dtype=np.uint8)
-        encode(self.tables, self.epoch, partner, self._gaussian, replies)
+        encode(self.tables, self.epoch, partner, since, self._code, replies)
         return np.moveaxis(replies, 0, -1), bits
 
     def _forge(self, forger: int) -> None:
-        """Let a malicious learner pass off its own record as the newest one of every learner."""
-        pulls, sums, changed, version = (values[:, forger] for values in self.tables)
-        pulls[:] = pulls[:, forger, None]
-        sums[:] = sums[:, forger, None]
+        """Let a malicious learner pass off its own record as the newest one of as many learners as it can."""
+        pulls, sums, changed, version, author, _ = (values[:, forger] for values in self.tables)
+        own = forger
+        if self._code.bounded:  # other names in each epoch
+            own = 0
+            n_learners = self._network.n_learners
+            n_names = author.shape[1] - 1
+            steps = 1 + (self.epoch * n_names + np.arange(n_names)) % (n_learners - 1)
+            author[:, 1:] = (forger + steps) % n_learners
+        pulls[:] = pulls[:, own, None]
+        sums[:] = sums[:, own, None]
         changed[:] = self.epoch * (pulls > 0)
         version[:] = self.epoch

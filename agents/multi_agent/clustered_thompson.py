@@ -12,8 +12,8 @@ weights. A learner that hears nobody plays as its copy of `thompson_beta` or `th
 
 The gain is one of finite horizons. If a single arm of a single learner may differ from the cluster's, only that
 learner's own pulls can show it, and they are rare. So such a learner finds its best arm late, and may do worse than
-alone. A larger ``robust_weight`` insures against this, and gains less. Memory grows like N K for each learner, and so
-do bits. Relays are not authenticated: a learner that forges them can remove the gain.
+alone. A larger ``robust_weight`` insures against this, and gains less. A learner holds at most 64 records, so its
+memory, bits and time do not grow with N. Relays are not authenticated: a learner that forges them can remove the gain.
 
 Provenance: this project's construction, without a proof. The nearest work, known from abstracts only, is clustering of
 bandits among peers [1], Thompson sampling with robust transfer [2], and robust mixture priors [3].
@@ -35,10 +35,10 @@ import numpy as np
 from bandits import checks
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, IntArray, Problem
-from bandits.registry import register_agent
+from bandits.registry import former_version, register_agent
 from bandits.simulation.wrappers.copies import Copies
 
-from ._clusters import borrow_all
+from ._clusters import Learner, borrow_all
 from ._mixture import MixtureThompson
 from ._population import required
 from ._records import Records
@@ -46,7 +46,7 @@ from ._records import Records
 __all__ = ["ClusteredThompson"]
 
 
-@register_agent("clustered_thompson", source="this project")
+@register_agent("clustered_thompson", source="this project", version=2)
 class ClusteredThompson:
     """Clustered Thompson sampling: learners gossip statistics, find who shares their bandit, and borrow robustly.
 
@@ -59,11 +59,13 @@ class ClusteredThompson:
 
     Attributes:
         records: The statistics of all learners, as far as each knows them.
-        in_cluster: Whether the second learner is in the cluster of the first, shape (B, N, N).
+        in_cluster: Whether the author of each record that a learner holds is in its cluster, shape (B, N, S). Up to 64
+            learners, slot j has the record of learner j; else ``records.tables.author`` says whose.
     """
 
     examples = ({"first_phase": 3, "growth": 1.3},)
     plays_population = True
+    _most_records: int | None = 64  # in a learner's table; with 32, regret was up to a fifth higher
 
     def __init__(
         self,
@@ -83,17 +85,21 @@ class ClusteredThompson:
         n_learners = self._network.n_learners
         self._copies = Copies(MixtureThompson, problem, streams, n_learners)
         self._learners = cast(MixtureThompson, self._copies.agent)  # learner i of replication b is its lane b N + i
-        self.records = Records(self._network, problem.n_arms, gaussian=self._learners.gaussian, factor=republish)
-        self.in_cluster = np.zeros((streams.size, n_learners, n_learners), dtype=np.bool_)
+        gaussian = self._learners.gaussian
+        self.records = Records(
+            self._network, problem.n_arms, gaussian=gaussian, factor=republish, most_slots=self._most_records
+        )
+        self.in_cluster = self.records.tables.in_cluster
         self._robust_weight = robust_weight
         self._phase_end = first_phase
         self._growth = growth
 
-    @staticmethod
-    def state_size(problem: Problem) -> int:
-        """Bytes of one replication: most are in the N tables of N records."""
+    @classmethod
+    def state_size(cls, problem: Problem) -> int:
+        """Bytes of one replication: most are in the N tables of records."""
         n_learners = problem.n_learners or 1
-        return 8 * n_learners * problem.n_arms * (3 * n_learners + 24)
+        n_records = min(n_learners, cls._most_records or n_learners)
+        return 8 * n_learners * problem.n_arms * (3 * n_records + 24)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         return self._copies.act(t)
@@ -118,13 +124,18 @@ class ClusteredThompson:
 
     def _borrow(self) -> None:
         learners = self._learners
-        tables = self.records.tables
         by_learner = self.in_cluster.shape[:2]
         own = learners.own.reshape(*by_learner, 2, -1)
         moments = learners.moments.reshape(*by_learner, 2)
         borrowed = np.zeros_like(own)
         odds = np.zeros((*by_learner, own.shape[-1]))
         self.in_cluster.fill(False)
-        known = (own, tables.pulls, tables.sums, tables.version)
-        borrow_all(*known, learners.gaussian, self._robust_weight, moments, self.in_cluster, borrowed, odds)
+        borrow_all(Learner(own, moments, borrowed, odds), self.records.tables, learners.gaussian, self._robust_weight)
         learners.borrow(borrowed.reshape(learners.own.shape), odds.reshape(-1, own.shape[-1]))
+
+
+@former_version(1)
+class _Version1(ClusteredThompson):
+    """For stored runs: every learner holds a record of every other one."""
+
+    _most_records = None

@@ -13,7 +13,7 @@ end of phase j, round ceil(j^beta):
 
 It aims at a group regret of O((M K + M N / r) log T / gap); r = 1 is `gosine_context_unaware` with one idle arm more.
 
-Provenance: steps 2 to 5 are this project's derivation, and another algorithm than that of [1], which
+Provenance: steps 2 to 5 are this project's own, without a proof, and another algorithm than that of [1], which
 `chawla_context_aware` has as recalled.
 
 References:
@@ -61,7 +61,7 @@ def pick_one(key: Key, t: int, members: IntArray, receiver: IntArray, arm: IntAr
 
 @register_agent("gosine_context_aware", source="this project, derived from Chawla et al. (2020)", version=2)
 class GosineContextAware(Gossip):
-    """Context-aware GosInE (derived): gossip where each learner knows r - 1 peers of its own bandit.
+    """Context-aware GosInE: gossip where each learner knows r - 1 peers of its own bandit.
 
     Args:
         r: Size of a peer group, or all learners of a bandit if it has fewer.

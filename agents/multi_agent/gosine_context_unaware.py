@@ -8,11 +8,12 @@ UCB(alpha) on S sticky arms and two more, U and L. At the end of phase j, round 
     3. each learner asks a random partner, whose recommendation replaces L unless the learner has it already.
 
 Once a bandit's best arm reaches one of its learners it wins its phases, becomes U and stays, so that L only cycles
-through the other bandits' best arms. Per learner regret is at most the sum of ``4 alpha / gap`` over the sticky arms,
-the bandits' best arms and what stays in U and L, times log T, plus a constant for the time the arms take to spread.
+through the other bandits' best arms. Per learner regret is conjectured to be at most the sum of ``4 alpha / gap`` over
+the sticky arms, the bandits' best arms and what stays in U and L, times log T, plus a constant for the time the arms
+take to spread.
 
-Provenance: this algorithm and its guarantee are this project's derivation. `chawla_context_unaware` is the algorithm of
-[1] as recalled: it keeps no second slot.
+Provenance: this algorithm is this project's own, and its bound has no written proof. `chawla_context_unaware` is the
+algorithm of [1] as recalled: it keeps no second slot.
 
 References:
     [1] Chawla, Vial, Shakkottai and Srikant, "Collaborative Multi-Agent Heterogeneous Multi-Armed Bandits", ICML 2023.
@@ -29,4 +30,4 @@ __all__ = ["GosineContextUnaware"]
 
 @register_agent("gosine_context_unaware", source="this project, derived from Chawla et al. (2020)")
 class GosineContextUnaware(Gossip):
-    """Context-unaware GosInE (derived): gossip among learners of several, heterogeneous bandits."""
+    """Context-unaware GosInE: gossip among learners of several, heterogeneous bandits."""

@@ -18,6 +18,6 @@ __all__ = ["SameBanditGosine"]
 
 @register_agent("same_bandit_gosine", source="this project, derived from Chawla et al. (2020)")
 class SameBanditGosine(GosineContextUnaware):
-    """GosInE within each bandit (derived): a gossip baseline whose learners know who shares their bandit."""
+    """GosInE within each bandit: a gossip baseline whose learners know who shares their bandit."""
 
     knows_bandits = True

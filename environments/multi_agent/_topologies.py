@@ -80,9 +80,19 @@ def _uniform(edges: Edges) -> Edges:
 
 def reached(edges: Edges, sources: BoolArray) -> BoolArray:
     """Mark the learners that have a path to one of the sources (N,); an edge from i to j means that i asks j."""
-    from scipy.sparse.csgraph import dijkstra
+    return spread(edges_of_pairs(edges.n_learners, edges.partner, edges.asker), sources)
 
-    if not sources.any():
-        return sources.copy()
-    distance = dijkstra(edges.to_scipy().T, indices=np.flatnonzero(sources), unweighted=True, min_only=True)
-    return np.asarray(np.isfinite(distance))
+
+@kernel
+def spread(edges: Edges, sources: BoolArray) -> BoolArray:
+    """Mark the learners to which a path leads from one of the sources (N,), by depth-first search."""
+    found = sources.copy()
+    waiting = [i for i in range(sources.size) if sources[i]]
+    while waiting:
+        i = waiting.pop()
+        for e in range(edges.start[i], edges.start[i + 1]):
+            j = edges.partner[e]
+            if not found[j]:
+                found[j] = True
+                waiting.append(j)
+    return found

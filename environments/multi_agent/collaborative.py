@@ -310,7 +310,7 @@ class Collaborative(BaseEnvironment):
 
         ``sum over bandits m and arms k of gap / kl(means[m][k], best mean of m)``, times log T.
 
-        Provenance: this project's derivation.
+        It is the bound of Lai and Robbins for each bandit, whose learners together act as one policy.
         """
         played = np.unique(self.bandit[self.honest])
         constants = [self._terms(lane)[played].sum() for lane in range(self._means.shape[2])]
@@ -328,7 +328,7 @@ class Collaborative(BaseEnvironment):
         learners that share everything, divide by r. The bound does not hold if learners know or find out who shares
         their bandit, because arm indices can encode rewards.
 
-        Provenance: this project's derivation.
+        Provenance: this project's own argument, without a written proof: the bound is conjectured.
         """
         constants = []
         for lane in range(self._means.shape[2]):

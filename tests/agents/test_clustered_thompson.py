@@ -10,10 +10,10 @@ from gossip import SIZE, build, play
 from scipy import special, stats
 
 from bandits import Feedback, Problem, Streams, agent, environment, simulate
-from bandits.agents.multi_agent._clusters import borrow
+from bandits.agents.multi_agent._clusters import Learner, borrow
 from bandits.agents.multi_agent._evidence import evidence, fit_moments, prior_of
 from bandits.agents.multi_agent._mixture import MixtureThompson
-from bandits.agents.multi_agent._records import Records
+from bandits.agents.multi_agent._records import Records, Table
 from bandits.network import Network
 from bandits.simulation.cell import Cell
 from bandits.simulation.job import SimulationJob
@@ -96,6 +96,43 @@ def test_every_known_record_is_one_that_its_author_published(faults, gaussian):
     assert (tables.version == tables.version[:, own, own][:, None]).all(), "in the end, all know the newest"
 
 
+@pytest.mark.parametrize("faults", [{}, {"loss": 0.3, "delay": 3}], ids=str)
+def test_a_bounded_table_holds_published_entries_of_different_authors_and_keeps_its_cluster(faults):
+    rng = np.random.default_rng(3)
+    network = Network(Streams(0, 2).network, 1 - np.eye(40), 3, **faults)
+    records = Records(network, 3, gaussian=False, factor=1.0, most_slots=20)
+    tables = records.tables
+    pulls = np.zeros((40, 3, 2))
+    history = [pulls.copy()]
+    for t in range(1, 31):
+        pulls += rng.integers(0, 3, pulls.shape)
+        history.append(pulls.copy())
+        tables.in_cluster[:, :, 1] = tables.version[:, :, 1] > 0
+        members = tables.author[tables.in_cluster]
+        records.request(t, pulls, pulls // 2)
+        records.receive(t)
+        assert (tables.author[tables.in_cluster] == members).all()
+        b, i, slot = np.nonzero(tables.version)
+        author = tables.author[b, i, slot]
+        assert len(set(zip(b, i, author, strict=True))) == author.size
+        published = np.array(history)[tables.changed[b, i, slot], author[:, None], np.arange(3), b[:, None]]
+        assert (tables.pulls[b, i, slot] == published).all()
+        if not faults:
+            assert (published == np.array(history)[tables.version[b, i, slot], author, :, b]).all(), "records are whole"
+    assert (tables.version > 0).all()
+
+
+def test_the_bits_of_a_learner_hardly_grow_with_the_population_and_it_still_gains():
+    bits = []
+    for n in (80, 320):
+        team = environment("collaborative", n_learners=n, n_bandits=2, n_arms=6)
+        table = simulate(team, [AGENT, agent("thompson_beta")], horizon=80, replications=2).to_pandas(at=80)
+        clustered, alone = (rows for _, rows in table.groupby("agent", sort=False, observed=True))
+        assert clustered["regret"].mean() < 0.95 * alone["regret"].mean()
+        bits.append(clustered["bits"].mean() / n)
+    assert bits[1] < 2 * bits[0]
+
+
 # --- clusters
 
 MEANS = np.linspace(0.1, 0.9, 9)
@@ -107,8 +144,9 @@ def borrowed_from(means, own_pulls=100.0, pulls=100.0):
     counts[0] = own_pulls
     sums = np.rint(counts * means)
     cluster, borrowed, odds = np.zeros(len(means), dtype=np.bool_), np.zeros((2, 9)), np.zeros(9)
-    known = (np.array([counts[0], sums[0]]), counts, sums, np.ones(len(means), dtype=np.int64))
-    borrow(0, *known, False, 0.01, np.array([0.5, 1 / 12]), cluster, borrowed, odds)
+    slots = np.arange(len(means))
+    table = Table(counts, sums, np.ones(counts.shape, dtype=np.int64), np.ones_like(slots), slots, cluster, own=0)
+    borrow(Learner(np.array([counts[0], sums[0]]), np.array([0.5, 1 / 12]), borrowed, odds), table, False, 0.01)
     return cluster, borrowed, odds
 
 

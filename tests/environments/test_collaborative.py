@@ -7,7 +7,9 @@ Where both rounds have a reference, twice the replications of the shorter play t
 
 from __future__ import annotations
 
+import dataclasses
 import math
+import tracemalloc
 import warnings
 from functools import cache
 from itertools import pairwise
@@ -19,6 +21,8 @@ from bandits import Streams, agent, environment, load, simulate
 from bandits.agents import GosineContextUnaware
 from bandits.errors import BadParameter, UnsupportedProblem
 from bandits.network import Design
+from bandits.runs.declarations import _versions
+from bandits.simulation.cell import Cell
 
 HORIZON, SOONER = 64_000, 27_000
 REPLICATIONS = {HORIZON: 10, SOONER: 20}
@@ -350,3 +354,110 @@ def test_a_multi_agent_algorithm_declines_a_single_learner():
 
 def test_a_design_ranks_learners_within_their_bandit():
     assert Design(np.array([1, 0, 1, 1])).group_size.tolist() == [3, 1, 3, 3]
+
+
+# --- an instance for each replication
+
+DRAWN = environment("collaborative", n_learners=6, n_bandits=2, n_arms=5, prior="uniform")
+
+
+@pytest.mark.parametrize(
+    "more", [{}, {"rewards": "gaussian", "malicious": [0], "attack": "invert"}, {"malicious": [1]}], ids=str
+)
+def test_a_replication_with_a_prior_plays_as_if_its_means_were_given(more):
+    spec = DRAWN.with_parameters(**more)
+    env = spec.build(Streams(3, 3))
+    assert len(np.unique(env.means)) == 2 * 5 * 3
+    settings = {"horizon": 70, "replications": 3, "seed": 3}
+    drawn = simulate(spec, agent("gossip"), **settings).to_pandas(at=70)
+    given = spec.with_parameters(prior=None, means=env.means[:, :, 2])
+    fixed = simulate(given, agent("gossip"), **settings).to_pandas(at=70)
+    for column in ("regret", "reward", "holders", "worst_regret"):
+        assert drawn[column].iloc[2] == fixed[column].iloc[2]
+    twin = given.build(Streams(3, 2))
+    assert env.bound_constants(3)[2] == twin.bound().constant
+    assert env.more_bounds()[0].constants[0, 2] == twin.more_bounds()[0].constant
+    assert (env.best_action(1)[:, 2] == twin.best_action(1)[:, 0]).all()
+    assert twin.bound_constants(2) is None
+
+
+@pytest.mark.parametrize(
+    ("more", "says"),
+    [
+        ({"instance": "similar"}, "instance='similar' and prior both give the means"),
+        ({"prior": "normal"}, "prior must be one of beta, jeffreys, uniform, got 'normal'"),
+        ({"prior": "uniform:1,2"}, "draws means outside"),
+    ],
+)
+def test_a_prior_that_does_not_fit_is_refused(more, says):
+    with pytest.raises(BadParameter, match=says):
+        DRAWN.with_parameters(**more).build(Streams(0, 2))
+
+
+# --- many learners
+
+
+@pytest.mark.parametrize("name", ["gossip", "consensus_ucb", "clustered_thompson", "chawla_context_aware"])
+def test_the_memory_for_a_ring_follows_its_edges(name):
+    ring = environment("collaborative", n_learners=4, n_bandits=1, n_arms=2, network="ring", away=[[0, 1, 5]])
+    for n in (4, 4_000):
+        if n > 4:  # the small ring has compiled the kernels
+            tracemalloc.start()
+        cell = Cell(ring.with_parameters(n_learners=n), agent(name), 0, (12,), 2)
+        env = cell.build_environment(Streams(0, 2))
+        player = cell.build_agent(env, Streams(0, 2))
+        env.remarks(player)
+        for t in range(1, 13):
+            action = player.act(t)
+            player.update(t, action, env.step(t, action))
+    peak = tracemalloc.get_traced_memory()[1]
+    tracemalloc.stop()
+    assert peak < 8 * 4_000**2, "one N x N matrix"
+
+
+def test_a_large_graph_is_declared_by_its_edges_and_plays_as_its_named_twin():
+    given = environment("collaborative", network=[[i, (i + 1) % 6_000] for i in range(6_000)])
+    assert np.shape(given.parameters["network"]) == (3, 12_000)
+    stored = given.from_json("environment", given.as_json()).build(Streams(0, 2))
+    named = environment("collaborative", n_learners=6_000, network="ring").build(Streams(0, 2))
+    assert all(map(np.array_equal, stored.network.neighbours, named.network.neighbours))
+    assert stored.note == "Network: 6,000 nodes, 6,000 edges, undirected."
+
+
+# --- stored runs
+
+RANDOM_GRAPH = environment("collaborative", n_learners=8, n_bandits=2, n_arms=12, network="erdos_renyi")
+LATE_OUTAGE = environment("collaborative", n_learners=2, n_bandits=1, n_arms=4, delay=3, away=[[0, 3, 9]])
+
+
+def test_the_random_graphs_of_version_0_give_the_regrets_of_its_release():
+    stored = dataclasses.replace(RANDOM_GRAPH, version=0)
+    log = simulate(stored, agent("chawla_context_unaware"), horizon=400, replications=4, seed=1)
+    assert log.cells[0].cell == "cfc05c948d790f91"
+    assert log.to_pandas(at=400)["regret"].tolist() == pytest.approx([502.170205, 652.137253, 780.668154, 443.45347])
+
+
+@pytest.mark.parametrize(("version", "arm"), [(0, 2), (1, -1), (None, -1)])
+def test_only_in_version_0_a_message_under_way_survives_an_outage(version, arm):
+    network = dataclasses.replace(LATE_OUTAGE, version=version).build(Streams(0, 2)).network
+    network.pull(1, np.full((2, 2), 2))
+    assert (network.arrivals(4)[0].arm == arm).all()
+
+
+@pytest.mark.parametrize(
+    ("spec", "differs"),
+    [
+        (RANDOM_GRAPH, True),
+        (LATE_OUTAGE, True),
+        (RANDOM_GRAPH.with_parameters(connect_bandits=True), False),
+        (LATE_OUTAGE.with_parameters(delay=0), False),
+    ],
+)
+def test_a_cell_has_a_new_key_only_where_the_versions_differ(spec, differs):
+    assert (spec.identity != dataclasses.replace(spec, version=0).identity) == differs
+
+
+@pytest.mark.parametrize(("release", "version"), [("0.2.0", 0), ("0.3.0", 0), ("0.4.0", 1)])
+def test_the_release_of_a_run_decides_between_versions_with_one_key(release, version):
+    candidates = _versions(RANDOM_GRAPH, release)
+    assert [spec.version for spec in candidates[:2]] == [None, version]
