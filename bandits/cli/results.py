@@ -2,85 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
 
-from typer import Argument, Option
+from typer import Option
 
 from ..errors import BadParameter, NotLogged
 from ..text.labels import names_in
 from ..text.terminal import hand_over, print_json, remark, say
-from .options import AsJson, RunPath, file, path
+from .options import AsJson, RunPath, file
+from .selection import Column, Labels, Math, Over, RunPaths, Selection, SkipDamaged, parse_labels, parse_limits
 
 if TYPE_CHECKING:
     from ..analysis.results.log import Log
     from ..analysis.results.trial_log import NeuralLog
-
-
-RunPaths = Annotated[list[str], Argument(metavar="RUN...", parser=path, help="Run folders, paths, URIs or patterns.")]
-Column = Annotated[
-    str | None,
-    Option(
-        help="Log column or metric, such as optimal, reward_per_round or simple_regret; default: regret, or the "
-        "environment's own metric. For neural runs: a metric; default: all."
-    ),
-]
-Over = Annotated[
-    str | None,
-    Option(
-        metavar="PARAM,...",
-        help="Average over the instances that these parameters of environments select, such as draw: instances are "
-        "then the units of intervals and tests. 'none' keeps them apart. By default, many instances are averaged in "
-        "tables and figures, but not in JSON and exports.",
-    ),
-]
-Labels = Annotated[
-    list[str], Option(metavar="NAME=LABEL", help="Another label for an agent or environment; may be repeated.")
-]
-Math = Annotated[bool, Option("--math", help="Typeset text between dollar signs in labels as mathematics.")]
-SkipDamaged = Annotated[
-    bool, Option("--skip-damaged", help="Skip damaged log files and list them. By default, they are an error.")
-]
-
-
-@dataclass(frozen=True)
-class Selection:
-    """Options that select a part of a log."""
-
-    agents: Annotated[list[str], Option(metavar="NAME,...", help="Only these agents (or trials).")] = field(
-        default_factory=list
-    )
-    environment: Annotated[list[str], Option(metavar="NAME", help="Only this environment; may be repeated.")] = field(
-        default_factory=list
-    )
-    skip_damaged: SkipDamaged = False
-    over: Over = None
-
-    def load(self, runs: list[str]) -> Any:
-        """The whole log of one run, or of several as one."""
-        from ..analysis.results.log import load
-
-        return load(runs, skip_damaged=self.skip_damaged)
-
-    def names(self, log: Log | None = None) -> list[str] | None:
-        """Names of the agents of a log, or of trials; None for all."""
-        titles = () if log is None else {facts.agent for facts in log.cells}
-        return names_in([text for text in self.agents if text], titles) or None
-
-    def of(self, log: Log | NeuralLog, default_over: str = "none", labels: Sequence[str] = ()) -> Any:
-        """Return the selected part of a log, averaged over instances and relabelled as the options say."""
-        from ..analysis.results.log import Log
-
-        if isinstance(log, Log):
-            over = self.over or default_over
-            shown = log._view(over, self.environment or None, _labels(labels, log, over) or None)
-            return shown.select(self.names(log))
-        for flag, value in (("--environment", self.environment), ("--over", self.over), ("--label", labels)):
-            if value:
-                raise BadParameter(f"{flag} does not work with neural runs")
-        return log.select(self.names())
 
 
 def show(
@@ -268,18 +204,18 @@ def export(
             "slope, bound, allocation, parameters or log (every row). For neural runs: summary, compare or log."
         ),
     ] = None,
+    at: Annotated[int | None, Option(help="Round to export; default: the horizon (table log: every round).")] = None,
+    column: Column = None,
+    out: Annotated[
+        Path | None,
+        Option(metavar="FILE", parser=file, help="File to write; default: print the table (not parquet)."),
+    ] = None,
     against: Annotated[
         str | None,
         Option(
             metavar="KIND.PARAM",
             help="The table paper, with one column per value of a swept parameter, which --label can rename.",
         ),
-    ] = None,
-    at: Annotated[int | None, Option(help="Round to export; default: the horizon (table log: every round).")] = None,
-    column: Column = None,
-    out: Annotated[
-        Path | None,
-        Option(metavar="FILE", parser=file, help="File to write; default: print the table (not parquet)."),
     ] = None,
     label: Labels = [],
     math: Math = False,
@@ -354,14 +290,16 @@ def plot(
 
     Example: bandits plot results/quickstart-20260101T000000Z --kind regret --kind difference --out figures/
     """
+    from ..analysis.plots.draw import OF_ONE_INSTANCE
     from ..analysis.plots.files import save_kinds, save_overview
+    from ..analysis.results.instances import is_instance_axis
     from ..analysis.results.log import load_regret
 
     choices: dict[str, Any] = {"log": log_axes, "band": band, "at": at, "reference": reference, "against": against}
     choices |= {"environments": selection.environment or None, "column": column}
     choices |= {"math": math or None, "bound": False if no_bound else None, "over": selection.over}
     choices |= {"xlabel": xlabel, "ylabel": ylabel, "share": share}
-    choices |= {"xlim": _limits("--xlim", xlim), "ylim": _limits("--ylim", ylim)}
+    choices |= {"xlim": parse_limits("--xlim", xlim), "ylim": parse_limits("--ylim", ylim)}
     if kind in (["overview"], ["pictures"], ["answer"]):  # one figure; its file is named as it was asked for
         options = (*choices.values(), selection.names(), width, label or None)
         if any(value not in (None, "auto") for value in options) or style != "default":
@@ -371,9 +309,15 @@ def plot(
         _name_damaged(opened)
         return
     opened = load_regret(run, skip_damaged=selection.skip_damaged)
-    choices |= {"agents": selection.names(opened), "labels": _labels(label, opened, selection.over or "auto") or None}
+    choices |= {
+        "agents": selection.names(opened),
+        "labels": parse_labels(label, opened, selection.over or "auto") or None,
+    }
     drawn, left_out = save_kinds(opened, run, kind, out, style=style, width=width, **choices)
     _name_damaged(opened)
+    if set(kind) - {"constant", *OF_ONE_INSTANCE} and not is_instance_axis(opened.cells, against):
+        shown = opened._view(selection.over or "auto", choices["environments"], choices["labels"])
+        _note_shared_noise(shown.select(choices["agents"]), None, None)
     _print_run_notes(opened, remark)
     for figure in drawn:
         say(figure.path)
@@ -381,33 +325,6 @@ def plot(
             remark(f"caption: {figure.caption}")
     for line in left_out:
         remark(f"left out: {line}")
-
-
-def _limits(flag: str, typed: str | None) -> tuple[float | None, float | None] | None:
-    """Parse LOW,HIGH."""
-    if typed is None:
-        return None
-    try:
-        low, high = (float(end) if end.strip() else None for end in typed.split(","))
-    except ValueError:
-        raise BadParameter(f"{flag} must be LOW,HIGH, such as 0,500 or ',500', got '{typed}'") from None
-    return low, high
-
-
-def _labels(typed: Sequence[str], log: Log, over: str) -> dict[str, str]:
-    """Parse NAME=LABEL options. Both parts may have equals signs: the name is the longest that the log has."""
-    if not typed:
-        return {}
-    known = {
-        label for facts in (*log.cells, *log._view(over, None).cells) for label in (facts.agent, facts.environment)
-    }
-    labels = {}
-    for text in typed:
-        if "=" not in text:
-            raise BadParameter(f"--label must be NAME=LABEL, such as ucb1=UCB, got '{text}'")
-        name = max((name for name in known if text.startswith(f"{name}=")), key=len, default=text.partition("=")[0])
-        labels[name] = text[len(name) + 1 :]
-    return labels
 
 
 def report(runs: RunPaths, skip_damaged: SkipDamaged = False, over: Over = None) -> None:

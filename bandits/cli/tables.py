@@ -41,7 +41,7 @@ def print_summary(
     Instances are first averaged as `Log.over` does.
     """
     if isinstance(opened, Log):
-        if (families := opened.over(over)) is not opened:
+        if (families := opened._view(over, None)) is not opened:
             opened = families
             summary = summary_rows(opened, at, column=column)
         if column is None and any(facts.metric for facts in opened.cells):

@@ -131,7 +131,10 @@ def who_won(chances: Mapping[str, Mapping[str, float]], column: str, surely: flo
     least = min(0.99, *(agents[0][1] for agents in ranked if agents[0][1] > surely))
     sure = f"at least {math.floor(100 * least)} % sure"
     unclear = len(ranked) - won.total()
-    rest = f"; on {unclear} no agent won clearly" if unclear else ""
+    rest = ""
+    if unclear:
+        ((leader, leads),) = Counter(agents[0][0] for agents in ranked if agents[0][1] <= surely).most_common(1)
+        rest = f"; on {unclear} no agent won clearly, and {leader} leads on {leads} of these"
     appearances = Counter(agent for agents in ranked for agent, _ in agents)
     if max(appearances.values()) == 1:  # "won on 1 of 3" would suggest that an agent lost on the others
         return f"Winners, each on its own environment: {', '.join(won)}; {sure}{rest}."

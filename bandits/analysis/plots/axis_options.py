@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from numbers import Real
 from typing import TYPE_CHECKING, Any
 
@@ -49,9 +49,18 @@ class AxisOptions:
         """Whether the height of a panel is not the figure's own choice."""
         return self.limits["y"] is not None or "y" in self.shared
 
+    def in_per_cent(self) -> AxisOptions:
+        """The options for a y axis that shows shares as per cent, which is what its limits are given in."""
+        ends = self.limits["y"]
+        if ends is None:
+            return self
+        return replace(self, limits=self.limits | {"y": [None if end is None else end / 100 for end in ends]})
+
     def apply(self, figure: Figure) -> None:
         """Change the panels of a figure that was just drawn."""
         panels = current().axes or [panel for panel in figure.axes if panel.get_visible() and panel.axison]
+        if not panels and (self.shared or any(self.labels.values()) or any(self.limits.values())):
+            raise BadParameter("this figure has no axes to label, limit or share: leave these options out")
         for name in "xy":
             if name in self.shared:
                 _share(panels, name)

@@ -44,7 +44,7 @@ KINDS: dict[str, Callable[..., Figure]] = {
     "cost": draw_cost,
 }
 _MULTI_AGENT = ("messages", "bits", "spreading")
-_OF_ONE_INSTANCE = ("allocation", "graph", "learners", "learner_curves")  # their arms and learners have no mean
+OF_ONE_INSTANCE = ("allocation", "graph", "learners", "learner_curves")  # their arms and learners have no mean
 
 
 def draw(
@@ -134,7 +134,9 @@ def draw(
     if not bound and kind in ("ratio", "constant", "allocation", "graph"):
         raise NotLogged(f"a figure of kind '{kind}' compares with the bound, so it cannot be drawn without")
     axes = AxisOptions.checked(xlabel, ylabel, xlim, ylim, share)
-    if over == "auto" and (kind in _OF_ONE_INSTANCE or is_instance_axis(opened.cells, against)):
+    if (kind, column, against) == ("regret", "optimal", None):
+        axes = axes.in_per_cent()
+    if over == "auto" and (kind in OF_ONE_INSTANCE or is_instance_axis(opened.cells, against)):
         over = "none"
     opened = opened._view(over, environments, labels)
     opened = opened if bound else opened._without_bounds()
@@ -161,7 +163,7 @@ def kinds_for(opened: Log) -> list[str]:
     fits["graph"] = any(map(_has_named_nodes, opened.cells))  # it can be asked for of any feedback graph
     fits["constant"] = has_many_bounds(opened)
     if all(facts.instances for facts in opened.cells):
-        fits |= dict.fromkeys(_OF_ONE_INSTANCE, False)
+        fits |= dict.fromkeys(OF_ONE_INSTANCE, False)
     groups = by_environment(opened.cells).values()
     paired = all(len({facts.noise for facts in group}) == 1 for group in groups)
     fits["difference"] = paired and any(len(group) > 1 for group in groups)

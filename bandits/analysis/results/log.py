@@ -17,6 +17,7 @@ Data is read only when you ask for it. The log of a run in progress contains the
 from __future__ import annotations
 
 import base64
+import warnings
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -113,7 +114,7 @@ class Log(Records):
         if sum(facts.replications // facts.block * facts.checkpoints.size for facts in logged) > MOST_ROWS:
             return [], ["A large log: summary() has the table, and plot() the curves."]
         try:
-            shown = self.over("auto")
+            shown = self._averaged(["auto"])
             tables, notes = leading_tables(shown, speed=False)
         except BanditsError as error:
             return [], [str(error)]
@@ -148,7 +149,7 @@ class Log(Records):
         ``over("draw", "density")``, is one instance.
 
         Instances of one seed share the noise of their replications, which these intervals leave out: give each enough
-        replications. The log's own table says where that matters.
+        replications. A `UserWarning` says where that makes them too narrow.
 
         Args:
             parameters: Parameters of environments, such as "draw" or ``environment.draw``. "auto" averages where there
@@ -166,6 +167,14 @@ class Log(Records):
             >>> log.over("means").summary()[["environment", "agent", "replications", "unit"]].values.tolist()
             [['bernoulli', 'ucb1', 3, 'instance'], ['bernoulli', 'uniform', 3, 'instance']]
         """
+        families = self._averaged(parameters)
+        with suppress(BanditsError):  # a log that cannot be read says so when its results are asked for
+            for line in shared_noise_notes(families, families.column()):
+                warnings.warn(line, stacklevel=2)
+        return families
+
+    def _averaged(self, parameters: Sequence[str]) -> Log:
+        """`over`, for callers that show its warning themselves; this very log if there is nothing to average."""
         cells = averaged(self.cells, parameters)
         if cells is None:
             return self
@@ -181,15 +190,15 @@ class Log(Records):
 
         def relabelled_part(log: Log) -> Log:
             named = log if labels is None else log.relabel(labels)
-            return named.select(None, environments)
+            return named if environments is None else named.select(None, environments)
 
-        families = self.over(*parameters)
+        families = self._averaged(parameters)
         try:
             return relabelled_part(families)
         except BadParameter:
             if families is self:
                 raise
-            return relabelled_part(self).over(*parameters)
+            return relabelled_part(self)._averaged(parameters)
 
     def relabel(self, labels: Mapping[str, str]) -> Log:
         """Return the log with other labels in its tables and figures, such as ``{"ucb1": "UCB1"}``.

@@ -25,6 +25,7 @@ from ..statistics.intervals import (
     quantile_interval,
     quantiles,
 )
+from ..statistics.significance import shared
 from .cells import CellInfo, unfolded
 from .derived import DERIVED, derivation
 from .grouping import grouped
@@ -286,18 +287,25 @@ class Records:
         scaled = (curve.mean[late] / bound, curve.half_width[late] / bound, curve.sd[late] / bound)
         return Curve(t, *scaled, curve.replications)
 
-    def bounds(self, facts: CellInfo) -> FloatArray:
-        """Return the lower bound of each unit of `evidence` at the checkpoints, (R, C); NaN where it is unknown."""
+    def bounds(self, facts: CellInfo, numbers: IntArray) -> FloatArray:
+        """Return the lower bound of the units of `evidence` with these numbers, (R, C); NaN where it is unknown."""
         t = facts.checkpoints
-        numbers = self.evidence(facts, "regret", facts.horizon)[0]
         if facts.bound is None:
             return np.full((numbers.size, t.size), np.nan)
         if facts.instances:
             own = [facts.instances[number].bound for number in numbers.tolist()]
             return np.array([bound.at(t) for bound in own if bound is not None]).reshape(numbers.size, t.size)
         if facts.own_bounds:
-            return np.outer(self.evidence(facts, BOUND_COLUMN, facts.horizon)[1], np.log(t))
+            return np.outer(self.own_constants(facts, numbers), np.log(t))
         return np.tile(facts.bound.at(t), (numbers.size, 1))
+
+    def own_constants(self, facts: CellInfo, numbers: IntArray) -> FloatArray:
+        """Return the constants of the bounds of some replications that have drawn their instances, (R,); else NaN."""
+        logged, values = self.evidence(facts, BOUND_COLUMN, facts.horizon)  # in a run in progress, there may be more
+        in_numbers, in_logged = shared(numbers, logged)
+        constants = np.full(numbers.size, np.nan)
+        constants[in_numbers] = values[in_logged]
+        return constants
 
     def ratios(self, facts: CellInfo, at: int | None = None) -> FloatArray:
         """Return a value for each unit whose mean is mean regret over the mean bound: (R, C), or (R,) at one round.
@@ -305,10 +313,11 @@ class Records:
         Where instances differ, the mean bound is an estimate, too, and hard instances have more of both: the spread of
         these values allows for that.
         """
-        bounds = self.bounds(facts)
+        numbers, regret = self.evidence(facts, "regret", at)
+        bounds = self.bounds(facts, numbers)
         if at is not None:
             bounds = bounds[:, facts.position(at)]
-        return linearised_ratio(self.evidence(facts, "regret", at)[1], bounds)
+        return linearised_ratio(regret, bounds)
 
     def pulls(self, facts: CellInfo, at: int | None = None) -> IntArray:
         """Return the pulls of each arm in each replication, (R, K), by default up to the horizon.

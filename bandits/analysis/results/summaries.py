@@ -257,8 +257,9 @@ def slope(log: Records, decades: float = 1.0, level: float = 0.95) -> pd.DataFra
         bound = NAN if known is None else float(log_slopes(t, known)[0])
         ratio = _over_bound(interval, bound)
         if facts.bound_varies:
-            slopes = log_slopes(t, log.evidence(facts, "regret")[1][:, late])
-            ratios = linearised_ratio(slopes, log_slopes(t, log.bounds(facts)[:, late]))
+            numbers, regret = log.evidence(facts, "regret")
+            bounds = log.bounds(facts, numbers)
+            ratios = linearised_ratio(log_slopes(t, regret[:, late]), log_slopes(t, bounds[:, late]))
             ratio = _over_bound(mean_interval(ratios, level), 1.0)
         rows.append(
             _named(facts)

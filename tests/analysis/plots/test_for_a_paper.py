@@ -116,6 +116,10 @@ def test_axes_take_labels_and_limits(two_panels):
         assert (panel.get_xlim(), panel.get_ylim()) == ((10, 2000), (0, 7))
 
 
+def test_limits_of_per_cent_optimal_are_in_per_cent(log):
+    assert log.plot(column="optimal", ylim=(50, 100)).axes[0].get_ylim() == (0.5, 1.0)
+
+
 def test_a_shared_axis_shows_all_panels_and_is_labelled_once(two_panels):
     left, right = two_panels.plot(share="y").axes
     assert left.get_ylim() == right.get_ylim() and left.get_ylim()[1] > two_panels.summary()["regret"].max()

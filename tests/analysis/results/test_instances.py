@@ -14,6 +14,8 @@ from bandits.errors import BadParameter, NotLogged
 from bandits.runs import start
 from bandits.scheduler.settings import Settings
 
+pytestmark = pytest.mark.filterwarnings("ignore:Careful")  # few replications keep these tests quick
+
 AGENTS = [agent("ucb1"), agent("uniform")]
 
 
@@ -93,7 +95,10 @@ def test_the_widening_by_shared_noise_is_that_of_the_variance_components():
 
 
 def test_instances_with_one_replication_get_a_warning():
-    assert "noise of one replication" in repr(simulate(graphs(range(5)), agent("ucb1"), horizon=20, replications=1))
+    log = simulate(graphs(range(5)), agent("ucb1"), horizon=20, replications=1)
+    assert "noise of one replication" in repr(log)
+    with pytest.warns(UserWarning, match="noise of one replication"):
+        log.over("draw")
 
 
 def test_an_agent_that_lacks_an_instance_is_paired_on_the_others():

@@ -10,7 +10,6 @@ import numpy as np
 
 from ....errors import BadParameter, NotLogged
 from ....numerics.arrays import FloatArray
-from ....simulation.instances import BOUND_COLUMN
 from ....text.wording import count
 from ...results.cells import CellInfo, unfolded
 from ...results.grouping import grouped
@@ -94,13 +93,14 @@ def _points(opened: Log, facts: CellInfo, at: int | None) -> FloatArray:
     t = facts.checkpoint(at)
     if t < 2:
         raise BadParameter("regret / ln T needs a round after the first: choose a later one")
-    regret = opened.evidence(facts, "regret", t)[1] / math.log(t)
+    numbers, total = opened.evidence(facts, "regret", t)
+    regret = total / math.log(t)
     if not facts.own_bounds:
         assert facts.bound is not None
         return np.array([[facts.bound.constant], [regret.mean()]]) if regret.size else np.zeros((2, 0))
     if facts.block > 1:
         raise NotLogged("a summarised log has no single instances: run with --log full")
-    constants = opened.evidence(facts, BOUND_COLUMN, t)[1]
+    constants = opened.own_constants(facts, numbers)
     return np.stack([constants, regret])[:, np.isfinite(constants)]
 
 

@@ -1,0 +1,108 @@
+"""Options that the commands for results share: which part of a log is shown, and under which labels."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Annotated, Any
+
+from typer import Argument, Option
+
+from ..errors import BadParameter
+from ..text.labels import names_in
+from .options import path
+
+if TYPE_CHECKING:
+    from ..analysis.results.log import Log
+    from ..analysis.results.trial_log import NeuralLog
+
+
+RunPaths = Annotated[list[str], Argument(metavar="RUN...", parser=path, help="Run folders, paths, URIs or patterns.")]
+Column = Annotated[
+    str | None,
+    Option(
+        help="Log column or metric, such as optimal, reward_per_round or simple_regret; default: regret, or the "
+        "environment's own metric. For neural runs: a metric; default: all."
+    ),
+]
+Over = Annotated[
+    str | None,
+    Option(
+        metavar="PARAM,...",
+        help="Average over the instances that these parameters of environments select, such as draw: instances are "
+        "then the units of intervals and tests. 'none' keeps them apart. By default, many instances are averaged in "
+        "tables and figures, but not in JSON and exports.",
+    ),
+]
+Labels = Annotated[
+    list[str], Option(metavar="NAME=LABEL", help="Another label for an agent or environment; may be repeated.")
+]
+Math = Annotated[bool, Option("--math", help="Typeset text between dollar signs in labels as mathematics.")]
+SkipDamaged = Annotated[
+    bool, Option("--skip-damaged", help="Skip damaged log files and list them. By default, they are an error.")
+]
+
+
+@dataclass(frozen=True)
+class Selection:
+    """Options that select a part of a log."""
+
+    agents: Annotated[list[str], Option(metavar="NAME,...", help="Only these agents (or trials).")] = field(
+        default_factory=list
+    )
+    environment: Annotated[list[str], Option(metavar="NAME", help="Only this environment; may be repeated.")] = field(
+        default_factory=list
+    )
+    skip_damaged: SkipDamaged = False
+    over: Over = None
+
+    def load(self, runs: list[str]) -> Any:
+        """The whole log of one run, or of several as one."""
+        from ..analysis.results.log import load
+
+        return load(runs, skip_damaged=self.skip_damaged)
+
+    def names(self, log: Log | None = None) -> list[str] | None:
+        """Names of the agents of a log, or of trials; None for all."""
+        titles = () if log is None else {facts.agent for facts in log.cells}
+        return names_in([text for text in self.agents if text], titles) or None
+
+    def of(self, log: Log | NeuralLog, default_over: str = "none", labels: Sequence[str] = ()) -> Any:
+        """Return the selected part of a log, averaged over instances and relabelled as the options say."""
+        from ..analysis.results.log import Log
+
+        if isinstance(log, Log):
+            over = self.over or default_over
+            shown = log._view(over, self.environment or None, parse_labels(labels, log, over) or None)
+            return shown.select(self.names(log))
+        for flag, value in (("--environment", self.environment), ("--over", self.over), ("--label", labels)):
+            if value:
+                raise BadParameter(f"{flag} does not work with neural runs")
+        return log.select(self.names())
+
+
+def parse_limits(flag: str, typed: str | None) -> tuple[float | None, float | None] | None:
+    """Parse LOW,HIGH."""
+    if typed is None:
+        return None
+    try:
+        low, high = (float(end) if end.strip() else None for end in typed.split(","))
+    except ValueError:
+        raise BadParameter(f"{flag} must be LOW,HIGH, such as 0,500 or ',500', got '{typed}'") from None
+    return low, high
+
+
+def parse_labels(typed: Sequence[str], log: Log, over: str) -> dict[str, str]:
+    """Parse NAME=LABEL options. Both parts may have equals signs: the name is the longest that the log has."""
+    if not typed:
+        return {}
+    known = {
+        label for facts in (*log.cells, *log._view(over, None).cells) for label in (facts.agent, facts.environment)
+    }
+    labels = {}
+    for text in typed:
+        if "=" not in text:
+            raise BadParameter(f"--label must be NAME=LABEL, such as ucb1=UCB, got '{text}'")
+        name = max((name for name in known if text.startswith(f"{name}=")), key=len, default=text.partition("=")[0])
+        labels[name] = text[len(name) + 1 :]
+    return labels
