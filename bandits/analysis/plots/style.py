@@ -44,7 +44,6 @@ class Style:
         name: What ``style`` calls it.
         colours: Those of the first agents; every further agent gets a new one.
         dashes, hatches: Taken in turn by the agents.
-        cuts: Whether an axis may end below the curves of poor agents, with a note in the panel.
         marked: Whether curves carry markers.
         titled: Whether figures carry a title; if not, what it would say is the caption alone.
         line: Width of a curve, in points.
@@ -55,13 +54,13 @@ class Style:
         rc: Settings of matplotlib.
         math: Whether text between dollar signs is mathematics.
         axes: The user's own axes to draw into, one for each panel; None for a new figure.
+        cuts: Whether an axis may end below the curves of poor agents, with a note in the panel.
     """
 
     name: str
     colours: tuple[str, ...]
     dashes: tuple[Any, ...] = _DASHES
     hatches: tuple[str, ...] = _HATCHES
-    cuts: bool = True
     marked: bool = False
     titled: bool = True
     line: float = 1.6
@@ -72,6 +71,7 @@ class Style:
     rc: Any = field(default_factory=dict)
     math: bool = False
     axes: tuple[Any, ...] | None = None
+    cuts: bool = True
 
     def letters(self, size: float, what: str) -> float:
         """Letters to the inch in text of some kind, where 12 letters of this size of the default style take an inch."""
