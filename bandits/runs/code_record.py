@@ -8,6 +8,7 @@ The copies are there to be read. Nothing imports them.
 from __future__ import annotations
 
 import hashlib
+import importlib
 import linecache
 import os
 import subprocess
@@ -23,7 +24,7 @@ from typing import Any
 from ..errors import PlayError, PluginError, UsageError
 from ..io.plugins.files import plugins
 from ..io.plugins.fingerprint import Fingerprint, fingerprint
-from ..io.plugins.sources import Source, is_installed, local_sources, module_sources
+from ..io.plugins.sources import Source, is_installed, loaded_modules, local_sources, module_sources
 from ..io.store.run_folder import RunFolder
 from ..registry import Kind, find, lookup
 from ..scheduler.declaration import Declaration
@@ -70,8 +71,7 @@ class PresentCode:
             apart: Runs user code in another process.
             files: Further files that declare the experiment.
         """
-        specs = [*getattr(experiment, "agents", ()), *getattr(experiment, "environments", ())]
-        names = _user_names(specs)
+        names = _declared_names(experiment)
         prints = [Fingerprint(None, [], [])] * len(names)
         if names:
             with suppress(PlayError):  # planning says what ends the process
@@ -181,6 +181,24 @@ class StoredCode:
         return None
 
 
+def modules_unlike_their_files(experiment: Declaration, apart: IsolatedCall) -> list[str]:
+    """Return the user's modules that an experiment needs, and that a worker would not find as they are here.
+
+    A worker imports a module from its file. So it sees an edit before a reload, and no variable that was set from
+    outside.
+    """
+    used = {module for found in _fingerprints(_declared_names(experiment)) for module in found.modules}
+    modules = sorted(used & {source.module for source in loaded_modules()})
+    if not modules:
+        return []
+    there = apart("importing your modules", _module_digests, modules)
+    return [module for module, digest in _module_digests(modules).items() if digest != there[module]]
+
+
+def _module_digests(modules: Sequence[str]) -> dict[str, str | None]:
+    return {module: fingerprint(importlib.import_module(module)).digest for module in modules}
+
+
 def copy_sources(source: RunFolder, target: RunFolder) -> None:
     """Copy the copies of the user's files from one run to another, as far as they are there."""
     for entry in source.facts().get("sources", ()):
@@ -197,6 +215,10 @@ def specs_of(cell: AnyCell) -> list[Spec]:
 def user_names(cell: AnyCell) -> list[Name]:
     """Return the agents and environments of a cell that do not come with the package."""
     return _user_names(specs_of(cell))
+
+
+def _declared_names(experiment: Declaration) -> list[Name]:
+    return _user_names([*getattr(experiment, "agents", ()), *getattr(experiment, "environments", ())])
 
 
 def _user_names(specs: Iterable[Spec]) -> list[Name]:

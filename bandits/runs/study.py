@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -13,10 +14,13 @@ from ..errors import BackendLost, BadParameter, PlayError
 from ..io.plugins.sources import is_installed
 from ..io.store.run_folder import RunFolder
 from ..io.store.run_notes import run_notes
+from ..scheduler.isolated_call import IsolatedCall
+from ..scheduler.processes import stop_workers_here
 from ..scheduler.progress import bars_on_terminal
 from ..scheduler.settings import Settings
 from ..simulation.experiment import Experiment
 from ..text.terminal import remark
+from .code_record import modules_unlike_their_files
 from .held_out import Tuning, tune_and_run
 from .update import Request, update
 
@@ -67,6 +71,7 @@ def run(
         )
     progress = partial(bars_on_terminal, experiment.horizon)
     request = Request(settings or Settings(), progress, files=_script_of(sys._getframe(1).f_globals))
+    _name_diverged_modules(experiment, request.settings)
     if tune is False:
         finished = update(experiment, out, request)
     else:
@@ -80,6 +85,19 @@ def run(
     for line in run_notes(RunFolder(finished.place)):
         remark(line)
     return load_regret(finished.place)
+
+
+def _name_diverged_modules(experiment: Experiment, settings: Settings) -> None:
+    """Say where the workers will play other code than `simulate` would."""
+    stop_workers_here()
+    if settings.debug:  # there are no workers
+        return
+    with IsolatedCall(settings.task_timeout) as apart, suppress(PlayError):  # the run reports a module that crashes
+        for module in modules_unlike_their_files(experiment, apart):
+            remark(
+                f"warning: the module {module} in this process differs from its file, and the run plays the file. "
+                "Reload it after an edit, and pass values as parameters of the agent or environment"
+            )
 
 
 def _script_of(caller: Mapping[str, Any]) -> list[Path]:
