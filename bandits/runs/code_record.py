@@ -8,11 +8,8 @@ The copies are there to be read. Nothing imports them.
 from __future__ import annotations
 
 import hashlib
-import importlib
-import linecache
 import os
 import subprocess
-import sys
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
@@ -21,33 +18,13 @@ from datetime import UTC, datetime
 from pathlib import Path, PurePosixPath
 from typing import Any
 
-from ..errors import PlayError, PluginError, UsageError
 from ..io.plugins.files import plugins
-from ..io.plugins.fingerprint import Fingerprint, fingerprint
-from ..io.plugins.sources import Source, is_installed, loaded_modules, local_sources, module_sources
+from ..io.plugins.sources import Source
 from ..io.store.run_folder import RunFolder
-from ..registry import Kind, find, lookup
 from ..scheduler.declaration import Declaration
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell
-from ..simulation.specs import Spec
-
-Name = tuple[Kind, str]  # of a registered agent, environment or trial
-
-_NOTEBOOK = ""  # the folder of code that lies in no file
-
-
-@dataclass(frozen=True)
-class CodeState:
-    """The state of one of the user's agents or environments.
-
-    Attributes:
-        fingerprint: Hash of its code; None if that is unknown, so that it never counts as unchanged.
-        sources: The files that define it, with their local imports.
-    """
-
-    fingerprint: str | None
-    sources: Sequence[Source]
+from .code_state import NOTEBOOK, CodeState, Name, code_states_of, definitions_in, distinct, read_sources, specs_of
 
 
 @dataclass(frozen=True)
@@ -71,23 +48,18 @@ class PresentCode:
             apart: Runs user code in another process.
             files: Further files that declare the experiment.
         """
-        names = _declared_names(experiment)
-        prints = [Fingerprint(None, [], [])] * len(names)
-        if names:
-            with suppress(PlayError):  # planning says what ends the process
-                prints = apart("reading the code of agents and environments", _fingerprints, names)
-        states = {name: _state(name, found) for name, found in zip(names, prints, strict=True)}
+        states = code_states_of(experiment, apart)
         sources = [source for plugin in plugins() for source in plugin.sources]
         sources += [source for state in states.values() for source in state.sources]
         for file in files:
-            sources += _read(file.resolve())
-        return cls(states, _distinct(sources))
+            sources += read_sources(file.resolve())
+        return cls(states, distinct(sources))
 
     def entries(self, cells: Sequence[AnyCell]) -> list[dict[str, Any]]:
         """Return the entries ``user_code`` of run.json for cells that this code plays."""
         keys = defaultdict(list)
         for cell in cells if self.states else ():
-            for name in user_names(cell):
+            for name in definitions_in(specs_of(cell)):
                 keys[name].append(cell.key)
         return [
             {
@@ -163,8 +135,9 @@ class StoredCode:
 
     def change(self, cell: AnyCell, present: PresentCode) -> str | None:
         """Return the reason why other code may have played a cell; None if it was the present code."""
-        names = dict.fromkeys((entry.kind, entry.name) for spec in specs_of(cell) for entry in spec.entries)
-        for kind, name in names:
+        specs = specs_of(cell)
+        registered = [(entry.kind, entry.name) for spec in specs for entry in spec.entries]
+        for kind, name in dict.fromkeys([*registered, *definitions_in(specs)]):
             entries = self._entries.get((cell.key, kind, name), [])
             state = present.states.get((kind, name))
             if state is None:
@@ -181,24 +154,6 @@ class StoredCode:
         return None
 
 
-def modules_unlike_their_files(experiment: Declaration, apart: IsolatedCall) -> list[str]:
-    """Return the user's modules that an experiment needs, and that a worker would not find as they are here.
-
-    A worker imports a module from its file. So it sees an edit before a reload, and no variable that was set from
-    outside.
-    """
-    used = {module for found in _fingerprints(_declared_names(experiment)) for module in found.modules}
-    modules = sorted(used & {source.module for source in loaded_modules()})
-    if not modules:
-        return []
-    there = apart("importing your modules", _module_digests, modules)
-    return [module for module, digest in _module_digests(modules).items() if digest != there[module]]
-
-
-def _module_digests(modules: Sequence[str]) -> dict[str, str | None]:
-    return {module: fingerprint(importlib.import_module(module)).digest for module in modules}
-
-
 def copy_sources(source: RunFolder, target: RunFolder) -> None:
     """Copy the copies of the user's files from one run to another, as far as they are there."""
     for entry in source.facts().get("sources", ()):
@@ -207,89 +162,8 @@ def copy_sources(source: RunFolder, target: RunFolder) -> None:
                 target.write(entry["copy"], source.read(entry["copy"]))
 
 
-def specs_of(cell: AnyCell) -> list[Spec]:
-    """Return the agent and the environment of a cell, or its trial."""
-    return [part for part in vars(cell).values() if isinstance(part, Spec)]
-
-
-def user_names(cell: AnyCell) -> list[Name]:
-    """Return the agents and environments of a cell that do not come with the package."""
-    return _user_names(specs_of(cell))
-
-
-def _declared_names(experiment: Declaration) -> list[Name]:
-    return _user_names([*getattr(experiment, "agents", ()), *getattr(experiment, "environments", ())])
-
-
-def _user_names(specs: Iterable[Spec]) -> list[Name]:
-    """Those that are not registered are left to the plan, which names the mistake."""
-    names: dict[Name, None] = {}
-    for spec in specs:
-        entry = find(spec.kind, spec.name)
-        if entry is None:
-            continue
-        entries = [entry]
-        with suppress(UsageError):
-            entries = spec.entries
-        names |= {(entry.kind, entry.name): None for entry in entries if not entry.built_in}
-    return list(names)
-
-
-def _fingerprints(names: Sequence[Name]) -> list[Fingerprint]:
-    """Take the fingerprints of registered classes, for the other process."""
-    return [fingerprint(lookup(kind, name).target) for kind, name in names]
-
-
-def _state(name: Name, found: Fingerprint) -> CodeState:
-    """Find the files of a registered class. Where it has no fingerprint, these stand in, if they are all of it."""
-    origin = lookup(*name).origin
-    sources = [source for module in dict.fromkeys([origin, *found.modules]) for source in _sources_of(module)]
-    cells = [cell for file in found.files if (cell := _notebook_cell(file))]
-    digest = found.digest
-    is_plugin = any(origin in (plugin.module, *(each.module for each in plugin.sources)) for plugin in plugins())
-    if digest is None and is_plugin:
-        texts = [source.sha256 for plugin in plugins() for source in plugin.sources]
-        digest = hashlib.sha256("".join(sorted(texts)).encode()).hexdigest()
-    return CodeState(digest, _distinct([*sources, *cells]))
-
-
-def _sources_of(module: str) -> Sequence[Source]:
-    """Return the file of a plug-in, a script or a local module, with its local imports."""
-    for plugin in plugins():
-        if plugin.module == module:
-            return plugin.sources
-    if module in ("__main__", "__mp_main__"):
-        script = getattr(sys.modules["__main__"], "__file__", None)
-        return _read(Path(script).resolve()) if script else ()
-    if not module or is_installed(module):
-        return ()
-    with suppress(OSError, PluginError):
-        return module_sources(module)
-    return ()
-
-
-def _read(file: Path) -> Sequence[Source]:
-    """Read a file with its local imports; nothing if it cannot be read, as a script from a pipe."""
-    with suppress(OSError, PluginError):
-        return local_sources(file)
-    return ()
-
-
-def _notebook_cell(file: str) -> Source | None:
-    """Return the text of a notebook's cell, which Python keeps for tracebacks; None for a file on disk."""
-    text = "" if Path(file).is_file() else "".join(linecache.getlines(file))
-    if not text:
-        return None
-    return Source(_NOTEBOOK, f"notebook_cell_{hashlib.sha256(text.encode()).hexdigest()[:8]}.py", text.encode())
-
-
-def _distinct(sources: Iterable[Source]) -> list[Source]:
-    """Return each file once, without compiled extensions."""
-    return [source for source in {source.path: source for source in sources}.values() if b"\0" not in source.text]
-
-
 def _path_of(source: Source) -> str | None:
-    return None if source.folder == _NOTEBOOK else source.path
+    return None if source.folder == NOTEBOOK else source.path
 
 
 def _from_run(path: str | None, place: str | Path) -> str | None:
@@ -327,7 +201,7 @@ def _commits(sources: Sequence[Source]) -> dict[str, str | None]:
     """Return the commit of each folder from which files are imported."""
     names = defaultdict(list)
     for source in sources:
-        if source.folder != _NOTEBOOK:
+        if source.folder != NOTEBOOK:
             names[source.folder].append(source.name.partition("/")[0])
     return {folder: _commit(Path(folder), set(files)) for folder, files in names.items()}
 

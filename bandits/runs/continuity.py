@@ -132,7 +132,7 @@ def check_sample(
     """
     if plays_on(facts):
         return
-    with IsolatedCall(settings.task_timeout, progress) as apart:
+    with IsolatedCall.of(settings, progress) as apart:
         for job in jobs:
             progress.say(f"replaying {job.label} to check that the code gives the same results")
             if not plays_alike(folder, job, folder.parts(job.key), apart, beside=0):

@@ -85,7 +85,7 @@ def predict(
     progress = progress or SilentProgress()
     neural = experiment.horizon is None
     measure = measure_trials if neural else _measure
-    with IsolatedCall(settings.task_timeout, progress) as apart:
+    with IsolatedCall.of(settings, progress) as apart:
         jobs = experiment.jobs(planned(experiment, apart).cells, settings, batch)
         estimates, measured = measure(jobs, apart, progress)
     work = [(job, settings.share_of(job.cell), estimates[i]) for i, job in enumerate(jobs)]

@@ -133,7 +133,7 @@ def create(
     Returns:
         The folder, the entries of its run.json, and the cells.
     """
-    with IsolatedCall(settings.task_timeout, progress) as apart:
+    with IsolatedCall.of(settings, progress) as apart:
         code = PresentCode.of(experiment, apart, files)
         plan = planned(experiment, apart, workers=settings.workers_here)
     check_room(plan.cells, settings, out)
@@ -231,7 +231,7 @@ def resume(
     if part := settings.part or facts.get("part"):
         facts["part"] = list(part)
         settings = replace(settings, part=tuple(part))
-    with IsolatedCall(settings.task_timeout, progress) as apart:
+    with IsolatedCall.of(settings, progress) as apart:
         run = RunWriter(folder, facts, experiment, settings, progress, batch).resume(apart)
     warn_of_failures([folder], stacklevel=2)
     return run

@@ -20,7 +20,7 @@ from ..scheduler.progress import bars_on_terminal
 from ..scheduler.settings import Settings
 from ..simulation.experiment import Experiment
 from ..text.terminal import remark
-from .code_record import modules_unlike_their_files
+from .code_state import modules_unlike_their_files
 from .held_out import Tuning, tune_and_run
 from .update import Request, update
 
@@ -90,9 +90,7 @@ def run(
 def _name_diverged_modules(experiment: Experiment, settings: Settings) -> None:
     """Say where the workers will play other code than `simulate` would."""
     stop_workers_here()
-    if settings.debug:  # there are no workers
-        return
-    with IsolatedCall(settings.task_timeout) as apart, suppress(PlayError):  # the run reports a module that crashes
+    with IsolatedCall.of(settings) as apart, suppress(PlayError):  # the run reports a module that crashes
         for module in modules_unlike_their_files(experiment, apart):
             remark(
                 f"warning: the module {module} in this process differs from its file, and the run plays the file. "

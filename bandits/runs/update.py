@@ -100,7 +100,7 @@ def update(experiment: Declaration, out: str | Path | None, request: Request, **
     check_updatable(folder)
     with folder.locked() as alone:
         before = folder.facts()
-        with IsolatedCall(settings.task_timeout, progress) as apart:
+        with IsolatedCall.of(settings, progress) as apart:
             code = PresentCode.of(experiment, apart, request.files)
             plan = planned(experiment, apart, workers=settings.workers_here)
             _check_related(folder, before, experiment, plan)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import subprocess
+import sys
 from itertools import count
 from pathlib import Path
 
@@ -201,7 +202,9 @@ def test_one_more_baseline_in_the_agents_own_file_leaves_the_agent(bandits, stud
 def test_an_edit_of_a_helper_is_noted_until_the_agent_has_played_again(bandits, study):
     bandits("run", study, "--out", "out", *QUIET)
     edit("choice.py", "0", "+1")
-    assert "choice.py has changed since the numbers of mine were made" in bandits("resume", "out", *QUIET).out
+    note = "choice.py has changed since the numbers of mine were made"
+    assert note in bandits("resume", "out", *QUIET).out
+    assert note in bandits("show", "out").out
     assert "kept 1 cell; 1 stale (choice.py changed)" in bandits("run", study, "--out", "out", *QUIET).err
     assert (regret("out"), regret("out/replaced/1")) == (10, 0)
     assert not run_notes(RunFolder("out"))
@@ -283,3 +286,38 @@ def test_runs_of_two_states_of_a_file_merge_if_their_agents_are_the_same(bandits
     bandits("run", study, "--out", "second", *QUIET)
     assert bandits("merge", "first", "second", "--out", "both").code == 0
     assert load("both").agent_labels == ["mine", "ucb1", "moss"]
+
+
+@pytest.mark.slow
+def test_a_built_in_agent_is_stale_when_the_users_estimator_in_it_changes(bandits, plugin):
+    pytest.importorskip("sklearn")
+    file = plugin(
+        "import numpy as np\nfrom sklearn.base import BaseEstimator, RegressorMixin\n"
+        "class Level(RegressorMixin, BaseEstimator):\n"
+        "    def fit(self, X, y, sample_weight=None): return self\n"
+        "    def predict(self, X): return np.full(len(X), 0.5)\n"
+    )
+    problem = ("--environment", "linear(n_arms=2, n_features=2)", "--horizon", 8, "--replications", 2)
+    options = ("run", *problem, "--plugin", file, "--agents", "squarecb(oracle='Level()')", "--out", "out", *QUIET)
+    assert bandits(*options).code == 0
+    assert bandits(*options).err == "kept 1 cell\n"
+    edit(file, "0.5", "0.25")
+    assert "1 stale (mine.py changed)" in bandits(*options).err
+
+
+def test_a_module_that_differs_from_its_file_is_named(study, monkeypatch, capsys):
+    monkeypatch.syspath_prepend(study.parent)
+    exec(MINE.replace("from choice import ARM", "import choice").replace("ARM", "choice.ARM"), {"__name__": "__main__"})
+    sys.modules["choice"].ARM = 1
+    run(STUDY.replace(agents=[agent("mine")]), "out", settings=HERE)
+    del sys.modules["choice"]
+    assert "the module choice in this process differs from its file" in capsys.readouterr().err
+
+
+def test_a_run_at_a_uri_is_updated_too(tmp_path):
+    pytest.importorskip("fsspec")
+    place = f"memory://{tmp_path.name}/out"
+    later = STUDY.replace(agents=[agent("ucb1"), agent("moss")], replications=4)
+    for study in (STUDY, later, STUDY):
+        run(study, place, settings=HERE)
+        assert is_as_a_new_run(place, study)

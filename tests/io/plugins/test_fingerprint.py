@@ -101,6 +101,18 @@ def test_code_that_cannot_be_followed_has_none(value):
     assert digest(f"import threading\nLOCK = threading.Lock()\nclass Agent:\n def act(self): return {value}") is None
 
 
+def test_a_class_inside_one_of_the_engines_wrappers_counts():
+    text = """
+from bandits import external_agent
+class Plain:
+    def __init__(self, n_arms, seed): pass
+    def act(self): return 0
+    def update(self, arm, reward): pass
+Agent = external_agent("plain", Plain)
+"""
+    assert digest(text.replace("return 0", "return 1")) not in (digest(text), None)
+
+
 def test_a_module_that_a_method_imports_as_it_runs_counts(tmp_path, monkeypatch):
     monkeypatch.syspath_prepend(tmp_path)
     text = "class Agent:\n def act(self):\n  import imported_late"
