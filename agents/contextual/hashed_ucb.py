@@ -38,7 +38,7 @@ References:
 from __future__ import annotations
 
 import math
-from typing import Any, NamedTuple, cast
+from typing import Any, cast
 
 import numpy as np
 
@@ -67,11 +67,8 @@ from ._hashed.weights import N_MODELS, HashedWeights, Table
 __all__ = ["HashedUCB"]
 
 
-class Ranking(NamedTuple):
-    """The two arms with the largest bounds in each lane, each (B,)."""
-
-    leader: IntArray
-    runner_up: IntArray
+# The fields of `Setting`, `Table` and `Models`. Named tuples would double the time of a call from Python.
+State = tuple[tuple[Any, ...], tuple[Any, ...], tuple[Any, ...]]
 
 
 @kernel
@@ -126,10 +123,13 @@ def best_two(scores: FloatArray, first: int) -> tuple[int, int]:
 
 @kernel
 def choose(
-    context: Entries, setting: Setting, absent: BoolArray, table: Table, models: Models, uniform: FloatArray,
-    probabilities: FloatArray, ranking: Ranking, action: IntArray,
+    state: State, context: Entries, absent: BoolArray, uniform: FloatArray,
+    probabilities: FloatArray, leader: IntArray, runner_up: IntArray, action: IntArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Score the arms and draw one in each lane. Lanes beyond those of the table draw uniformly."""
+    setting = Setting(*state[0])
+    table = Table(*state[1])
+    models = Models(*state[2])
     scores = np.empty(setting.n_arms)
     lengths = np.empty(setting.n_arms)
     scratch = scratch_for(context, setting.n_arms)
@@ -139,7 +139,7 @@ def choose(
             score_arms(context, b, setting, table, models, scratch, lengths, scores)
         else:
             scores[:] = 0.0
-        ranking.leader[b], ranking.runner_up[b] = best_two(scores, int(uniform[b] * scores.size))
+        leader[b], runner_up[b] = best_two(scores, int(uniform[b] * scores.size))
         for a in range(scores.size):
             if absent[a, min(b, absent.shape[1] - 1)] or (setting.pooled and lengths[a] == 0.0):
                 scores[a] = -np.inf
@@ -148,10 +148,13 @@ def choose(
 
 @kernel
 def learn_where(
-    seen: BoolArray, context: Entries, setting: Setting, ranking: Ranking, action: IntArray, reward: FloatArray,
-    table: Table, models: Models,
+    state: State, seen: BoolArray, context: Entries, leader: IntArray, runner_up: IntArray,
+    action: IntArray, reward: FloatArray,
 ) -> int:  # fmt: skip  # arguments in rows that belong together
     """Learn in the lanes that are ``seen``, and return 0; or, if the table is too small, return the rows it needs."""
+    setting = Setting(*state[0])
+    table = Table(*state[1])
+    models = Models(*state[2])
     n_lanes, n_rows = table.slots.shape
     needed = 0
     for b in range(n_lanes):
@@ -165,10 +168,10 @@ def learn_where(
             continue
         if setting.per_arm:
             rival = -1
-        elif action[b] == ranking.leader[b]:
-            rival = ranking.runner_up[b]
+        elif action[b] == leader[b]:
+            rival = runner_up[b]
         else:
-            rival = ranking.leader[b]
+            rival = leader[b]
         learn(context, b, setting, action[b], rival, reward[b], table, models, scratch)
     return 0
 
@@ -237,19 +240,20 @@ class HashedUCB:
         self._context = self._as_sparse(context)
         absent = self._nobody_absent if self._problem.absent is None else self._problem.absent(t)
         choose(
-            self._context, self._setting, absent, self.weights.table(), self._models(), self._stream.uniform(t),
-            self._probabilities, Ranking(self._leader, self._runner_up), self._action,
+            self._state(), self._context, absent, self._stream.uniform(t),
+            self._probabilities, self._leader, self._runner_up, self._action,
         )  # fmt: skip  # as in the kernel
         return self._action
 
     def estimate_rewards(self, context: Any) -> FloatArray:
         """Return the stack's mean reward of every arm, (K, B)."""
         means = np.full(self._probabilities.shape, np.nan)
-        write_means(self._as_sparse(context), self._setting, self.weights.table(), self._models(), means)
+        _, table, models = self._state()
+        write_means(self._as_sparse(context), self._setting, Table(*table), Models(*models), means)
         return means
 
-    def _models(self) -> Models:
-        return Models(tally=self.tally, level=self.level, unit=self.unit, products=self.products, stack=self.stack)
+    def _state(self) -> State:
+        return self._setting[:], self.weights.arrays(), (self.tally, self.level, self.unit, self.products, self.stack)
 
     def _as_sparse(self, context: Any) -> Entries:
         if context.dtype.names:
@@ -264,8 +268,6 @@ class HashedUCB:
 
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         """Learn where ``seen`` (B,) is true."""
-        ranking = Ranking(self._leader, self._runner_up)
-        while needed := learn_where(
-            seen, self._context, self._setting, ranking, action, feedback.reward, self.weights.table(), self._models()
-        ):
+        ranking = (self._leader, self._runner_up)
+        while needed := learn_where(self._state(), seen, self._context, *ranking, action, feedback.reward):
             self.weights.grow(needed)

@@ -96,12 +96,12 @@ class HashedWeights:
         self.slots: NDArray[np.int32] = zeros(shape, np.int32)
         self.values: NDArray[np.float32] = zeros((*shape, 2 * N_MODELS), np.float32)
 
-    def table(self) -> Table:
-        """Return the arrays for a kernel. They are replaced when the table grows, or a policy is loaded."""
-        return Table(slots=self.slots, values=self.values, n_filled=self.n_filled, mask=self._n_slots - 1)
+    def arrays(self) -> tuple[NDArray[np.int32], NDArray[np.float32], NDArray[np.int64], int]:
+        """Return the fields of a `Table`. They are replaced when it grows, or a policy is loaded."""
+        return self.slots, self.values, self.n_filled, self._n_slots - 1
 
     def grow(self, needed: int) -> None:
         """Enlarge the table to the next power of 2 that has so many rows."""
-        old = self.table()
+        old = Table(*self.arrays())
         self._allocate(1 << (needed - 1).bit_length())
-        _move_rows(old, self.table())
+        _move_rows(old, Table(*self.arrays()))
