@@ -43,7 +43,7 @@ def test_from_a_table_with_text_to_a_saved_policy_that_serves_raw_rows(tmp_path,
     for t in range(1, 31):
         shown.update(shown.act(world.observe(t)[:, 0], arm=t % 2).t, float(t % 3 == 0))
         raw.update(raw.act(frame.iloc[world.row[0]], arm=t % 2).t, float(t % 3 == 0))
-    assert (knowledge_of(raw)["weights/table"] == knowledge_of(shown)["weights/table"]).all()
+    assert (knowledge_of(raw)["weights/values"] == knowledge_of(shown)["weights/values"]).all()
 
 
 def test_training_on_another_table_keeps_the_first_scale(knowledge_of):
@@ -59,7 +59,7 @@ def test_training_on_another_table_keeps_the_first_scale(knowledge_of):
         world.observe(t)
         row = frame.iloc[world.row[0]]
         raw.update(t, float(raw.act(row).arm == (row.team == "login")))
-    assert knowledge_of(raw)["weights/table"] == pytest.approx(knowledge_of(played)["weights/table"], abs=1e-5)
+    assert knowledge_of(raw)["weights/values"] == pytest.approx(knowledge_of(played)["weights/values"], abs=1e-5)
 
 
 @pytest.mark.parametrize("name", ["hashed_ucb", "linucb_auto"])
@@ -115,7 +115,7 @@ def test_requests_wait_for_their_rewards_across_a_save(tmp_path, knowledge_of):
     loaded.update_many(t, t % 2)
     at_once = named()
     at_once.learn(requests, arms, t % 2)
-    assert (knowledge_of(loaded)["weights/table"] == knowledge_of(at_once)["weights/table"]).all()
+    assert (knowledge_of(loaded)["weights/values"] == knowledge_of(at_once)["weights/values"]).all()
 
 
 def test_a_matrix_is_the_contexts_of_an_evaluation():
