@@ -45,6 +45,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import former_version, register_agent
 
+from .._estimates import where_observed
 from ._bulk import FIRST, BulkPolicy
 from ._linear import LinearPolicy, add_widths, features_of_arms, models_of
 from ._regression.packed import take
@@ -272,6 +273,13 @@ class SelfTuning(BulkPolicy):
         fading = self.rule.fading if len(self.pulls) > 1 else math.inf
         self.prior.renew(self.models, self.scales, lanes, 1.0 / (1.0 + self.pulls[:, lanes] / fading))
         self.span[lanes] = self.high[lanes] - self.low[lanes]
+
+    def estimate_rewards(self, context: Any) -> FloatArray:
+        """Return the regression's mean reward of every arm, (K, B); NaN before the first reward."""
+        self.scales.encode(features_of_arms(context), self._u)
+        means = np.empty(self._scores.shape)
+        inner_products(self._u, self.models.theta, means)
+        return where_observed(means + self.first, self.scales.count)
 
 
 @register_agent("linucb_auto", source="this project; after Li et al. (2010)", version=2)

@@ -28,6 +28,8 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._estimates import average
+
 __all__ = ["RBSDA"]
 
 
@@ -173,3 +175,7 @@ class RBSDA:
             grown = zeros((2 * len(self.sums), self._lanes.size))
             grown[: len(self.sums)] = self.sums
             self.sums = grown
+
+    def estimate_rewards(self, context: Any = None) -> FloatArray:
+        """Return the empirical means, (K, B)."""
+        return average(self.reward_sum, self.pulls)

@@ -24,12 +24,13 @@ from numpy.typing import ArrayLike
 from ...errors import BadParameter, PolicyFileError, in_one_line
 from ...interfaces import SupportsLeadingArm, SupportsPhases, SupportsRecommendation, SupportsWatch, supports
 from ...numerics.arrays import FloatArray
+from ...numerics.compiled import forget_outdated_code
 from ...numerics.streams import STREAM_VERSION, Streams
 from ...protocol import Abilities, Problem
 from ...simulation.later_state import LaterArray
 from ...simulation.loop import MIN_LANES
 from ...simulation.pairing import match_contexts
-from ...simulation.specs import Spec
+from ...simulation.specs import Spec, as_spec
 from ...version import __version__
 from .arms import absent_mask, absent_masks, is_per_request, with_more_arms, with_room
 from .batches import Choices, Contexts, Requests, by_index, contexts_of, logged_arms, outcomes_of, rounds_of
@@ -59,7 +60,7 @@ class Policy(ServedAgent):
     """An agent for production: it chooses an arm for each request, and learns from delayed rewards.
 
     Args:
-        agent: The agent, as for a simulation: ``agent("thompson_beta")``.
+        agent: The agent, as for a simulation: ``agent("thompson_beta")``, its name, or a class.
         problem: A `Problem`: what the agent may know. Of an environment only its `Problem` is taken, not its means.
         horizon: Expected number of requests; some agents choose their parameters by it.
         seed: Seed of the agent's randomness.
@@ -85,7 +86,7 @@ class Policy(ServedAgent):
 
     def __init__(
         self,
-        agent: Spec,
+        agent: Spec | str | type,
         problem: Problem | Spec,
         *,
         horizon: int | None = None,
@@ -97,6 +98,9 @@ class Policy(ServedAgent):
             check_whole("horizon", horizon, 1)
             horizon = int(horizon)
         check_whole("most_waiting", most_waiting, 1)
+        forget_outdated_code()
+        if isinstance(agent, str | type):
+            agent = as_spec("agent", agent)
         if not isinstance(agent, Spec) or agent.kind != "agent":
             raise BadParameter(f"the first argument must be an agent, declared with agent(...), got {agent!r:.80}")
         if isinstance(problem, Spec) and problem.kind != "environment":

@@ -13,11 +13,11 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ...errors import BadParameter, PolicyFileError, UnsupportedProblem, UsageError
-from ...interfaces import SupportsEstimate, SupportsPendingPlays, supports
+from ...interfaces import SupportsEstimate, SupportsPendingPlays, SupportsRewardEstimates, supports
 from ...numerics.arrays import BoolArray, FloatArray, IntArray
 from ...numerics.sparse_rows import ENTRY
 from ...numerics.streams import Streams
-from ...protocol import Abilities, Feedback, Problem, method
+from ...protocol import Abilities, Feedback, Problem
 from ...registry import lookup
 from ...simulation.delays.round_state import RoundState
 from ...simulation.loop import MIN_LANES
@@ -233,7 +233,7 @@ class ServedAgent:
     def _estimate_many(self, requests: Requests) -> FloatArray:
         """The estimated rewards (n, K); the agent stays as it is."""
         agent = self._agent.agent if isinstance(self._agent, SlateAgent) else self._agent
-        if method(agent, "estimate_rewards"):
+        if supports(agent, SupportsRewardEstimates):
             rows = [agent.estimate_rewards(seen)[:, 0].copy() for seen in requests]
         elif supports(agent, SupportsEstimate):
             rows = [agent.estimate()[:, 0]] * len(requests)

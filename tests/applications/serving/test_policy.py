@@ -274,7 +274,7 @@ LINEAR = Problem(n_arms=2, reward_range=(0.0, 1.0), context=Context(n_features=3
             lambda: (p := Policy(agent("pooled_ucb"), SHOWN)).update(p.act().t, 1.0, [1.0]),
             r"one entry for each of 2 arms, got shape \(1,\)",
         ),
-        (lambda: Policy("ucb1", COINS), r"the first argument must be an agent, declared with agent\(...\), got 'ucb1'"),
+        (lambda: Policy(3, COINS), r"the first argument must be an agent, declared with agent\(...\), got 3"),
         (lambda: Policy(PAGES, agent("ucb1")), r"the first argument must be an agent"),
         (lambda: Policy(agent("ucb1"), agent("ucb1")), r"the problem must be a Problem .* got ucb1"),
         (lambda: Policy(agent("ucb1"), COINS, seed="x"), "seed must be a whole number .* got 'x'"),
