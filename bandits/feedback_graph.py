@@ -25,10 +25,14 @@ class FeedbackGraph:
     Playing arm i reveals the arms ``seen[start[i]:start[i + 1]]``. That includes i only if it has a self-loop. Do not
     change the arrays: the environment and all agents share them.
 
+    An agent that declares ``graph_per_replication`` may get a stack with a graph for each replication of its batch, all
+    with the same self-loops. The row of arm i in replication b is ``b * stride + i``, and `matrices` is the dense form.
+
     Attributes:
         start: Position of the first edge of each arm, and last the number of edges E, int64 (K + 1,).
         seen: The arm that each edge reveals, increasing within a row, int64 (E,).
         sd: Standard deviation of the noise on each edge, finite and at least 0, (E,).
+        n_graphs: 1, or the number of replications B for a stack, whose ``start`` is (B K + 1,).
 
     Example:
         >>> graph = FeedbackGraph.of_edges(3, played=[0, 0, 1, 2], seen=[0, 2, 1, 2], sd=0.5)
@@ -39,6 +43,7 @@ class FeedbackGraph:
     start: IntArray
     seen: IntArray
     sd: FloatArray
+    n_graphs: int = 1
 
     @classmethod
     def of_edges(cls, n_arms: int, played: ArrayLike, seen: ArrayLike, sd: ArrayLike) -> FeedbackGraph:
@@ -75,10 +80,31 @@ class FeedbackGraph:
         seen = np.concatenate([graph.seen for graph in graphs])
         return cls.of_edges(graphs[0].n_arms, played, seen, np.concatenate([graph.sd for graph in graphs]))
 
+    @classmethod
+    def stack(cls, graphs: Sequence[FeedbackGraph]) -> FeedbackGraph:
+        """Join the graphs of the replications of a batch, row after row."""
+        start = np.cumsum(np.concatenate([[0], *(graph.degrees for graph in graphs)]))
+        seen = np.concatenate([graph.seen for graph in graphs])
+        return cls(start, seen, np.concatenate([graph.sd for graph in graphs]), len(graphs))
+
+    def unstack(self) -> list[FeedbackGraph]:
+        """Return the graphs of a stack; a single graph gives a list of one."""
+        graphs = []
+        for first_row in range(0, self.start.size - 1, self.n_arms):
+            start = self.start[first_row : first_row + self.n_arms + 1]
+            edges = slice(start[0], start[-1])
+            graphs.append(FeedbackGraph(start - start[0], self.seen[edges], self.sd[edges]))
+        return graphs
+
     @property
     def n_arms(self) -> int:
         """Number of arms K."""
-        return self.start.size - 1
+        return (self.start.size - 1) // self.n_graphs
+
+    @property
+    def stride(self) -> int:
+        """Rows from the graph of one replication to that of the next: K in a stack, and 0 if all share one graph."""
+        return self.n_arms if self.n_graphs > 1 else 0
 
     @property
     def degrees(self) -> IntArray:
@@ -93,7 +119,7 @@ class FeedbackGraph:
     @property
     def played(self) -> IntArray:
         """The arm whose play reveals each edge, (E,)."""
-        return np.repeat(np.arange(self.n_arms), self.degrees)
+        return np.repeat(np.tile(np.arange(self.n_arms), self.n_graphs), self.degrees)
 
     @cached_property
     def own_sd(self) -> FloatArray:
@@ -115,8 +141,13 @@ class FeedbackGraph:
         """Return a new noise matrix (K, K), whose row is the arm played, with infinity for no edge.
 
         Raises:
-            UnsupportedProblem: There are more than 10,000 arms.
+            UnsupportedProblem: There are more than 10,000 arms, or a graph for each replication.
         """
+        if self.n_graphs > 1:
+            raise UnsupportedProblem(
+                "needs one noise matrix for all replications, but each has its own graph: read "
+                "problem.feedback_graph.matrices(streams.size), or remove graph_per_replication"
+            )
         if (n_arms := self.n_arms) > MAX_DENSE_ARMS:
             raise UnsupportedProblem(
                 f"needs the feedback graph as a matrix, which takes {file_size(8 * n_arms**2)} for {n_arms:,} arms "
@@ -125,6 +156,11 @@ class FeedbackGraph:
         matrix = np.full((n_arms, n_arms), np.inf)
         matrix[self.played, self.seen] = self.sd
         return matrix
+
+    def matrices(self, size: int) -> FloatArray:
+        """Return the noise matrix of each of ``size`` replications as a read-only array (K, K, B), like `matrix`."""
+        matrices = np.stack([graph.matrix() for graph in self.unstack()], axis=-1)
+        return np.broadcast_to(matrices, (self.n_arms, self.n_arms, size))
 
 
 class Revealed(NamedTuple):
@@ -155,7 +191,8 @@ class Revealed(NamedTuple):
     def of_table(cls, graph: FeedbackGraph, action: IntArray, observations: FloatArray) -> Revealed:
         """Pick the entries of a table of observations (K, B) that the arms played (B,) reveal."""
         revealed = cls.nothing(graph.max_degree, action.size)
-        _gather(graph.start, graph.seen, graph.sd, action, observations, *revealed)
+        rows = action + graph.stride * np.arange(action.size) if graph.stride else action
+        _gather(graph.start, graph.seen, graph.sd, rows, observations, *revealed)
         return revealed
 
     def table(self, n_arms: int) -> FloatArray:
@@ -172,12 +209,12 @@ class Revealed(NamedTuple):
 
 @kernel
 def _gather(
-    start: IntArray, seen: IntArray, edge_sd: FloatArray, action: IntArray, table: FloatArray,
+    start: IntArray, seen: IntArray, edge_sd: FloatArray, rows: IntArray, table: FloatArray,
     count: IntArray, arms: IntArray, values: FloatArray, sd: FloatArray,
 ) -> None:  # fmt: skip  # the graph and the round, then the fields of `Revealed`
-    for b in range(action.size):
-        first = start[unsigned(action[b])]
-        count[b] = start[unsigned(action[b] + 1)] - first
+    for b in range(rows.size):
+        first = start[unsigned(rows[b])]
+        count[b] = start[unsigned(rows[b] + 1)] - first
         for n in range(count[b]):
             edge = unsigned(first + n)
             arms[n, b] = seen[edge]

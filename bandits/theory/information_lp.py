@@ -16,7 +16,8 @@ lower i* and raise j together, and the exact constraints are ``1 / w[j] + 1 / w[
 u = w[i*] that is a program of the first kind, convex in u, and the dual gives its derivative, which we bisect.
 
 Provenance: the program is our re-derivation of the form published by Wu, Gyorgy and Szepesvari (2015) and Atsidakou et
-al. (2022); the constant of a best arm that does not see itself is derived here.
+al. (2022); the exact constraints are those of Graves and Lai: the nearest alternative in which j is as good as i* has
+the divergence ``D[j]^2 / (2 (1 / w[j] + 1 / w[i*]))``, which must be at least 1.
 
 References:
     [1] Wu, Gyorgy and Szepesvari, "Online learning with Gaussian payoffs and side observations", NeurIPS 2015.

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import math
 import warnings
-from collections.abc import Sequence, Sized
-from dataclasses import dataclass
-from typing import Any, Literal, cast, get_args
+from collections.abc import Callable, Sequence, Sized
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import Any, Literal, NamedTuple, cast, get_args
 
 import numpy as np
 
@@ -18,11 +19,13 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 from bandits.theory.information_lp import warn_of_zeros
 
+from ..stochastic._means import Prior, build_means
 from ._given_graph import MAX_ARMS, BuiltIn, resolve
 from ._topologies import Ends, barabasi_albert, erdos_renyi, listed_edges, named_edges
 
-__all__ = ["Entry", "Graph", "Sigma", "Weights", "graph_note", "instance", "resolve"]
+__all__ = ["Draw", "Entry", "Graph", "Instance", "Sigma", "Weights", "graph_note", "instance", "resolve"]
 
+Draw = int | Literal["each"]
 Entry = float | str | None
 Sigma = float | Sequence[float] | Sequence[Sequence[Entry]]
 Graph = BuiltIn | Sequence[Sequence[int]]
@@ -33,29 +36,45 @@ _MEANS = 0  # the round of the random stream that draws the means; each graph ha
 _MOST_WARNINGS = 10
 
 
+class Instance(NamedTuple):
+    """The means and feedback graphs of a batch.
+
+    Attributes:
+        means: (K,), or (K, B) if each replication draws its own.
+        graphs: The feedback graph, or those that take turns; if replications differ, those of the first.
+        graphs_of: Draws the graphs of a replication, by its number; None if all have the same.
+    """
+
+    means: FloatArray
+    graphs: list[FeedbackGraph]
+    graphs_of: Callable[[int], list[FeedbackGraph]] | None = None
+
+
 def instance(
+    streams: Streams,
+    priors: dict[str, Prior],
+    *,
     means: Sequence[float] | None,
+    prior: str | None,
     sigma: Sigma,
     graph: Graph | None,
+    graphs: Sequence[Graph] | None,
     directed: bool,
     n_arms: int | None,
     density: float | None,
-    draw: int,
-    self_loops: bool | None = None,
-    weights: Weights | None = None,
-    *,
-    graphs: Sequence[Graph] | None = None,
+    attachments: int | None,
+    draw: Draw,
+    self_loops: bool | None,
+    weights: Weights | None,
     edge_sd: Sequence[float] | None = None,
-    attachments: int | None = None,
-) -> tuple[FloatArray, list[FeedbackGraph]]:
-    """Return the means (K,) and the feedback graph, or those that take turns; draw what is not given.
+) -> Instance:
+    """Return the instance of a batch; draw what is not given.
 
-    The arguments are the parameters of `GaussianSideObservations`.
+    ``priors`` are those that ``prior`` may name. The keywords are the parameters of `GaussianSideObservations`.
 
     Raises:
         ValueError: Parameters contradict each other, one is missing, or an entry is wrong.
     """
-    checks.whole("draw", draw, 0, 2**32 - 2)
     given = {"means": means, "sigma": sigma, "graph": graph, "n_arms": n_arms, "self_loops": self_loops}
     # A declaration is resolved already, but a direct call of the constructor is not. None leaves it to the graph.
     read = resolve(given | {"weights": weights, "directed": directed or None, "graphs": graphs, "edge_sd": edge_sd})
@@ -66,24 +85,23 @@ def instance(
     loops = read.get("self_loops") is not False
     if read.get("weights") is not None:
         raise ValueError(f"weights={weights!r} needs a matrix, edges or a networkx graph as graph. Remove weights.")
-    if draw and means is not None and "random" not in graphs_given and "barabasi_albert" not in graphs_given:
-        raise ValueError(
-            f"draw={draw} selects a random instance, but means and graph are both fixed. Remove draw or means, or use "
-            "graph='random'."
-        )
+    has_random_graph = "random" in graphs_given or "barabasi_albert" in graphs_given
+    _check_draw(draw, prior, has_means=means is not None, has_random_graph=has_random_graph)
     if directed and all(one is None or isinstance(one, str) for one in graphs_given):
         raise ValueError(
             f"directed needs a list of edges [i, j] as graph, got graph={graphs_given[0]!r}. Pass such a list, or "
             "remove directed."
         )
     rows = _rows(sigma)
-    drawn = Streams(_SEED, first=draw).instance
-    if means is None:
-        k = _n_arms(rows, read["n_arms"])
-        mean = drawn.uniforms(_MEANS, k).ravel()
-    else:
+    for_each = draw == "each" or prior is not None
+    drawn = streams.instance if for_each else Streams(_SEED, first=int(draw)).instance
+    k = _n_arms(rows if means is None else means, read["n_arms"])
+    if means is not None:
         mean = checks.vector("means", means)
-        k = _n_arms(mean, read["n_arms"])
+    elif for_each:
+        mean = build_means(streams, priors, means=None, n_arms=k, prior=prior or "uniform")
+    else:
+        mean = drawn.uniforms(_MEANS, k).ravel()
     _check_random(graphs_given, density, attachments)
     if rows is not None:
         if graphs_given != [None]:
@@ -92,16 +110,29 @@ def instance(
             )
         if not loops:
             raise ValueError("sigma is a matrix, whose diagonal already defines the self-loops. Remove self_loops.")
-        return mean, _observable([FeedbackGraph.of_matrix(_matrix(rows, k))])
+        return Instance(mean, _observable([FeedbackGraph.of_matrix(_matrix(rows, k))]))
     builder = _Builder(k, sigma, directed, loops, read["edge_sd"], drawn.key, density or 0.0, attachments)
-    built = [builder.build(one, table=_MEANS + 1 + 2 * turn) for turn, one in enumerate(graphs_given)]
-    for turn, other in enumerate(built):
-        for arm in np.flatnonzero(other.own_sd != built[0].own_sd):
-            raise ValueError(
-                f"arm {arm} observes itself in only one of graphs[0] and graphs[{turn}]. Give all graphs the same "
-                "self-loops, or remove self_loops=False."
-            )
-    return mean, _observable(built)
+    built = _observable(builder.build_all(graphs_given))
+    if for_each and has_random_graph:
+        return Instance(mean, built, partial(builder.build_for_replication, graphs_given))
+    return Instance(mean, built)
+
+
+def _check_draw(draw: Draw, prior: str | None, *, has_means: bool, has_random_graph: bool) -> None:
+    """Refuse a ``draw`` or ``prior`` that has nothing to draw, or that contradicts the other."""
+    if draw != "each":
+        checks.whole("draw", draw, 0, 2**32 - 2)
+    if prior is not None and has_means:
+        raise ValueError(f"prior={prior!r} draws the means, but means are given. Remove one.")
+    if prior is not None and draw not in (0, "each"):
+        raise ValueError(
+            f"prior={prior!r} draws an instance for each replication, but draw={draw} selects one for all. Remove one."
+        )
+    if draw and has_means and not has_random_graph:
+        raise ValueError(
+            f"draw={draw!r} selects a random instance, but means and graph are both fixed. Remove draw or means, or "
+            "use graph='random'."
+        )
 
 
 @dataclass(frozen=True)
@@ -116,6 +147,21 @@ class _Builder:
     key: Key
     density: float
     attachments: int | None
+
+    def build_all(self, graphs: Sequence[Graph]) -> list[FeedbackGraph]:
+        """Return the graphs that take turns, or a list of the only one."""
+        built = [self.build(graph, table=_MEANS + 1 + 2 * turn) for turn, graph in enumerate(graphs)]
+        for turn, other in enumerate(built[1:], 1):
+            for arm in np.flatnonzero(other.own_sd != built[0].own_sd):
+                raise ValueError(
+                    f"arm {arm} observes itself in only one of graphs[0] and graphs[{turn}]. Give all graphs the same "
+                    "self-loops, or remove self_loops=False."
+                )
+        return built
+
+    def build_for_replication(self, graphs: Sequence[Graph], replication: int) -> list[FeedbackGraph]:
+        """Return `build_all` with the random numbers of another replication."""
+        return replace(self, key=self.key._replace(first=np.uint64(replication))).build_all(graphs)
 
     def build(self, graph: Graph, table: int) -> FeedbackGraph:
         """Return the graph; a random one is drawn from the rounds ``table`` and ``table + 1`` of the stream."""
@@ -155,14 +201,16 @@ def _check_random(graphs: Sequence[Graph | None], density: float | None, attachm
         raise ValueError(f"attachments={attachments} needs graph='barabasi_albert'. Remove attachments.")
 
 
-def graph_note(graph: Graph | None, problem: Problem, n_graphs: int, noise_factor: float = 1.0) -> str | None:
+def graph_note(graph: Graph | None, problem: Problem, drawn: Instance, noise_factor: float = 1.0) -> str | None:
     """Return the lines in which a run says which graph it plays, unless its label names it, and what is uncertain."""
     union = problem.feedback_graph
     assert union is not None  # these environments have one
     size = describe_edges(union.n_arms, union.played, union.seen)
     sentences = []
-    if n_graphs > 1:
-        sentences.append(f"{n_graphs} feedback graphs take turns. Their union: {size}.")
+    if drawn.graphs_of is not None:
+        sentences.append("Each replication has a feedback graph of its own.")
+    elif len(drawn.graphs) > 1:
+        sentences.append(f"{len(drawn.graphs)} feedback graphs take turns. Their union: {size}.")
     elif not (isinstance(graph, str) and graph in get_args(BuiltIn)):
         sentences.append(f"Feedback graph: {size}.")
     if problem.edge_probability < 1:

@@ -29,6 +29,7 @@ from typing import Any, Literal
 
 import numpy as np
 
+from bandits.feedback_graph import FeedbackGraph
 from bandits.numerics.arrays import empty
 from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
@@ -36,11 +37,13 @@ from bandits.protocol import BoolArray, Bound, Feedback, FloatArray, IntArray
 from bandits.registry import register_environment
 from bandits.theory.information_lp import gaps, graph_bound
 
-from ..stochastic.bernoulli import bernoulli_lai_robbins, probabilities
-from ._feedback_graph import Graph, graph_note, instance, resolve
+from ..stochastic import bernoulli
+from ._feedback_graph import Draw, Graph, graph_note, instance, resolve
 from ._graph_bandit import GraphBandit
 
 __all__ = ["BernoulliSideObservations"]
+
+PRIORS = {name: bernoulli.PRIORS[name] for name in ("beta", "jeffreys", "uniform")}  # the bound's arms share nothing
 
 
 @kernel
@@ -64,7 +67,8 @@ class BernoulliSideObservations(GraphBandit):
         directed: Whether a pair [i, j] in ``graph`` is a directed edge: playing i observes j, but not the reverse.
         n_arms: Number of arms K, if neither ``means`` nor the graph gives it.
         density: Probability of each directed edge, for the graph "random".
-        draw: Index 0, 1, 2, ... of the random instance, if the means or the graph are drawn.
+        draw: Index 0, 1, 2, ... of the random instance, if the means or the graph are drawn. "each" draws them anew for
+            each replication, from the seed of the run.
         self_loops: True: every arm observes itself. False: only those for which ``graph`` has a self-loop. Default:
             true, but it must be given for an adjacency matrix in which only some arms have one.
         weights: "ignore", to accept a graph with edge weights, which have no meaning here.
@@ -74,13 +78,15 @@ class BernoulliSideObservations(GraphBandit):
             know it, and find out which edges fired after they have played. Self-loops always fire.
         graphs: A time-varying feedback graph, instead of ``graph``: a list of graphs on the same arms, which take turns
             round by round. Agents know the graph of a round before they play.
+        prior: Draw the means, and a random graph too, for each replication: "uniform", "uniform:0.1,0.9", "beta:2,5" or
+            "jeffreys". The log has each instance's lower bound in ``bound_constant``.
     """
 
     examples = (
         {"means": [0.5, 0.7, 0.4, 0.3], "graph": [[0, 1], [2, 3]]},
         {"means": [0.2, 0.7, 0.5], "graph": "revealing", "self_loops": False},
     )
-    later_parameters = ("arm_names", "attachments", "edge_probability", "graphs")
+    later_parameters = ("arm_names", "attachments", "edge_probability", "graphs", "prior")
     naming_parameters = ("arm_names",)
 
     @staticmethod
@@ -97,26 +103,40 @@ class BernoulliSideObservations(GraphBandit):
         directed: bool = False,
         n_arms: int | None = None,
         density: float | None = None,
-        draw: int = 0,
+        draw: Draw = 0,
         self_loops: bool | None = None,
         weights: Literal["ignore"] | None = None,
         arm_names: Sequence[str] | None = None,
         attachments: int | None = None,
         edge_probability: float = 1.0,
         graphs: Sequence[Graph] | None = None,
+        prior: str | None = None,
     ) -> None:
         if graph is None and graphs is None:
             raise ValueError("needs the parameter 'graph', such as graph='cycle'")
-        given = means, 0.5, graph, directed, n_arms, density, draw, self_loops, weights
-        mean, built = instance(*given, graphs=graphs, attachments=attachments)
-        probabilities(mean[:, None])
-        super().__init__(streams, mean, built, edge_probability, arm_names, noise_factor=None)
-        self.note = graph_note(graph, self.problem, len(built))
+        drawn = instance(
+            streams,
+            PRIORS,
+            means=means,
+            prior=prior,
+            sigma=0.5,
+            graph=graph,
+            graphs=graphs,
+            directed=directed,
+            n_arms=n_arms,
+            density=density,
+            attachments=attachments,
+            draw=draw,
+            self_loops=self_loops,
+            weights=weights,
+        )
+        bernoulli.probabilities(drawn.means.reshape(len(drawn.means), -1))
+        super().__init__(streams, drawn, edge_probability, arm_names, noise_factor=None)
+        self.note = graph_note(graph, self.problem, drawn)
         if self.draws_all_arms:
             self._seen_by = np.ascontiguousarray(self.sees.T)
             self._stream = streams.reward
-            self._lanes = np.arange(streams.size)
-            self._observations = empty((mean.size, streams.size))
+            self._observations = empty((self.means.size, streams.size))
 
     @cached_property
     def sees(self) -> BoolArray:
@@ -128,21 +148,21 @@ class BernoulliSideObservations(GraphBandit):
             return super().step(t, action)
         seen = self._observations
         reveal(self.means, self._seen_by, action, self._stream.uniforms(t, self.means.size), seen)
-        return Feedback(seen[action, self._lanes], self._gaps[action], seen)
+        return Feedback(seen[action, self._lanes], self._law.gaps[:, 0][action], seen)
 
-    def bound(self) -> Bound | None:
-        """Lower bound on the asymptotic regret per log T of a consistent policy; None if an arm is never observed.
+    # The compiled loop trusts only kernels of the class that defines `step`.
+    round_kernel = GraphBandit.round_kernel
 
-        It is the Gaussian program at the variances for which ``2 variance / gap^2 = 1 / kl``.
-        """
-        gap = gaps(self.means)
-        sd = np.sqrt(gap * bernoulli_lai_robbins(self.means[:, None])[:, 0] / 2.0)
+    def _bound_of(self, means: FloatArray, graphs: Sequence[FeedbackGraph]) -> Bound | None:
+        """Return the bound of one instance: the Gaussian one at the variances with ``2 variance / gap^2 = 1 / kl``."""
+        gap = gaps(means)
+        sd = np.sqrt(gap * bernoulli.bernoulli_lai_robbins(means[:, None])[:, 0] / 2.0)
         try:
-            least = graph_bound(self.means, [self._as_informative(graph, sd[graph.seen]) for graph in self.graphs])
+            least = graph_bound(means, [self._as_informative(graph, sd[graph.seen]) for graph in graphs])
         except ValueError:  # the gaps span too many orders of magnitude
             return None
         if not np.isfinite(least.value):
             return None
-        best_see_themselves = np.isfinite(self.graphs[0].own_sd[gap == 0]).all()
+        best_see_themselves = np.isfinite(graphs[0].own_sd[gap == 0]).all()
         name = "Graves-Lai bound" if best_see_themselves else "relaxed Graves-Lai bound"
         return Bound(name, np.array([least.value]), allocation=np.where(gap > 0, least.allocation, np.nan))

@@ -16,7 +16,8 @@ random numbers). On a sparse graph, only those that are observed are drawn.
 Three options make the graph inexact, and the lower bound follows each. With ``noise_factor`` it is that of the true
 noise. An edge that fires with probability p carries p times its information. Where graphs take turns, a policy can wait
 for the one in which an arm shows most, so the linear program has a variable for each arm in each graph. Provenance:
-these three extensions of the bound are derived here.
+the first two put the true information of a play into the same bound; the third has no written proof, and is
+conjectured.
 
 References:
     [1] Wu, Gyorgy and Szepesvari, "Online Learning with Gaussian Payoffs and Side Observations", NeurIPS 2015.
@@ -28,9 +29,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import cached_property
+from typing import NamedTuple
 
 import numpy as np
 
+from bandits.feedback_graph import FeedbackGraph
 from bandits.numerics.arrays import empty
 from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.philox import Key, normal_pair
@@ -39,10 +42,13 @@ from bandits.protocol import Bound, Feedback, FloatArray, IntArray
 from bandits.registry import register_environment
 from bandits.theory.information_lp import gaps, graph_bound
 
-from ._feedback_graph import Graph, Sigma, Weights, graph_note, instance, resolve
+from ..stochastic import gaussian
+from ._feedback_graph import Draw, Graph, Sigma, Weights, graph_note, instance, resolve
 from ._graph_bandit import GraphBandit
 
 __all__ = ["GaussianSideObservations"]
+
+PRIORS = {name: gaussian.PRIORS[name] for name in ("normal", "uniform")}  # the bound is for arms that share nothing
 
 
 @kernel
@@ -64,28 +70,34 @@ def observe_arm(mean: float, sd: FloatArray, action: IntArray, noise: FloatArray
 
 
 @kernel
-def play_round(
-    key: Key,
-    t: int,
-    means: FloatArray,
-    gaps: FloatArray,
-    sd: FloatArray,
-    action: IntArray,
-    noise: FloatArray,
-    observations: FloatArray,
-    reward: FloatArray,
-    regret: FloatArray,
+def observe_all(
+    key: Key, t: int, means: FloatArray, sd: FloatArray, action: IntArray, noise: FloatArray, observations: FloatArray
 ) -> None:
     """Draw what every lane sees of every arm (K, B); sd (K, K) has a row for each arm that is seen; noise is (2, B)."""
-    n_arms = means.size
-    for k in range(n_arms):
+    for k in range(means.size):
         if k % 2 == 0:
             draw_pair(key, t, k // 2, noise[0], noise[1])
         observe_arm(means[k], sd[k], action, noise[k % 2], observations[k])
+
+
+class DenseRound(NamedTuple):
+    """The arrays of a round in which all arms are drawn: the gaps (K,), and the arguments of `observe_all`."""
+
+    means: FloatArray
+    gaps: FloatArray
+    sd: FloatArray
+    noise: FloatArray
+    observations: FloatArray
+
+
+@kernel
+def play_round(key: Key, dense: DenseRound, t: int, action: IntArray, reward: FloatArray, regret: FloatArray) -> None:
+    """Draw the observations of all arms, and write the reward and regret (B,) of the arms played."""
+    observe_all(key, t, dense.means, dense.sd, action, dense.noise, dense.observations)
     for b in range(action.size):
         a = unsigned(action[b])
-        reward[b] = observations[a, b]
-        regret[b] = gaps[a]
+        reward[b] = dense.observations[a, b]
+        regret[b] = dense.gaps[a]
 
 
 @register_environment("gaussian_side_observations", source="Wu, Gyorgy and Szepesvari (2015), Sect. 1")
@@ -97,8 +109,8 @@ class GaussianSideObservations(GraphBandit):
 
     Files are read, and graph objects are converted to edges, when the environment is declared. A run stores the matrix
     and the graph themselves, so it can be resumed, verified and played on other machines without the file. Two files
-    with the same numbers give the same environment. A random instance depends on ``draw`` alone, not on the seed of the
-    run or on the replication.
+    with the same numbers give the same environment. A numbered random instance depends on ``draw`` alone, not on the
+    seed of the run or on the replication.
 
     Args:
         means: Mean of each arm: a list, a dict or Series by the names of the nodes, or a file with either. Default:
@@ -118,7 +130,8 @@ class GaussianSideObservations(GraphBandit):
         directed: Whether a pair [i, j] in ``graph`` is a directed edge: playing i observes j, but not the reverse.
         n_arms: Number of arms K, if neither ``means`` nor a matrix is given.
         density: Probability of each directed edge, for the graph "random".
-        draw: Index 0, 1, 2, ... of the random instance, if the means or the graph are drawn.
+        draw: Index 0, 1, 2, ... of the random instance, if the means or the graph are drawn. "each" draws them anew for
+            each replication, from the seed of the run.
         self_loops: True: every arm observes itself. False: only those for which ``graph`` has a self-loop. Default:
             true, but it must be given for an adjacency matrix in which only some arms have one.
         weights: Meaning of the edge weights, required if ``graph`` has some: "sigma" (standard deviations), "precision"
@@ -131,6 +144,8 @@ class GaussianSideObservations(GraphBandit):
             round by round. Agents know the graph of a round before they play.
         noise_factor: The true standard deviations as a multiple of ``sigma``. Agents are told only ``sigma``.
         edge_sd: Noise level of each pair in ``graph``; a run stores a large weighted graph in this form.
+        prior: Draw the means, and a random graph too, for each replication: "uniform" (on (0, 1)), "uniform:2,3",
+            "normal" (mean 0, sd 1) or "normal:5,2". The log has each instance's lower bound in ``bound_constant``.
     """
 
     examples = (
@@ -149,6 +164,7 @@ class GaussianSideObservations(GraphBandit):
         "graphs",
         "noise_factor",
         "edge_sd",
+        "prior",
     )
     naming_parameters = ("arm_names",)
     resolve = staticmethod(resolve)
@@ -163,7 +179,7 @@ class GaussianSideObservations(GraphBandit):
         directed: bool = False,
         n_arms: int | None = None,
         density: float | None = None,
-        draw: int = 0,
+        draw: Draw = 0,
         self_loops: bool | None = None,
         weights: Weights | None = None,
         arm_names: Sequence[str] | None = None,
@@ -172,17 +188,34 @@ class GaussianSideObservations(GraphBandit):
         graphs: Sequence[Graph] | None = None,
         noise_factor: float = 1.0,
         edge_sd: Sequence[float] | None = None,
+        prior: str | None = None,
     ) -> None:
-        given = means, sigma, graph, directed, n_arms, density, draw, self_loops, weights
-        mean, built = instance(*given, graphs=graphs, edge_sd=edge_sd, attachments=attachments)
-        super().__init__(streams, mean, built, edge_probability, arm_names, noise_factor)
-        self.note = graph_note(graph, self.problem, len(built), noise_factor)
+        drawn = instance(
+            streams,
+            PRIORS,
+            means=means,
+            prior=prior,
+            sigma=sigma,
+            graph=graph,
+            graphs=graphs,
+            directed=directed,
+            n_arms=n_arms,
+            density=density,
+            attachments=attachments,
+            draw=draw,
+            self_loops=self_loops,
+            weights=weights,
+            edge_sd=edge_sd,
+        )
+        super().__init__(streams, drawn, edge_probability, arm_names, noise_factor)
+        self.note = graph_note(graph, self.problem, drawn, noise_factor)
         if self.draws_all_arms:
             levels = np.where(np.isfinite(self.sigma), noise_factor * self.sigma, -1.0)
-            self._levels = np.ascontiguousarray(levels.T)  # a row for each arm seen
-            self._noise = empty((2, streams.size))
-            self._observations = empty((mean.size, streams.size))
-            self._feedback = Feedback(empty(streams.size), empty(streams.size), self._observations)
+            by_arm_seen = np.ascontiguousarray(levels.T)
+            observations = empty((self.means.size, streams.size))
+            noise = empty((2, streams.size))
+            self._dense = DenseRound(self.means, self._law.gaps.ravel(), by_arm_seen, noise, observations)
+            self._feedback = Feedback(empty(streams.size), empty(streams.size), observations)
 
     @cached_property
     def sigma(self) -> FloatArray:
@@ -193,32 +226,20 @@ class GaussianSideObservations(GraphBandit):
         if not self.draws_all_arms:
             return super().step(t, action)
         out = self._feedback
-        play_round(
-            self._key,
-            t,
-            self.means,
-            self._gaps,
-            self._levels,
-            action,
-            self._noise,
-            self._observations,
-            out.reward,
-            out.regret,
-        )
+        play_round(self._key, self._dense, t, action, out.reward, out.regret)
         return out
 
-    def bound(self) -> Bound | None:
-        """Graves-Lai lower bound: the least asymptotic regret per log T of a consistent policy, at the true noise.
+    # The compiled loop trusts only kernels of the class that defines `step`.
+    round_kernel = GraphBandit.round_kernel
 
-        None if no policy is consistent, because an arm that may be the best is never observed. Also None if the noise
-        levels or gaps span too many orders of magnitude for the linear program.
-        """
-        graphs = [self._as_informative(graph, self._noise_factor * graph.sd) for graph in self.graphs]
+    def _bound_of(self, means: FloatArray, graphs: Sequence[FeedbackGraph]) -> Bound | None:
+        """Return the Graves-Lai bound of one instance, at the true noise."""
+        graphs = [self._as_informative(graph, self._noise_factor * graph.sd) for graph in graphs]
         try:
-            least = graph_bound(self.means, graphs, kind="graves_lai")
+            least = graph_bound(means, graphs, kind="graves_lai")
         except ValueError:
             return None
         if not np.isfinite(least.value):
             return None
-        allocation = np.where(gaps(self.means) > 0, least.allocation, np.nan)
+        allocation = np.where(gaps(means) > 0, least.allocation, np.nan)
         return Bound("Graves-Lai bound", np.array([least.value]), allocation=allocation)
