@@ -15,7 +15,7 @@ from bandits.protocol import BoolArray, FloatArray, IntArray
 
 from ._side_information import Edges, SideInformation
 
-__all__ = ["greedy_opening", "observe_missed_arms", "opening_by_number"]
+__all__ = ["greedy_opening", "observe_missed_arms", "opening_by_number", "side_by_side"]
 
 _STEPS = 1024.0  # shares are whole numbers up to this, so that their sums do not depend on the order of the arms
 
@@ -62,6 +62,14 @@ def greedy_opening(side: SideInformation, priority: FloatArray) -> IntArray:
     plays = np.full((size, n_arms), -1)
     _write_opening(side.shown, Edges(start, observer, shares), needed, gains, np.tile(side.visible, (size, 1)), plays)
     return np.ascontiguousarray(plays[:, (plays >= 0).any(axis=0)].T)
+
+
+def side_by_side(openings: list[IntArray]) -> IntArray:
+    """Join the openings of several groups of replications into one, (n, B); -1 where an opening is over."""
+    plays = np.full((max(map(len, openings)), sum(opening.shape[1] for opening in openings)), -1)
+    for opening, columns in zip(openings, np.hsplit(plays, len(openings)), strict=True):
+        columns[: len(opening)] = opening
+    return plays
 
 
 def opening_by_number(side: SideInformation, size: int) -> IntArray:

@@ -14,25 +14,44 @@ A problem without side information but with Gaussian rewards of known noise coun
 
 from __future__ import annotations
 
-from typing import Any
+from functools import partial
+from typing import Any, NamedTuple
 
 import numpy as np
 
 from bandits.feedback_graph import Revealed
 from bandits.numerics.arrays import full, zeros
-from bandits.numerics.kernels import HUGE, inline, inverse_root, kernel, unsigned
+from bandits.numerics.kernels import HUGE, inline, inverse_root, kernel, lean_kernel, unsigned
 from bandits.numerics.streams import Streams
 from bandits.problem import SparseFeedback
-from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem, RoundKernels
 
+from .._estimates import where_observed
 from .._policy import ScorePolicy, Tie
-from ._opening import greedy_opening, observe_missed_arms, opening_by_number
+from ._opening import greedy_opening, observe_missed_arms, opening_by_number, side_by_side
 from ._side_information import SideInformation, precision_of, precisions, tie_breakers
 
 __all__ = ["PooledPolicy", "SideInformation", "is_overpaid"]
 
 
 _FEW_ARMS = 64  # up to here, a vectorised pass over all arms is as fast as following each replication's edges
+
+
+class WeightedGraph(NamedTuple):
+    """A `FeedbackGraph` for kernels, with the weight of each edge's observations in the pooled means."""
+
+    start: IntArray
+    seen: IntArray
+    weights: FloatArray
+    stride: int
+
+
+class Estimates(NamedTuple):
+    """The arrays of `PooledPolicy`, for kernels; the class describes them."""
+
+    information: FloatArray
+    mean: FloatArray
+    width: FloatArray
 
 
 @kernel
@@ -81,26 +100,22 @@ def absorb_one(
     mean[arm, b] += weight * root * root * (value - mean[arm, b])
 
 
-@kernel
+@lean_kernel
 def absorb_revealed(
-    start: IntArray,
-    seen: IntArray,
-    weights: FloatArray,
-    action: IntArray,
-    revealed: Revealed,
-    information: FloatArray,
-    mean: FloatArray,
-    width: FloatArray,
+    graph: WeightedGraph, estimates: Estimates, revealed: Revealed, t: int, action: IntArray, reward: Any, lanes: None
 ) -> None:
-    """Absorb the observations of a round, with the weights (E,) of the edges of a graph in sparse rows."""
+    """Absorb the observations of a round, with the weights of their edges; it is the ``learn`` of `RoundKernels`."""
+    information, mean, width = estimates
     for b in range(action.size):
-        edge = start[unsigned(action[b])]
-        last = start[unsigned(action[b] + 1)] - 1
+        row = b * graph.stride + action[b]
+        edge = graph.start[unsigned(row)]
+        last = graph.start[unsigned(row + 1)] - 1
         for n in range(revealed.count[b]):
             arm = revealed.arms[n, b]
-            while edge < last and seen[edge] != arm:  # skip the edges that did not fire
+            while edge < last and graph.seen[unsigned(edge)] != arm:  # skip the edges that did not fire
                 edge += 1
-            absorb_one(unsigned(arm), b, weights[edge], revealed.values[n, b], information, mean, width)
+            weight = graph.weights[unsigned(edge)]
+            absorb_one(unsigned(arm), b, weight, revealed.values[n, b], information, mean, width)
 
 
 @kernel
@@ -163,17 +178,28 @@ class PooledPolicy(ScorePolicy):
         self.mean[~self.side.visible] = -HUGE
         self.width[~self.side.visible] = 0.0
         self._prepare_weights()
+        self._revealed: Revealed | None = None  # for the compiled loop
         self._in_opening = np.zeros(streams.size, dtype=np.bool_)
         self._opening_goes_on = True
         self._edges_may_fail = problem.why_graph_is_uncertain is not None
         if self._version == 1:
             self._priority = np.zeros(shape)
             self._opening = opening_by_number(self.side, streams.size)
+            self._best_observer = self.side.best_observers(self._priority)
         else:
             self._priority = tie_breakers(streams, problem.n_arms)
             self._priority[~self.side.visible] = 0.0  # of equal observers, prefer one whose mean can be learnt
-            self._opening = greedy_opening(self.side, self._priority)
-        self._best_observer = self.side.best_observers(self._priority)
+            self._plan_opening()
+
+    def _plan_opening(self) -> None:
+        """Find the opening and the best observers of each replication, in its own graph."""
+        graph = self.side.graph
+        sides = [self.side]
+        if graph.n_graphs > 1:
+            sides = [SideInformation(self._problem.replace(observation_sd=one)) for one in graph.unstack()]
+        by_graph = list(zip(sides, np.hsplit(self._priority, len(sides)), strict=True))
+        self._opening = side_by_side([greedy_opening(side, priority) for side, priority in by_graph])
+        self._best_observer = np.hstack([side.best_observers(priority.copy()) for side, priority in by_graph])
 
     def _prepare_weights(self) -> None:
         """Keep the weights in the forms that the kernels read: by edge, by arm, and with few arms as a matrix."""
@@ -185,8 +211,9 @@ class PooledPolicy(ScorePolicy):
         loops = graph.played == graph.seen
         self._own_weights = np.zeros(self.n_arms)
         self._own_weights[graph.seen[loops]] = self._edge_weights[loops]
+        self._weighted_graph = WeightedGraph(graph.start, graph.seen, self._edge_weights, graph.stride)
         self._weights = None
-        if self.n_arms <= _FEW_ARMS and self._problem.why_graph_is_uncertain is None:
+        if self.n_arms <= _FEW_ARMS and graph.n_graphs == 1 and self._problem.why_graph_is_uncertain is None:
             self._weights = np.ascontiguousarray(self.side.matrix(self._edge_weights).T)
 
     def weigh_edges(self) -> FloatArray:
@@ -231,10 +258,23 @@ class PooledPolicy(ScorePolicy):
         elif problem.graph_at is not None:
             absorb_by_precision(feedback.revealed(problem, action), *state)
         elif self._weights is None or isinstance(feedback, SparseFeedback):
-            graph = self.side.graph
             revealed = feedback.revealed(problem, action)
-            absorb_revealed(graph.start, graph.seen, self._edge_weights, action, revealed, *state)
+            absorb_revealed(self._weighted_graph, Estimates(*state), revealed, t, action, feedback.reward, None)
         elif feedback.observations is None:
             absorb_own(self._own_weights, action, feedback.reward, *state)
         else:
             absorb_seen(self._weights, self.side.visible, action, feedback.observations, *state)
+
+    def estimate_rewards(self, context: Any = None) -> FloatArray:
+        """Return the weighted means of all observations, (K, B)."""
+        return where_observed(self.mean, self.information)
+
+    def _kernels_with(self, choose: partial[None]) -> RoundKernels | None:
+        """Return the kernels of a round, given `choose` as one; None in the opening, or if the graph is not exact."""
+        if self._opening_goes_on or not self._problem.has_side_observations:
+            return None
+        if self._revealed is None:
+            self._revealed = Revealed.nothing(self.side.graph.max_degree, self._action.size)
+        estimates = Estimates(self.information, self.mean, self.width)
+        learn = partial(absorb_revealed, self._weighted_graph, estimates, self._revealed)
+        return RoundKernels(choose, learn, self._action, revealed=self._revealed)

@@ -130,6 +130,8 @@ def _write_best_observers(observers: Edges, priority: FloatArray, best: IntArray
 class SideInformation:
     """The feedback graph of a problem and what follows from it. Matrices (K, K) are made only if they are read.
 
+    Of a stack with a graph for each replication, only ``graph``, ``visible`` and ``blind`` have a meaning.
+
     Attributes:
         graph: The graph, as sparse rows.
         visible: Arms that some arm sees, bool (K,). The others cannot be estimated.

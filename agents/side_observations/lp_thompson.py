@@ -37,7 +37,7 @@ References:
 from __future__ import annotations
 
 import math
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -80,26 +80,28 @@ def most_behind(
     return observer
 
 
+class Knowledge(NamedTuple):
+    """The arrays of `LPThompson`, for kernels: its graph, and its estimates, pulls and allocation (K, B)."""
+
+    observers: Edges
+    blind: BoolArray
+    best_observer: IntArray
+    priority: FloatArray
+    mean: FloatArray
+    width: FloatArray
+    pulls: IntArray
+    allocation: FloatArray
+
+
 @kernel
 def resolve_doubts(
-    lanes: IntArray,
-    allocation: FloatArray,
-    pulls: IntArray,
-    observers: Edges,
-    blind: BoolArray,
-    best_observer: IntArray,
-    priority: FloatArray,
-    mean: FloatArray,
-    width: FloatArray,
-    t: int,
-    limited: bool,
-    leader: IntArray,
-    action: IntArray,
+    known: Knowledge, limited: bool, t: int, lanes: IntArray, leader: IntArray, action: IntArray
 ) -> None:
     """Replace the sampled arm in ``action`` by the play that shows the doubtful arm.
 
     If ``limited``, the leader takes the place of an observer that `is_overpaid`.
     """
+    observers, blind, best_observer, priority, mean, width, pulls, allocation = known
     needed = 2.0 * log(t) / t
     for s in range(lanes.size):
         b = lanes[s]
@@ -132,13 +134,24 @@ class LPThompson(ProgramPolicy):
         self._normals = np.empty((2, streams.size))
         self._leader = np.empty(streams.size, dtype=np.int64)
 
+    def _knowledge(self) -> Knowledge:
+        return Knowledge(
+            observers=self.side.observers,
+            blind=self.side.blind,
+            best_observer=self._best_observer,
+            priority=self._priority,
+            mean=self.mean,
+            width=self.width,
+            pulls=self.pulls,
+            allocation=self.allocation,
+        )
+
     def _new_solver(self, gap_floor: float) -> WarmSimplex | SparseSolver:
         if self.n_arms >= LARGE and self._version > 1:
             return SparseSolver(self.side, self.pulls, gap_floor)
         return super()._new_solver(gap_floor)
 
     def choose(self, t: int) -> IntArray:
-        side = self.side
         action = self._action
         leader = self._leader
         argmax(self.mean, leader, self._best)
@@ -146,11 +159,7 @@ class LPThompson(ProgramPolicy):
         lanes = np.flatnonzero(action != leader)
         if lanes.size:
             self.solve(lanes)
-            graph = side.observers, side.blind, self._best_observer, self._priority
-            limited = self._version > 1
-            resolve_doubts(
-                lanes, self.allocation, self.pulls, *graph, self.mean, self.width, t, limited, leader, action
-            )
+            resolve_doubts(self._knowledge(), self._version > 1, t, lanes, leader, action)
         return action
 
 

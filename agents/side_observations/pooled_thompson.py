@@ -18,10 +18,12 @@ References:
 
 from __future__ import annotations
 
+from functools import partial
+
 import numpy as np
 
 from bandits.numerics.streams import Streams
-from bandits.protocol import IntArray, Problem
+from bandits.protocol import IntArray, Problem, RoundKernels
 from bandits.registry import former_version, register_agent
 
 from ..stochastic import thompson_gaussian
@@ -38,6 +40,7 @@ class PooledThompson(PooledPolicy):
     """
 
     follows_graph = True
+    graph_per_replication = True
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
         super().__init__(problem, streams)
@@ -47,6 +50,10 @@ class PooledThompson(PooledPolicy):
     def choose(self, t: int) -> IntArray:
         thompson_gaussian.choose(self._key, self.mean, self.width, self._normals, self._best, t, self._action)
         return self._action
+
+    def round_kernels(self, last: int) -> RoundKernels | None:
+        choose = partial(thompson_gaussian.choose, self._key, self.mean, self.width, self._normals, self._best)
+        return self._kernels_with(choose)
 
 
 @former_version(1)

@@ -28,14 +28,15 @@ References:
 from __future__ import annotations
 
 import math
+from functools import partial
 
 import numpy as np
 
 from bandits import checks
 from bandits.numerics.arrays import empty
-from bandits.numerics.kernels import kernel
+from bandits.numerics.kernels import inline, kernel
 from bandits.numerics.streams import Streams
-from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
+from bandits.protocol import BoolArray, FloatArray, IntArray, Problem, RoundKernels
 from bandits.registry import former_version, register_agent
 
 from .._policy import Tie
@@ -81,6 +82,13 @@ def ask_observers(
             action[b] = better if give_up else observer
 
 
+@inline
+def _act(
+    mean: FloatArray, width: FloatArray, ones: FloatArray, c: float, best: FloatArray, t: int, action: IntArray
+) -> None:
+    ucb1.choose(mean, width, ones, math.sqrt(2.0 * common_budget(t, c)), action, best)
+
+
 @register_agent("pooled_ucb", source="this project; for one noise level Caron et al. (2012)", version=2)
 class PooledUCB(PooledPolicy):
     """Pooled UCB: upper confidence bounds on precision-weighted means of all side observations.
@@ -90,6 +98,7 @@ class PooledUCB(PooledPolicy):
     """
 
     follows_graph = True
+    graph_per_replication = True
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 0.0, tie: Tie = "first") -> None:
         checks.at_least("c", c, 0, "it adds exploration")
@@ -115,6 +124,11 @@ class PooledUCB(PooledPolicy):
             observers = self.side.blind, self._best_observer, self._largest_weight
             ask_observers(self._index, self.mean, self.width, *observers, t, self._version > 1, action)
         return action
+
+    def round_kernels(self, last: int) -> RoundKernels | None:
+        if self._tie is not None or self._any_blind:
+            return None
+        return self._kernels_with(partial(_act, self.mean, self.width, self._ones, float(self.c), self._best))
 
     def _factor(self, t: int) -> float:
         return math.sqrt(2.0 * common_budget(t, self.c))

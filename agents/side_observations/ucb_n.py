@@ -20,11 +20,13 @@ from __future__ import annotations
 import numpy as np
 
 from bandits import checks
+from bandits.feedback_graph import FeedbackGraph
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 from bandits.registry import former_version, register_agent
 
 from .._policy import Tie
+from ._side_information import precisions
 from .pooled_ucb import PooledUCB
 
 __all__ = ["UCBN"]
@@ -40,6 +42,8 @@ class UCBN(PooledUCB):
     """
 
     follows_graph = False  # its scale is the largest noise level of an arm, which the union of the graphs does not show
+    graph_per_replication = True
+    round_kernels = PooledUCB.round_kernels  # they hold for its weights, too
 
     def __init__(self, problem: Problem, streams: Streams, *, scale: float | None = None, tie: Tie = "first") -> None:
         checks.within("scale", scale, "[1e-75, 1e75]", "it is the standard deviation of one observation", optional=True)
@@ -51,9 +55,14 @@ class UCBN(PooledUCB):
         graph = self.side.graph
         if self.scale is not None:
             return np.full(graph.seen.size, self.scale**-2.0)
-        least = np.full(self.n_arms, np.inf)  # the precision of each arm's noisiest observer
-        np.minimum.at(least, graph.seen, super().weigh_edges())
-        return least[graph.seen]
+        return np.concatenate([_least_precision(one) for one in graph.unstack()])
+
+
+def _least_precision(graph: FeedbackGraph) -> FloatArray:
+    """Return for each edge the precision of the noisiest observer of the arm that it reveals, (E,)."""
+    least = np.full(graph.n_arms, np.inf)
+    np.minimum.at(least, graph.seen, precisions(graph.sd))
+    return least[graph.seen]
 
 
 def _in_unit_interval(problem: Problem) -> bool:

@@ -1,13 +1,14 @@
 """Regret of `information_index` beside the other agents for side observations, as Markdown tables.
 
-    python benchmarks/regret/information_index.py [held_out] [tail] [uncertain] [large]
+    python benchmarks/regret/information_index.py [held_out] [tail] [uncertain] [corners] [large]
 
-Without arguments it prints all four, in about ten minutes on one core. All agents face the same noise. A cell has the
+Without arguments it prints all five, in about ten minutes on one core. All agents face the same noise. A cell has the
 mean regret, half the width of its 95 % interval, and in brackets a high quantile.
 """
 
 import sys
 from collections.abc import Iterable
+from dataclasses import replace
 from typing import Any
 
 import networkx
@@ -22,6 +23,8 @@ from bandits.simulation.specs import Spec
 
 SEED = 2026
 INDEX = "information_index"
+FORMER_INDEX = replace(agent(INDEX), version=1)
+CORNER_DRAWS = (401, 402)  # not used while the index was mended
 MOST_ARMS_FOR_IDS = 12  # its rounds take time of the order K^2
 
 
@@ -95,7 +98,7 @@ def held_out_at(horizon: int, replications: int, quantile: float, rivals: list[s
     title = f"T = {horizon:,}, {replications} replications, {quantile:.0%} quantile"
     header(title, "instance", [*(f"`{name}`" for name in (INDEX, *rivals)), "ratio to the best other"])
     random = np.random.default_rng(SEED)
-    ratios, resampled = [], []
+    to_controls: dict[str, list[tuple[float, FloatArray]]] = {"`lp_thompson`": [], "version 1": []}
     for name, world in held_out_instances().items():
         ours = regret(world, agent(INDEX), horizon, replications)
         others = {}
@@ -108,9 +111,13 @@ def held_out_at(horizon: int, replications: int, quantile: float, rivals: list[s
         to_best = with_interval(ours[: best.size].mean() / best.mean(), resampled_ratios(ours, best, random))
         cells = [cell(others[rival], quantile) if rival in others else "" for rival in rivals]
         row([name, cell(ours, quantile), *cells, to_best])
-        ratios.append(ours.mean() / others["lp_thompson"].mean())
-        resampled.append(resampled_ratios(ours, others["lp_thompson"], random))
-    print("\nGeometric mean of the ratio to `lp_thompson`:", with_interval(stats.gmean(ratios), stats.gmean(resampled)))
+        former = regret(world, FORMER_INDEX, horizon, replications)
+        for ratios, control in zip(to_controls.values(), (others["lp_thompson"], former), strict=True):
+            ratios.append((ours.mean() / control.mean(), resampled_ratios(ours, control, random)))
+    for control_name, ratios in to_controls.items():
+        of_means, resampled = zip(*ratios, strict=True)
+        mean_ratio = with_interval(stats.gmean(of_means), stats.gmean(resampled))
+        print(f"\nGeometric mean of the ratio to {control_name}: {mean_ratio}")
 
 
 def held_out() -> None:
@@ -150,6 +157,48 @@ def uncertain() -> None:
         row(cells)
 
 
+def corner_instances(draw: int) -> dict[str, Spec]:
+    """Late and lost feedback, extreme rates and little noise, on the random instances of one number."""
+    uniform = np.random.default_rng(draw).uniform
+    karate = {"graph": networkx.karate_club_graph(), "weights": "ignore", "draw": draw}
+    cycle = {"graph": "cycle", "n_arms": 20, "draw": draw}
+
+    def rates(low: float, high: float, **more: Any) -> Spec:
+        return environment("bernoulli_side_observations", means=uniform(low, high, 12), graph="cycle", **more)
+
+    return {
+        "karate club, delay 100": gaussian(**karate, delay=100),
+        "karate club, exponential delay 200": gaussian(**karate, delay="exponential:200"),
+        "cycle of 20, batches of 500": gaussian(**cycle, batch_every=500),
+        "cycle of 20, half the feedback lost": gaussian(**cycle, missing=0.5),
+        "cycle of 20, 90 % lost": gaussian(**cycle, missing=0.9),
+        "rates of 0.2 to 1.2 %": rates(0.002, 0.012),
+        "rates of 2 to 12 %": rates(0.02, 0.12),
+        "rates of 2 to 12 %, batches of 200": rates(0.02, 0.12, batch_every=200),
+        "rates of 40 to 60 %": rates(0.4, 0.6),
+        "rates of 0 to 100 %": rates(0.0, 1.0),
+        "rates of 95 to 99 %": rates(0.95, 0.99),
+        "30 arms, no edges, noise 0.1": gaussian(graph="standard", n_arms=30, sigma=0.1, draw=draw),
+        "30 arms, no edges, noise 0.02": gaussian(graph="standard", n_arms=30, sigma=0.02, draw=draw),
+        "20 arms, noise of 0.05 to 20": gaussian(graph="random", n_arms=20, density=0.3, sigma=[0.05, 20], draw=draw),
+    }
+
+
+def corners() -> None:
+    """The index beside its version 1 and two controls, where it once failed. Each row has two instances."""
+    columns = [f"`{INDEX}`", "its version 1", "`lp_thompson`", "Thompson without the graph"]
+    header("T = 5,000, 2 instances, 32 replications", "problem", [*columns, "ratio to the better control"])
+    random = np.random.default_rng(SEED)
+    families = [corner_instances(draw) for draw in CORNER_DRAWS]
+    for name, first in families[0].items():
+        plain = "thompson_beta" if first.name.startswith("bernoulli") else "thompson_gaussian"
+        players = [agent(INDEX), FORMER_INDEX, agent("lp_thompson"), agent(plain)]
+        regrets = [np.mean([regret(one[name], player, 5000, 32) for one in families], axis=0) for player in players]
+        ours = regrets[0]
+        best = min(regrets[2:], key=np.mean)
+        row([name, *map(cell, regrets), with_interval(ours.mean() / best.mean(), resampled_ratios(ours, best, random))])
+
+
 def large() -> None:
     """Barabási-Albert graphs with a noise level of 0.5; too few replications for a quantile."""
     names = [INDEX, "lp_thompson", "pooled_thompson"]
@@ -159,7 +208,7 @@ def large() -> None:
         row([f"{n_arms:,}", *(cell(regret(world, agent(name), 20_000, 4)) for name in names)])
 
 
-TABLES = {"held_out": held_out, "tail": tail, "uncertain": uncertain, "large": large}
+TABLES = {"held_out": held_out, "tail": tail, "uncertain": uncertain, "corners": corners, "large": large}
 
 if __name__ == "__main__":
     chosen = sys.argv[1:] or list(TABLES)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import numpy as np
 import pytest
 
@@ -20,21 +22,25 @@ def regret(world, player, horizon, replications):
     return simulate(world, player, horizon=horizon, replications=replications, checkpoints=1).to_pandas()["regret"]
 
 
-def formula(seen: list[list[tuple[float, float]]], sigma: np.ndarray, fires: np.ndarray, t: int) -> np.ndarray:
-    """The index of every arm, from all pairs (value, precision) of each."""
+def formula(seen: list[list[tuple[float, float]]], sigma: np.ndarray, fires: np.ndarray, t: int, bounded: bool, u=0.0):
+    """The index of every arm, from all pairs (value, precision) of each, and its pending information u."""
     n = np.array([len(pairs) for pairs in seen])
     w = np.array([sum(p for _, p in pairs) for pairs in seen])
     m = np.array([sum(x * p for x, p in pairs) for pairs in seen]) / w
     squares = sum(p * (x - mean) ** 2 for pairs, mean in zip(seen, m, strict=True) for x, p in pairs)
     v = (2 + squares) / (2 + (n - 1).sum()) / w
     leader = m.argmax()
-    inflated = v * (1 + 8 / n)
+    if bounded:
+        x = (n * (m + 2 * m[leader]) / 3 + 0.5) / (n + 1)
+        v = np.minimum(1 / w, x * (1 - x) / n)
+    inflated = v * (1 + 8 * np.array([sum(p * p for _, p in pairs) for pairs in seen]) / w**2)
     z = (m[leader] - m) / np.sqrt(inflated + inflated[leader])
+    z = np.sqrt(np.maximum(z**2, (m[leader] - m) ** 2 / (v + v[leader]) - 10))
     height = np.exp(-(z**2) / 2) * (np.arange(m.size) != leader)
     doubt = 0.2 * height / np.sqrt(v + v[leader])
     doubt[leader] = doubt.sum()
     weight = 1.25 * t / max(1, (height / (4 + 4 * z)).sum())
-    return m + weight * (fires * sigma**-2.0 / (w + sigma**-2.0)) @ (v * doubt)
+    return m + weight * (fires * (w / (w + u) - w / (w + u + sigma**-2.0))) @ (v * doubt)
 
 
 @pytest.mark.parametrize(
@@ -44,8 +50,10 @@ def formula(seen: list[list[tuple[float, float]]], sigma: np.ndarray, fires: np.
         WORKED_INSTANCES["E11"],
         gaussian(means=MEANS, graph="star", edge_probability=0.4),
         gaussian(means=MEANS, graphs=["star", "cycle"], noise_factor=2.0),
+        environment("bernoulli_side_observations", means=[0.9, 0.97, 0.8, 0.95, 0.6], graph="cycle"),
+        gaussian(means=MEANS, graph="standard", sigma=0.1),
     ],
-    ids=["mixed noise", "blind", "random edges", "changing"],
+    ids=["mixed noise", "blind", "random edges", "changing", "rates", "little noise"],
 )
 def test_it_plays_the_largest_index_of_the_formula_and_holds_the_arm(world):
     env = world.build(Streams(2, 2))
@@ -61,7 +69,8 @@ def test_it_plays_the_largest_index_of_the_formula_and_holds_the_arm(world):
             assert arm == plays[-1]
             held -= 1
         elif all(seen):
-            assert arm == formula(seen, sigma, fires, t).argmax(), f"round {t}"
+            index = formula(seen, sigma, fires, t, bounded=problem.reward_range is not None)
+            assert index[arm] == pytest.approx(index.max(), rel=1e-9), f"round {t}"
             held = 0 if problem.graph_at else plays.count(arm) // 20
         plays.append(arm)
         feedback = env.step(t, action)
@@ -96,6 +105,52 @@ def test_it_learns_from_delayed_observations():
     world = gaussian(means=MEANS, graph="cycle")
     late = gaussian(means=MEANS, graph="cycle", delay=20)
     assert regret(late, INDEX, 2000, 40).mean() < 2.5 * regret(world, INDEX, 2000, 40).mean()
+
+
+def test_plays_without_feedback_count_as_pending_information_that_halves_when_time_doubles():
+    env = gaussian(means=MEANS, graph="cycle").build(Streams(2, 2))
+    player = INDEX.build(env.problem, Streams(2, 2))
+    sigma = env.problem.observation_sd
+    seen = [[] for _ in MEANS]
+    for t in range(1, 21):
+        action = player.act(t)
+        feedback = env.step(t, action)
+        for j, value in feedback.revealed(env.problem, action).of_replication(0).items():
+            seen[j].append((value, 1.0))
+        player.update(t, action, feedback)
+    assert not player.pending.any()
+    pending = np.zeros(len(MEANS))
+    for t in range(21, 80):
+        pending *= 0.5 if t in (32, 64) else 1.0
+        arm = player.act(t)[0]
+        assert player.act(t)[0] == arm  # a second call in a round adds nothing
+        assert player.pending[:, 0] == pytest.approx(pending)
+        assert arm == formula(seen, sigma, 1.0, t, bounded=False, u=pending).argmax(), f"round {t}"
+        pending += sigma[arm] ** -2.0
+
+
+def test_late_feedback_takes_back_what_was_pending():
+    env = gaussian(means=MEANS, graph="cycle").build(Streams(2, 2))
+    player = INDEX.build(env.problem, Streams(2, 2))
+    plays = [(t, player.act(t).copy()) for t in range(9, 16)]
+    assert player.pending.sum() == 2 * 6 * 3  # lanes, plays before the last, arms that each shows
+    for t, action in plays:
+        player.update(15, action, env.step(t, action))
+    assert not player.pending.any()
+
+
+@pytest.mark.parametrize(
+    ("world", "most"),
+    [
+        (gaussian(graph="cycle", n_arms=20, draw=4, batch_every=250), 0.5),
+        (gaussian(graph="cycle", n_arms=20, draw=4, missing=0.9), 0.8),
+        (gaussian(means=[1.0, *np.linspace(0.0, 0.6, 29)], graph="standard", sigma=0.1), 0.8),
+        (environment("bernoulli_side_observations", means=np.linspace(0.01, 0.1, 12), graph="cycle"), 0.85),
+    ],
+    ids=["batches", "lost feedback", "little noise", "low rates"],
+)
+def test_it_has_less_regret_than_version_1_where_that_failed(world, most):
+    assert regret(world, INDEX, 2000, 32).mean() < most * regret(world, replace(INDEX, version=1), 2000, 32).mean()
 
 
 def test_a_saved_policy_goes_on_to_the_bit(tmp_path):
