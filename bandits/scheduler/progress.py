@@ -125,6 +125,9 @@ class PlainProgress:
 class RichProgress:
     """A bar per cell with rate and time left; finished cells give way when there are many.
 
+    Beyond the first `MOST_BARS` cells, one bar counts them all, and a cell has its own only while it is partly done:
+    to draw a new bar takes longer than to play a small cell.
+
     Args:
         stream: The terminal.
         horizon: Rounds per replication; None tells seconds per replication.
@@ -156,14 +159,35 @@ class RichProgress:
         )
         self._ids: dict[str, Any] = {}
         self._cells: dict[str, _Tally] = {}
+        self._finished = 0
+        self._of_all: Any = None
 
     def add(self, key: str, label: str, total: int, done: int) -> None:
-        """Add a bar."""
+        """Add a cell."""
         self._bars.start()
-        visible = len(self._ids) < self.MOST_BARS and done < total
         self._cells[key] = _Tally(label, total, done)
-        label = wording.one_line(label)
-        self._ids[key] = self._bars.add_task(label, total=total, completed=done, rate="", visible=visible)
+        self._finished += done >= total
+        if len(self._cells) > self.MOST_BARS:
+            self._count_all()
+        elif done < total:
+            self._add_bar(key)
+
+    def _add_bar(self, key: str) -> None:
+        """Add the bar of a cell, in place of a finished one if there are many."""
+        if len(self._ids) >= self.MOST_BARS:
+            finished = next((other for other in self._ids if self._cells[other].share >= 1.0), None)
+            if finished is not None:
+                self._bars.remove_task(self._ids.pop(finished))
+        cell = self._cells[key]
+        self._ids[key] = self._bars.add_task(
+            wording.one_line(cell.label), total=cell.total, completed=cell.done, rate=""
+        )
+
+    def _count_all(self) -> None:
+        """Show how many of all cells are finished."""
+        if self._of_all is None:
+            self._of_all = self._bars.add_task("all cells", rate="")
+        self._bars.update(self._of_all, total=len(self._cells), completed=self._finished)
 
     def say(self, text: str) -> None:
         """Write one line above the bars."""
@@ -171,18 +195,22 @@ class RichProgress:
 
     def advance(self, key: str, count: int, seconds: float) -> None:
         """Move a bar."""
-        self._cells[key].add(count, seconds)
-        self._bars.update(self._ids[key], advance=count, rate=self._cells[key].rate(self._horizon), visible=True)
-        shown = [task for task in self._bars.tasks if task.visible]
-        if len(shown) > self.MOST_BARS:
-            finished = next((task for task in shown if task.finished), None)
-            if finished is not None:
-                self._bars.update(finished.id, visible=False)
+        cell = self._cells[key]
+        cell.add(count, seconds)
+        if cell.done >= cell.total:
+            self._finished += 1
+        elif key not in self._ids:
+            self._add_bar(key)
+        if key in self._ids:
+            self._bars.update(self._ids[key], completed=cell.done, rate=cell.rate(self._horizon))
+        if self._of_all is not None:
+            self._count_all()
 
     def fail(self, key: str, text: str) -> None:
         """Write the failure above the bars."""
         self._bars.console.print(rich_line(text), style="red")
-        self._bars.update(self._ids[key], rate="failed")
+        if key in self._ids:
+            self._bars.update(self._ids[key], rate="failed")
 
     def close(self) -> None:
         """Leave the bars as they are."""

@@ -135,9 +135,11 @@ class TaskQueue:
         return task
 
     def _choose(self, workers: int, after: Task | None, accepts: JobFilter) -> Task | None:
-        """Choose by priority: retries, jobs that others wait for, all other jobs, and last attempts."""
+        """Choose by priority: retries, a short job, jobs that others wait for, all other jobs, and last attempts."""
         if (retry := _pop_first(self._again, accepts)) is not None:
             return retry
+        if (short := self._take_short(accepts)) is not None:
+            return short
         free = self._free(self._near(), accepts) or self._free(self._backlogs.values(), accepts)
         others_wait = [backlog for backlog in free if backlog.job.key in self._required]
         nobody_waits = [backlog for backlog in free if backlog.job.key not in self._required]
@@ -145,6 +147,15 @@ class TaskQueue:
         if task is None and not self.running:
             return _pop_first(self._alone, accepts)
         return task
+
+    def _take_short(self, accepts: JobFilter) -> Task | None:
+        """Return the first job that was not begun as one task, if its kind is short: measuring would take as long."""
+        near = islice(self._backlogs.values(), NEAR)
+        first = next((backlog for backlog in near if backlog.estimate is None and not backlog.running), None)
+        if first is None or first.job.kind not in self._short_s or not self._free([first], accepts):
+            return None
+        first.running += 1
+        return Task(first.job, *first.ranges.pop(0), limit=self._limit(SHORT_SECONDS))
 
     def _near(self) -> list[_Backlog]:
         """Return the first `NEAR` unfinished jobs."""
@@ -163,7 +174,7 @@ class TaskQueue:
         ]
 
     def _choose_of(self, free: list[_Backlog], workers: int, after: Task | None) -> Task | None:
-        """Make a task of one of these jobs: a measurement, an unsplittable job, a piece of one, or a short one.
+        """Make a task of one of these jobs: a measurement, an unsplittable job, or a piece of a measured one.
 
         Args:
             free: Jobs that have work to hand out.
@@ -171,13 +182,11 @@ class TaskQueue:
             after: The last task of the worker that asks.
         """
         new = [backlog for backlog in free if backlog.estimate is None and not backlog.running]
-        short = next((backlog for backlog in new if backlog.job.kind in self._short_s), None)
-        new = [backlog for backlog in new if backlog.job.kind not in self._short_s]
         whole = [backlog for backlog in new if backlog.job.one_batch and workers > 1]
         unknown = [backlog for backlog in new if not (backlog.job.one_batch and workers > 1)]
         ready = [backlog for backlog in free if backlog.estimate is not None]
         measuring = sum(task.measure for task, _ in self.running.values())
-        if unknown and (not (ready or whole or short) or measuring < max(1, workers - 1)):  # one worker plays meanwhile
+        if unknown and (not (ready or whole) or measuring < max(1, workers - 1)):  # one worker plays meanwhile
             unknown[0].running += 1
             return Task(unknown[0].job, *unknown[0].ranges[0], measure=True, limit=self._limit(0.0))
         if whole:  # prefer the family whose models this worker has loaded, then one that no other worker is loading
@@ -189,9 +198,6 @@ class TaskQueue:
         if ready:
             # a job that may yet end or hang its workers gets one of them, as long as there is other work
             return self._cut_off(min(ready, key=lambda backlog: backlog.running > 0 and not backlog.proven), workers)
-        if short is not None:
-            short.running += 1
-            return Task(short.job, *short.ranges.pop(0), limit=self._limit(SHORT_SECONDS))
         return None
 
     def _cut_off(self, backlog: _Backlog, workers: int) -> Task:

@@ -228,7 +228,7 @@ def test_short_jobs_are_measured_once_for_their_kind():
 def test_after_a_long_job_its_kind_is_measured_again():
     jobs = [Named(key, like="x") for key in "abc"]
     tasks = tasks_until_done(queue(*jobs), {"a": 0.01, "b": 1.0, "c": 1.0})
-    assert tasks == [("a", True), ("a", False), ("b", False), ("c", True), ("c", False)]
+    assert tasks == [("a", True), ("b", False), ("c", True), ("a", False), ("c", False)]
 
 
 def test_the_prediction_for_short_jobs_counts_no_measurements():
