@@ -137,8 +137,8 @@ def fingerprint(function: Any, on_dispatcher: Callable[[Any], object] = lambda d
 
 
 def fingerprint_or_none(function: Any) -> str | None:
-    """Return the `fingerprint`; None if there is none. The compiler says what it cannot use."""
-    with contextlib.suppress(_Unknown, ValueError):  # the latter of an empty closure
+    """Return the `fingerprint` of a user's function; None if there is none."""
+    with contextlib.suppress(Exception):  # the compiler says what it cannot use
         return fingerprint(function)
     return None
 
@@ -146,11 +146,11 @@ def fingerprint_or_none(function: Any) -> str | None:
 def recompile_helpers(function: Any) -> None:
     """Compile again what a function calls among the user's own ``numba.njit`` functions, with the globals of now."""
     reached: list[Any] = []
-    with contextlib.suppress(_Unknown, ValueError):
+    with contextlib.suppress(Exception):  # what no longer compiles fails again when it is called, with its location
         fingerprint(function, reached.append)
-    for dispatcher in dict.fromkeys(reached):
-        if not (dispatcher.py_func.__module__ or "").startswith("bandits."):
-            dispatcher.recompile()
+        for dispatcher in dict.fromkeys(reached):
+            if not (dispatcher.py_func.__module__ or "").startswith("bandits."):
+                dispatcher.recompile()
 
 
 def _loads_global(code: CodeType, name: str) -> bool:

@@ -65,10 +65,10 @@ def _find_log(player: Any, n_arms: int, shape: tuple[int, ...]) -> AgentLog | No
     """`find_log` for an agent whose rewards have this shape."""
     if isinstance(player, Copies):
         inner = _find_log(player.agent, n_arms, (shape[0] * shape[1],))
-        return inner and partial(_split_copies, inner, shape[0])
+        return None if inner is None else partial(_split_copies, inner, shape[0])
     if isinstance(player, Shuffled):
         inner = _find_log(player.agent, n_arms, shape)
-        return inner and partial(_unshuffle_arms, inner, player)
+        return None if inner is None else partial(_unshuffle_arms, inner, player)
     if isinstance(player, _WRAPPERS):
         return _find_log(player.agent, n_arms, shape)
     if supports(player, SupportsPlainObjects):

@@ -226,17 +226,15 @@ class _Loop(NamedTuple):
     for_all: Any
 
 
-def _made_of(function: Any) -> str:
+def _made_of(function: Any) -> str | None:
     """Hash of a function and of all that it uses, such as constants of a notebook, whose values are compiled in."""
-    from ..numerics.kernel_cache import fingerprint
+    from ..numerics.kernel_cache import fingerprint_or_none
 
-    with suppress(Exception):  # the compiler says what it cannot use
-        return fingerprint(function)
-    return ""
+    return fingerprint_or_none(function)
 
 
 @cache
-def _loop(name: str, function: Any, made_of: str) -> _Loop:
+def _loop(name: str, function: Any, made_of: str | None) -> _Loop:
     """Compile a function, once per process (up to a second), and again if it is ``made_of`` something else.
 
     Not cached on disk: numba would not notice that a captured function has changed. Indices are checked. That is free
@@ -244,6 +242,9 @@ def _loop(name: str, function: Any, made_of: str) -> _Loop:
     """
     from numba import njit
 
+    from ..numerics.kernel_cache import recompile_helpers
+
+    recompile_helpers(function)
     inlined = name == "update"
     own = njit(error_model="numpy", boundscheck=True, inline="always" if inlined else "never")(function)
 

@@ -28,3 +28,28 @@ def test_a_cell_may_have_nothing_to_play():
     display.add("b", "moss", total=2, done=0)
     display.advance("b", 1, 1.0)
     assert "1/2 replications" in stream.getvalue()
+
+
+def bars_after(cells: int, steps: list[tuple[int, int]]) -> dict[str, float]:
+    """Return how far each bar is, after cells of 10 replications have advanced by (cell, replications)."""
+    display = progress.RichProgress(io.StringIO(), horizon=100)
+    for i in range(cells):
+        display.add(str(i), f"cell {i}", total=10, done=0)
+    for i, count in steps:
+        display.advance(str(i), count, seconds=1.0)
+    display.close()
+    return {task.description: task.completed for task in display._bars.tasks}
+
+
+def test_a_few_cells_have_a_bar_each():
+    assert bars_after(2, [(1, 4), (1, 3)]) == {"cell 0": 0, "cell 1": 7}
+
+
+def test_many_small_cells_are_counted_by_one_bar():
+    bars = bars_after(100, [(i, 10) for i in range(60)])
+    assert (len(bars), bars["all cells"]) == (21, 60)
+
+
+def test_a_later_cell_that_is_partly_done_takes_the_bar_of_a_finished_one():
+    bars = bars_after(100, [(0, 10), (50, 3)])
+    assert (bars["cell 50"], "cell 0" in bars) == (3, False)
