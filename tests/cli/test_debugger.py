@@ -48,6 +48,11 @@ def test_the_debugger_opens_in_the_users_frame_above_a_library(debug):
     assert (answer.code, frame.f_code.co_name, frame.f_locals["t"]) == (1, "act", 7)
 
 
+def test_the_debugger_opens_in_a_constructor(debug):
+    _, (frame,) = debug("constructor")
+    assert frame.f_code.co_name == "__init__"
+
+
 def test_a_failure_that_the_users_code_did_not_raise_opens_none(debug):
     answer, opened = debug("action")
     assert (answer.code, opened) == (1, [])
