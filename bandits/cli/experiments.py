@@ -217,11 +217,6 @@ def read_tuning(text: str) -> Tuning:
     """Read the option --tune: a number of replications, or the values of an environment's parameter."""
     if "=" in text:
         return Tuning(instances=dict([parse_sweep(text)]))
-    if not text[:1].isdecimal():
-        raise BadParameter(
-            "--tune needs a number of replications, such as 50, or instances, such as "
-            f"gaussian_side_observations.draw=100..119, got '{text}'"
-        )
     return Tuning(replications=whole_number(text, option="--tune", least=1))
 
 

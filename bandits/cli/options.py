@@ -33,6 +33,17 @@ def file(text: str) -> Path:
     return Path(os.path.expanduser(text))  # noqa: PTH111 - as above
 
 
+def tuning_data(text: str) -> str:
+    """The value of --tune. It is checked as it is read: without one, the option would take the next flag for it."""
+    names_instances = "=" in text and not text.startswith("-")
+    if names_instances or text[:1].isdecimal():
+        return text
+    raise UsageError(
+        "--tune needs a number of replications, such as 50, or instances, such as "
+        f"gaussian_side_observations.draw=100..119, got '{text}'"
+    )
+
+
 def _load_plugins(files: list[Path]) -> list[Path]:
     for plugin in files:
         from ..io.plugins.files import load_plugin

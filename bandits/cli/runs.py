@@ -16,7 +16,7 @@ from ..errors import BadParameter
 from ..text.terminal import print_json, remark, say
 from ..text.wording import count, duration, file_size
 from .debugger import post_mortem
-from .options import AsJson, Batch, Changes, Device, Display, Execution, Pdb, Plugins, RunPath, path
+from .options import AsJson, Batch, Changes, Device, Display, Execution, Pdb, Plugins, RunPath, path, tuning_data
 
 if TYPE_CHECKING:
     from ..scheduler.declaration import Declaration
@@ -103,6 +103,7 @@ def run(
         str | None,
         Option(
             metavar="N|NAME.PARAM=[V,V,..]",
+            parser=tuning_data,
             help="Choose each agent's best setting of a sweep on N other replications, or on other instances, such as "
             "gaussian_side_observations.draw=100..119. The run then plays the chosen settings.",
         ),

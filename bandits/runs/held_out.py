@@ -124,7 +124,8 @@ def tune_and_run(study: Experiment, tuning: Tuning, out: str | Path | None, requ
         _ = spec.parameters  # a mistake in an agent that is not tuned shows now, not after the tuning
     folder = RunFolder.reserve(study.name) if out is None else RunFolder(out)
     check_updatable(folder)
-    tuned = update(trial, folder.below(TUNING).place, replace(request, say=lambda line: request.say(f"tuning: {line}")))
+    prefixed = replace(request, say=lambda line: request.say(f"tuning: {line}"))
+    tuned = update(trial, folder.below(TUNING).place, prefixed, role="tuning")
     if tuned.failures or tuned.interrupted:
         return replace(tuned, tunes=folder.place)
     log = load_regret(tuned.place)

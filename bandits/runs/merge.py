@@ -189,7 +189,7 @@ def _facts(runs: Sequence[Mapping[str, Any]], merged_key: Mapping[str, str]) -> 
     together = facts_together(runs, finished=False)
     declared = {name: union(facts["experiment"][name] for facts in runs) for name in ("environments", "agents")}
     latest_calls = [(facts.get("resumed") or [facts])[-1] for facts in runs]
-    own = ("part", "resumed", "sources", "user_code")
+    own = ("part", "resumed", "sources", "user_code", "role")
     kept = {name: value for name, value in together.items() if name not in own}
     return (
         kept

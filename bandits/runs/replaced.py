@@ -28,6 +28,7 @@ def replace_cells(folder: RunFolder, facts: Mapping[str, Any], keys: Collection[
     name = f"replaced/{max(folder.replaced(), default=0) + 1}"
     cells = folder.cells()
     theirs: dict[str, Any] = {
+        "role": "replaced",
         "status": "interrupted" if facts["status"] == "running" else facts["status"],
         "failures": [failure for failure in facts["failures"] if failure["cell"] in keys],
         "timing": {key: spent for key, spent in facts["timing"].items() if key in keys},

@@ -124,12 +124,8 @@ def update(experiment: Declaration, out: str | Path | None, request: Request, **
 
 def check_updatable(folder: RunFolder) -> None:
     """Refuse a folder that holds anything but a whole simulation of fixed size with one seed."""
-    if not folder.is_run():
-        if not folder.is_free():
-            raise folder.not_empty()
-        return
-    facts = folder.facts()
-    if "part" in facts or not can_be_updated(facts):
+    fits = can_be_updated(folder.facts()) if folder.is_run() else folder.is_free()
+    if not fits:
         raise folder.not_empty()
 
 

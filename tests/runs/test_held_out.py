@@ -45,6 +45,10 @@ def test_the_output_names_each_choice_and_the_number_of_settings(bandits):
     assert "uniform: 1 setting, not tuned" in reply.out
 
 
+def test_the_option_without_a_value_says_what_it_needs(bandits):
+    assert "--tune needs a number of replications" in bandits(*OPTIONS, "--tune", "--out", "out").err
+
+
 def test_a_second_run_plays_only_the_new_setting(capsys):
     run(STUDY, "out", tune=True, settings=HERE)
     capsys.readouterr()

@@ -168,6 +168,14 @@ def test_the_folder_of_an_unrelated_experiment_is_refused():
     assert is_as_a_new_run("out", STUDY)
 
 
+def test_replaced_results_say_so_and_are_not_updated():
+    run(STUDY, "out", settings=HERE)
+    run(STUDY.replace(seed=1), "out", settings=HERE)
+    assert "has replaced these results" in run_notes(RunFolder("out/replaced/1"))[0]
+    with pytest.raises(RunFolderError, match="is not empty"):
+        run(STUDY, "out/replaced/1", settings=HERE)
+
+
 def test_a_mistake_in_the_study_leaves_the_folder_as_it_was(bandits):
     run(STUDY, "out", settings=HERE)
     before = Path("out/run.json").read_bytes()

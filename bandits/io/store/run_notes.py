@@ -19,6 +19,8 @@ from .run_folder import TUNING, RunFolder
 def run_notes(folder: RunFolder) -> list[str]:
     """Return the lines that a reader of the run's numbers must see; as a rule none."""
     facts = folder.facts()
+    if facts.get("role") == "replaced":
+        return ["An update of the run has replaced these results."]
     try:
         return [*_tuning_notes(folder, facts), *_change_notes(folder, facts)]
     except (KeyError, TypeError, ValueError, AttributeError):
@@ -61,16 +63,20 @@ def _change_notes(folder: RunFolder, facts: Mapping[str, Any]) -> list[str]:
     names = list(dict.fromkeys(code["name"] for code in facts.get("user_code", ()) if hashes & set(code["sources"])))
     since = f"the numbers of {some(names, 'and')} were made" if names else "the run began"
     remedy = "to see the effect, start a new run"
-    if can_be_updated(facts) and "part" not in facts:
+    if facts.get("role") == "tuning":
+        remedy = "to update them, tune the study again"
+    elif can_be_updated(facts):
         remedy = f"to update them, run the study again with --out {shlex.quote(folder.place)}"
     verb = "has" if len(files) == 1 else "have"
     return [f"{some(files, 'and')} {verb} changed since {since}. These are the earlier results: {remedy}."]
 
 
 def can_be_updated(facts: Mapping[str, Any]) -> bool:
-    """Whether a run is a simulation of fixed size with one seed."""
+    """Whether a run is a whole simulation of fixed size with one seed, and no archive of replaced results."""
+    if "part" in facts or "sequential" in facts or facts.get("role") == "replaced":
+        return False
     declared = facts["experiment"]
-    return declared.get("kind") != "neural" and "sequential" not in facts and isinstance(declared.get("seed"), int)
+    return declared.get("kind") != "neural" and isinstance(declared.get("seed"), int)
 
 
 def _has_changed(source: Mapping[str, Any], folder: RunFolder) -> bool:
