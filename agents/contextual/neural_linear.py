@@ -23,7 +23,7 @@ from dataclasses import replace
 from typing import Any
 
 from bandits.numerics.streams import Streams
-from bandits.protocol import BoolArray, Feedback, IntArray, Problem
+from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._requirements import known_context
@@ -65,3 +65,9 @@ class NeuralLinear(NeuralPolicy):
             models.moment[..., lesson.lanes] = new.moment
             for m in range(self._n_models):
                 models.factorise(m, lesson.lanes)
+
+    def estimate_rewards(self, context: Any) -> FloatArray:
+        """Return the last layer's mean reward of every arm, (K, B)."""
+        units = self.trained.network.units(self.trained.with_constant(features_of_arms(context)))
+        noise = self.linear.noise
+        return self.linear.estimate_rewards(units) + (0.0 if noise is None else noise.first)

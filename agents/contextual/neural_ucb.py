@@ -141,6 +141,12 @@ class NeuralUCB(NeuralPolicy):
                 models.recompute(m, np.arange(lesson.lanes.size))
             self.trained.network.outer[..., lesson.lanes] = models.theta / self.trained.unit[lesson.lanes]
 
+    def estimate_rewards(self, context: Any) -> FloatArray:
+        """Return the network's mean reward of every arm, (K, B)."""
+        x = self.trained.with_constant(features_of_arms(context))
+        mean, _ = predict(self.trained.network, self.variance, x, self._problem.n_arms)
+        return mean * self.trained.unit + (0.0 if self.noise is None else self.noise.first)
+
 
 @register_agent("neural_thompson", source="Zhang, Zhou, Li and Gu (2021), Alg. 1, with the diagonal of Z")
 class NeuralThompson(NeuralUCB):
