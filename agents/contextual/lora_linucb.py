@@ -129,6 +129,10 @@ class LoraLinUCB(TorchAgent):
         """Let the head choose on the features of the context."""
         return self.tensor(self.head.act(t, self._features_of_round(context)))
 
+    def estimate_rewards(self, context: FloatArray) -> FloatArray:
+        """Return the head's mean reward of every arm, (K, B)."""
+        return self.head.estimate_rewards(self._features(self.tensor(context)[:, None])[0])
+
     def learn(self, t: int, context: Tensor, action: Tensor, reward: Tensor) -> None:
         """Update the head. If a training is due, fine-tune the adapters and replace the head."""
         self._update_head(t, self._features_of_round(context), action, reward)
