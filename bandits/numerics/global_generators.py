@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from typing import Any
 
 import numpy as np
-from numpy.random import mtrand
+from numpy.random.mtrand import get_bit_generator, set_bit_generator
 
 from .random_module import Redirection
 
@@ -73,35 +73,45 @@ class GeneratorSwitch:
     Args:
         generators: Those of each lane; empty if the code draws from none, and nothing is to be switched.
         redirection: Makes the module ``random`` draw from another generator. Without one, its state is copied, which
-            gives the same numbers in fifty times the time.
+            gives the same numbers in ten times the time.
+
+    Attributes:
+        is_needed: Whether there are generators to switch.
     """
 
     def __init__(self, generators: Sequence[GlobalGenerators], redirection: Redirection | None = None) -> None:
+        self.is_needed = bool(generators)
         self._generators = generators
         self._redirection = redirection
         self._python = [] if redirection is None else [_python_generator(each.python) for each in generators]
         self._has_torch = any(each.torch is not None for each in generators)
+        self._forwarder = None if redirection is None else redirection.forwarder
+        self._copies_states = redirection is None or self._has_torch
         self._current: GlobalGenerators | None = None
         self._outer: tuple[Any, Any, Any] = (None, None, None)
 
     def __enter__(self) -> None:
-        if not self._generators:
+        if not self.is_needed:
             return
         of_python = random.getstate() if self._redirection is None else self._redirection.begin(self._python[0])
         of_torch = torch_generator().get_state() if self._has_torch else None
-        self._outer = mtrand.get_bit_generator(), of_python, of_torch
+        self._outer = get_bit_generator(), of_python, of_torch
 
     def to(self, lane: int) -> None:
-        """Put the generators of a lane in force."""
-        if not self._generators:
-            return
-        self._save()
-        self._current = generators = self._generators[lane]
-        mtrand.set_bit_generator(generators.numpy)
+        """Put the generators of a lane in force, if the switch `is_needed`."""
+        generators = self._generators[lane]
+        set_bit_generator(generators.numpy)
+        if self._forwarder is not None:
+            self._forwarder.target = self._python[lane]
+        if self._copies_states:
+            self._save()
+            self._load(generators)
+
+    def _load(self, generators: GlobalGenerators) -> None:
+        """Copy a lane's states into the global generators that cannot be exchanged."""
+        self._current = generators
         if self._redirection is None:
             random.setstate(generators.python)
-        else:
-            self._redirection.to(self._python[lane])
         if generators.torch is not None:
             torch_generator().set_state(generators.torch)
 
@@ -115,13 +125,13 @@ class GeneratorSwitch:
             self._current.torch = torch_generator().get_state()
 
     def __exit__(self, *exception: object) -> None:
-        if not self._generators:
+        if not self.is_needed:
             return
         self._save()
         self._current = None
         of_numpy, of_python, of_torch = self._outer
         self._outer = (None, None, None)
-        mtrand.set_bit_generator(of_numpy)
+        set_bit_generator(of_numpy)
         if self._redirection is None:
             random.setstate(of_python)
         else:

@@ -26,6 +26,9 @@ class _Forwarder(random.Random):
     def __init__(self) -> None:
         self.target: Any = random  # between blocks, for a function that was kept
 
+    def __deepcopy__(self, memo: object) -> _Forwarder:
+        return self  # there is one for the process
+
     def random(self) -> Any:
         return self.target.random()
 
@@ -55,7 +58,12 @@ class Redirection:
 
     Args:
         imported: For each such place, the name of the function in ``random``.
+
+    Attributes:
+        forwarder: Its ``target`` is the generator in force, and can be changed between `begin` and `end`.
     """
+
+    forwarder = _FORWARDER
 
     def __init__(self, imported: list[tuple[Slot, str]]) -> None:
         self._imported = imported
@@ -72,10 +80,6 @@ class Redirection:
         for (namespace, name), function in self._imported:
             namespace[name] = _FUNCTIONS[function]
         return before
-
-    def to(self, generator: random.Random) -> None:
-        """Redirect to another generator."""
-        _FORWARDER.target = generator
 
     def end(self, before: Any) -> None:
         """Put everything back."""

@@ -241,6 +241,14 @@ def test_absent_arms_are_left_out_in_slates_and_in_requests():
     assert [policy.act(absent=absent).arm for absent in ([], [2], [1, 2])] == [2, 1, 0]
 
 
+def test_a_lane_that_only_fills_the_batch_has_no_object_and_plays_an_arm_that_is_there():
+    absent = np.array([[False, True], [False, False], [False, True]])
+    player = external_agent("mine", Highest)(Problem(n_arms=3, absent=lambda t: absent), Streams(0, 2, used=1))
+    assert player.act(1).tolist() == [2, 1]
+    player.update(1, player.act(1), Feedback(np.ones(2), np.zeros(2)))
+    assert [len(player.objects_of(lane)) for lane in (0, 1)] == [1, 0]
+
+
 # --- whole classes, in the styles of textbooks and papers
 
 

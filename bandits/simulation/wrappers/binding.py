@@ -113,7 +113,8 @@ class Call:
         results = []
         with switch:
             for lane, arguments, values in zip(lanes, positional, named, strict=False):
-                switch.to(lane)
+                if switch.is_needed:
+                    switch.to(lane)
                 function = getattr(objects[lane], name)
                 if values:
                     results.append(function(*arguments, **dict(zip(self.keywords, values, strict=True))))

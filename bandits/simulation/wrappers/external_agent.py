@@ -62,12 +62,12 @@ class _ForeignAgent:
         self._problem = problem
         factory = self._choose_factory(parameters)
         facts = partial(_facts, problem, factory.call)
-        self._policies, self._switch = factory.make_batch(facts, seeds_of(streams), parameters)
-        self._lanes = range(streams.size)
+        self._policies, self._switch = factory.make_batch(facts, seeds_of(streams)[: streams.used], parameters)
+        self._used = streams.used  # the other lanes only fill the batch, and have no object
         is_initialized = "n_arms" not in factory.call.names and method(self._policies[0], "initialize") is not None
         if is_initialized:  # it takes the number of arms there, not in the constructor
             initialize = _Method("initialize", bind_method(self._policies[0].initialize, ("n_arms",)))
-            self._call(initialize, self._lanes, {"n_arms": repeat(problem.n_arms)})
+            self._call(initialize, range(self._used), {"n_arms": repeat(problem.n_arms)})
         self._select = _selecting(self._policies[0], problem)
         self._learn = _learning(self._policies[0], problem, self._select)
         if not is_initialized and not self._select.takes_context and not self._learn.takes_context:
@@ -108,8 +108,8 @@ class _ForeignAgent:
         return called.call.on_lanes(called.name, self._policies, self._switch, lanes, columns)
 
     def objects_of(self, lane: int) -> list[Any]:
-        """Return the user's object in a lane, in a list."""
-        return [self._policies[lane]]
+        """Return the user's object in a lane, in a list; none if the lane only fills the batch."""
+        return self._policies[lane : lane + 1]
 
     def act(self, t: int, context: Any = None) -> IntArray:
         self.context = context
@@ -132,16 +132,17 @@ class _ForeignAgent:
         """
         now = None if context is None else np.array(context)
         is_repeated = t == self._asked and (self._last is None) == (now is None)
-        changed = np.full(len(self._policies), not is_repeated)
+        changed = np.full(self._arms.size, not is_repeated)
         if is_repeated and now is not None:
             changed |= (now != self._last).reshape(-1, now.shape[-1]).any(axis=0)
         if self._problem.absent is not None:  # a slate is filled by asking again, without the arms that it has
             absent = self._problem.absent(t)
             changed |= (absent != self._absent).any(axis=0)
             self._absent[:] = absent
+            self._arms[self._used :] = absent[:, self._used :].argmin(axis=0)  # any arm that is there
         self._asked = t
         self._last = now
-        lanes: list[int] = np.flatnonzero(changed).tolist()
+        lanes: list[int] = np.flatnonzero(changed[: self._used]).tolist()
         return lanes
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
@@ -150,8 +151,8 @@ class _ForeignAgent:
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         """Update the policies that ``seen`` marks."""
         roles = self._learn.call.names
-        lanes = np.flatnonzero(seen).tolist()
-        arms = action[seen].tolist()
+        lanes = np.flatnonzero(seen[: self._used]).tolist()
+        arms = action[seen][: len(lanes)].tolist()
         rewards = np.asarray(feedback.reward[seen], dtype=np.float64).tolist()
         columns: dict[str, Iterable[Any]] = {"t": repeat(t), "arm": arms, "reward": rewards}
         if self._learn.takes_context:

@@ -103,17 +103,17 @@ class _Population:
             self._links[sender][receiver] = link
         self._learners: dict[tuple[int, int], PlainLearner] = {}  # by learner and lane
         noise_sd = None if problem.noise_sd is None else float(problem.noise_sd.max())
-        for lane, replication in enumerate(streams.replications.tolist()):
+        for lane, replication in enumerate(streams.replications[: streams.used].tolist()):
             for i, links in enumerate(self._links):
                 rng = np.random.default_rng(np.random.SeedSequence(streams.seed, spawn_key=(replication, i)))
                 view = LocalView(i, n_learners, problem.n_arms, tuple(links), problem.reward_range, noise_sd, rng)
                 self._learners[i, lane] = type(self).make(view, **parameters)
-        self._action = np.empty((n_learners, streams.size), dtype=np.int64)
+        self._action = np.zeros((n_learners, streams.size), dtype=np.int64)
         self._under_way: dict[int, list[_Message]] = {}  # by round of arrival
 
     def objects_of(self, lane: int) -> list[Any]:
-        """Return the user's objects in a lane: one for each learner."""
-        return [self._learners[i, lane] for i in range(len(self._links))]
+        """Return the user's objects in a lane: one for each learner, or none if the lane only fills the batch."""
+        return [self._learners[i, lane] for i in range(len(self._links)) if (i, lane) in self._learners]
 
     def act(self, t: int, context: Any = None) -> IntArray:
         for position, learner in self._learners.items():
