@@ -13,7 +13,8 @@ import torch
 from torch import nn, optim
 
 from bandits import Context, Feedback, Policy, Problem, Streams, agent, environment, register_agent, simulate
-from bandits.errors import BadParameter, PlayError
+from bandits.applications.serving.file import read, write
+from bandits.errors import BadParameter, PlayError, PolicyFileError, UnsupportedProblem
 from bandits.neural.agents import ModuleAgent, TorchAgent
 from bandits.neural.randomness import randomness_kept
 
@@ -130,6 +131,33 @@ def neural_ucb(_, net, context):
     return (means.detach() + widths)[None]
 
 
+def neural_ucb_by_backward(_, net, context):
+    scores = []
+    with torch.enable_grad():
+        for mean in net(context)[0]:
+            net.zero_grad()
+            mean.backward(retain_graph=True)
+            scores.append(mean.item() + sum(weight.grad.square().sum() for weight in net.parameters()).sqrt())
+    return torch.stack(scores)[None]
+
+
+class AlwaysDropout(nn.Dropout):
+    def train(self, mode=True):
+        return self
+
+
+class CountingInItsGroup(optim.SGD):
+    def step(self):
+        for group in self.param_groups:
+            group["lr"] *= 0.9
+        super().step()
+
+
+def attention():
+    layer = nn.TransformerEncoderLayer(4, 2, 8, dropout=0.0, batch_first=True)
+    return perceptron(nn.Unflatten(1, (2, 4)), layer, nn.Flatten())
+
+
 def squared_error(_, net, context, action, reward):
     return (net(context).gather(1, action[:, None])[:, 0] - reward).square().mean()
 
@@ -147,6 +175,8 @@ BATCHED = {
     "layer norm": net(lambda: perceptron(nn.LayerNorm(8))),
     "batch norm": net(lambda: perceptron(nn.BatchNorm1d(8))),
     "convolution": net(lambda: perceptron(nn.Unflatten(1, (2, 4)), nn.Conv1d(2, 4, 3), nn.Flatten())),
+    "attention": net(attention),
+    "weight norm": net(lambda: perceptron(nn.utils.parametrizations.weight_norm(nn.Linear(8, 8)))),
     "embedding": net(embedding),
     "tied weights": net(tied),
     "scalar weight": net(lambda: perceptron(Apply(lambda self, x: self.a * x, a=nn.Parameter(torch.ones(())))))
@@ -177,6 +207,11 @@ LOOPED = {
     "old weight norm": net(old_weight_norm),
     "gradient hook": net(with_gradient_hook),
     "NeuralUCB": {"scores": neural_ucb, "loss": squared_error},
+    "NeuralUCB by backward": {"scores": neural_ucb_by_backward, "loss": squared_error},
+    "Monte Carlo dropout": net(lambda: perceptron(AlwaysDropout())),
+    "spectral norm": net(lambda: perceptron(nn.utils.parametrizations.spectral_norm(nn.Linear(8, 8)))),
+    "sparse embedding": net(partial(embedding, sparse=True)) | optimiser(optim.SGD, lr=0.1),
+    "state in the groups": optimiser(CountingInItsGroup, lr=0.1),
     "Adafactor": optimiser(optim.Adafactor, lr=0.1),
     "Langevin": optimiser(Langevin),
     "clipping in a hook": {"make_optimiser": clipping_in_a_hook},
@@ -283,6 +318,36 @@ def test_a_saved_policy_is_a_complete_state_dict_and_goes_on_to_the_bit(case, se
         torch.testing.assert_close(
             policy._agent.nets[0].state_dict(), whole._agent.nets[0].state_dict(), rtol=0, atol=0
         )
+
+
+@pytest.mark.filterwarnings("ignore:Mine plays")
+def test_an_optimiser_whose_state_cannot_be_restored_is_not_saved(tmp_path):
+    register_agent("mine")(class_of(LOOPED["state in the groups"]))
+    policy = Policy(agent("mine", capacity=8), PROBLEM)
+    serve(policy, np.ones((1, 4)))
+    with pytest.raises(PolicyFileError, match="state outside tensors"):
+        policy.save(tmp_path / "policy.npz")
+
+
+def test_a_policy_loads_from_a_file_without_the_arrays_that_came_after_release_0_4(tmp_path):
+    register_agent("mine")(class_of(BATCHED["tied weights"]))
+    policy = Policy(agent("mine", capacity=8), PROBLEM)
+    serve(policy, np.ones((2, 4)))
+    policy.save(tmp_path / "policy.npz")
+    facts, arrays = read(tmp_path / "policy.npz")
+    del arrays["agent/nets/3.weight"], arrays["agent/_loop/0.(looped)"]
+    write(tmp_path / "former.npz", facts, arrays)
+    loaded = Policy.load(tmp_path / "former.npz")
+    torch.testing.assert_close(loaded._agent.nets[0].state_dict(), policy._agent.nets[0].state_dict(), rtol=0, atol=0)
+
+
+def test_scores_are_estimates_of_rewards_only_under_the_default_loss():
+    ((_, context, _),) = draw_rounds(1)
+    it = class_of({})(PROBLEM, Streams(0, SIZE))
+    expected = it.nets[1](torch.tensor(context[:, 1]).float()).tolist()
+    assert it.estimate_rewards(context)[:, 1] == pytest.approx(expected, abs=1e-6)
+    with pytest.raises(UnsupportedProblem, match="scores need not be rewards"):
+        class_of(LOOPED["NeuralUCB"])(PROBLEM, Streams(0, SIZE)).estimate_rewards(context)
 
 
 class Ensemble(TorchAgent):

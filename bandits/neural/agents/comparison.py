@@ -102,9 +102,9 @@ def compare_optimisers(
         try:
             apart = [make_plain(weights) for weights in rows]
             together = make_stacked(stacks)
-            if _list_settings(together, [stacks[i] for i, _ in positions]) != _list_settings(apart[0], rows[0]):
+            if list_settings(together, [stacks[i] for i, _ in positions]) != list_settings(apart[0], rows[0]):
                 return "its optimiser's groups depend on the shapes of the weights (define parameter_groups instead)"
-            if together._optimizer_step_pre_hooks or together._optimizer_step_post_hooks:
+            if has_hooks(together):
                 return "its optimiser has hooks (use max_grad_norm or make_scheduler instead)"
             for scales in _GRADIENT_SCALES:
                 gradients = [torch.stack([scale * torch.randn_like(stack[0]) for scale in scales]) for stack in stacks]
@@ -129,7 +129,12 @@ def _step(optimiser: torch.optim.Optimizer, weights: Sequence[Tensor], gradients
     optimiser.step()
 
 
-def _list_settings(optimiser: torch.optim.Optimizer, weights: Sequence[Tensor]) -> list[str | None]:
+def has_hooks(optimiser: torch.optim.Optimizer) -> bool:
+    """Whether an optimiser calls functions before or after its steps."""
+    return bool(optimiser._optimizer_step_pre_hooks or optimiser._optimizer_step_post_hooks)
+
+
+def list_settings(optimiser: torch.optim.Optimizer, weights: Sequence[Tensor]) -> list[str | None]:
     """Return the hyperparameters of each weight's group as text; None for a weight that is in no group."""
     settings = {}
     for group in optimiser.param_groups:

@@ -10,7 +10,7 @@ import numpy as np
 from ... import checks
 from ...errors import UnsupportedProblem
 from ...numerics.streams import Streams
-from ...protocol import BoolArray, Feedback, IntArray, Problem
+from ...protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from ..errors import NumericalError, ShapeError
 from .torch_agent import TorchAgent
 
@@ -97,7 +97,7 @@ class ModuleAgent(TorchAgent):
             schedule=self.make_scheduler,
             max_grad_norm=self.max_grad_norm,
         )
-        context = self._context_tensor()[0]
+        context = self._shaped(self._context)[0]
         self.memory = self.replay(
             capacity, context=context, action=context.new_zeros(()).long(), reward=context.new_zeros(())
         )
@@ -187,6 +187,24 @@ class ModuleAgent(TorchAgent):
         self.probabilities[:] = weights.T / weights.sum(axis=1)
         return self.tensor(self._streams.agent.categorical(t, self.probabilities))
 
+    def estimate_rewards(self, context: FloatArray) -> FloatArray:
+        """Return the scores (K, B), which the default loss fits to the rewards.
+
+        Raises:
+            UnsupportedProblem: The class has a loss of its own, so that scores may be anything, such as logits.
+        """
+        import torch
+
+        if type(self).loss is not ModuleAgent.loss or type(self).learn is not ModuleAgent.learn:
+            raise UnsupportedProblem(
+                f"{type(self).__name__} has its own training, so its scores need not be rewards: define "
+                "estimate_rewards(context)"
+            )
+        nets = self.nets.copy() if self.nets.looped else self.nets  # a call may change such modules
+        with torch.no_grad(), nets.evaluating():
+            scores = nets.apply(self.scores, [self._shaped(context)[:, None]], seeds=self.noise(0, "estimate").seeds)
+        return np.asarray(scores[:, 0].double().cpu().numpy().T)
+
     def learn(self, t: int, context: Tensor, action: Tensor, reward: Tensor) -> None:
         """Store the round, and train on replayed rounds if it is time."""
         self.memory.add(context=context, action=action, reward=reward)
@@ -200,7 +218,7 @@ class ModuleAgent(TorchAgent):
 
         where = self.tensor(seen)
         reward = self._input(feedback.reward)
-        self.memory.add(where, context=self._context_tensor(), action=self.tensor(action), reward=reward)
+        self.memory.add(where, context=self._shaped(self._context), action=self.tensor(action), reward=reward)
         self._loop.noise = self.noise(t, "loop of learn")
         with torch.enable_grad():
             self._train(t, where & (self.memory.count % self.train_every == 0))
@@ -213,6 +231,7 @@ class ModuleAgent(TorchAgent):
             return
         where = None if n_due == self.size else due
         noise = self.noise(t, "replay")
+        self.descent.zero_grad()  # `scores` may have called backward
         for step in range(self.steps):
             rounds = self.memory.sample(noise, self.batch_size)
             losses = self.nets.apply(self.loss, list(rounds.values()), where, self.noise(t, f"loss {step}").seeds)

@@ -7,7 +7,6 @@ its calls number 1, 2, 4, 8 and so on.
 
 from __future__ import annotations
 
-import warnings
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -27,52 +26,11 @@ from ..noise import Noise
 from ..randomness import randomness_kept, seed_everything
 from ..training.networks import Holder, Networks, with_tensors
 from .comparison import Result, compare_networks, inspect_module
-from .noise import RoundNoise
+from .loop import Loop
 from .shared import build_around
 from .state import State, StateBuffer, as_tensor, like
 
 Seeds = Callable[[], Sequence[int]]
-
-
-class Loop:
-    """What the networks and optimisers of one agent need to play in a loop: seeds, and a way to tell the user.
-
-    Args:
-        agent: The name of the agent's class.
-        noise: Random numbers for calls before the first round.
-
-    Attributes:
-        noise: Random numbers of the present round; the agent replaces them.
-        networks: All networks that the agent has built.
-    """
-
-    def __init__(self, agent: str, noise: RoundNoise) -> None:
-        self.noise = noise
-        self.networks: list[AgentNetworks] = []
-        self._agent = agent
-        self._reason: str | None = None
-        self._announced = False
-
-    def state(self) -> State:
-        """Return the state of all networks that lies outside their ``state_dict``."""
-        tensors = {}
-        for i, nets in enumerate(self.networks):
-            tensors |= {f"{i}.{name}": tensor for name, tensor in nets.attributes().later.items()}
-        return State({}, tensors)
-
-    def note(self, reason: str) -> None:
-        """Keep the first reason for the loop."""
-        self._reason = self._reason or reason
-
-    def announce(self) -> None:
-        """Warn once if the loop was chosen. Call it after a round: the reason was then no mistake in the code."""
-        if self._reason is not None and not self._announced:
-            self._announced = True
-            warnings.warn(
-                f"{self._agent} plays its replications in a loop, as {self._reason}. That is slower than a batch; "
-                "vectorised = False in its class turns this note off",
-                stacklevel=1,
-            )
 
 
 class AgentNetworks(Networks):

@@ -19,7 +19,7 @@ from ... import checks
 from ...errors import BadParameter
 from ..errors import NumericalError, ShapeError
 from ..randomness import randomness_kept, seed_everything
-from .comparison import compare_optimisers
+from .comparison import compare_optimisers, has_hooks, list_settings
 from .networks import AgentNetworks
 from .state import State, StateBuffer, as_tensor, like
 
@@ -42,10 +42,19 @@ class _Stepper(NamedTuple):
         if self.scheduler is not None:
             self.scheduler.step()
 
-    @property
-    def is_scheduled(self) -> bool:
-        """Whether a scheduler is attached to the optimiser, perhaps in a hook."""
-        return "initial_lr" in self.optimiser.param_groups[0]
+
+class _Layout(NamedTuple):
+    """The state that an optimiser creates in its first step, for which a new agent needs room to load a saved one.
+
+    Attributes:
+        entries: For each stack, an example of each tensor or number in the state of one of its weights.
+        counters: Names of the entries that are one number for the whole weight, such as ``step``.
+        is_complete: Whether the optimiser keeps nothing else. If it does, it can be neither batched nor saved.
+    """
+
+    entries: dict[int, dict[str, Any]]
+    counters: set[str]
+    is_complete: bool
 
 
 class Optimiser:
@@ -81,8 +90,10 @@ class Optimiser:
         if not self._stacks:
             raise BadParameter("the network has no weight to train: all are frozen or shared. Add a head, or adapters")
         self._steps = [0] * len(self._stacks[0])
+        self._weights = [self._list_weights(b) for b in range(len(self._steps))]
         self._state = StateBuffer(self._gather, self._restore)
-        self._new_state = self._find_new_state()
+        weights = [nn.Parameter(torch.zeros_like(weight)) for weight in self._weights[0]]
+        self._layout = _find_layout(self._make_optimiser(0, weights), weights, [i for i, _ in self._locate(0)])
         for nets in networks:
             nets.own_gradients = True
         if not self._is_looped and (reason := self._compare()):
@@ -124,11 +135,16 @@ class Optimiser:
             self._steppers[0].step()
         for b in chosen:
             self._steps[b] += 1
-        for stepper in self._steppers:
-            for weight in stepper.weights:
-                weight.grad = None
+        self.zero_grad()
+
+    def zero_grad(self) -> None:
+        """Drop all gradients, as each step does at its end."""
         for stack in self._stacks:
             stack.grad = None
+        if self._apart or self._is_looped:
+            for weights in self._weights:
+                for weight in weights:
+                    weight.grad = None
 
     def _clip_stacks(self) -> None:
         """Scale the gradient of each replication as ``clip_grad_norm_`` would."""
@@ -181,7 +197,7 @@ class Optimiser:
 
     def _make_optimiser(self, b: int, weights: Sequence[Tensor]) -> torch.optim.Optimizer:
         """Return an optimiser with the groups of a replication, in which these weights stand for its own."""
-        replacements = dict(zip(map(id, self._list_weights(b)), weights, strict=True))
+        replacements = dict(zip(map(id, self._weights[b]), weights, strict=True))
         groups = []
         for nets in self._networks:
             for module in nets.modules[b]:
@@ -191,7 +207,7 @@ class Optimiser:
     def _make_steppers(self) -> list[_Stepper]:
         """Return new optimisers: one for each replication, or one for the stacked weights."""
         if self._apart:
-            weights = [self._list_weights(b) for b in range(len(self._steps))]
+            weights = self._weights
             optimisers = [self._make_optimiser(b, own) for b, own in enumerate(weights)]
             _refuse_outside_scheduler(optimisers[0])
         else:
@@ -218,6 +234,8 @@ class Optimiser:
 
     def _compare(self) -> str | None:
         """Return why one optimiser on the stacked weights would differ from ordinary ones; None if it would not."""
+        if not self._layout.is_complete:
+            return "its optimiser keeps state outside tensors"
         positions = [(i, index[1:]) for i, index in self._locate(0)]
         return compare_optimisers(self._stacks, positions, self._make_stacked, lambda own: self._make_optimiser(0, own))
 
@@ -234,32 +252,6 @@ class Optimiser:
         """Return the tensors of `state`."""
         return dict(self.state().tensors)
 
-    def _find_new_state(self) -> list[dict[str, Any]]:
-        """Return for each stack the entries that torch creates in the first step, so that saved ones have room.
-
-        They are those of a throw-away optimiser. If it takes no dense gradients there are none, and it cannot be saved.
-        """
-        weights = [nn.Parameter(torch.zeros_like(weight)) for weight in self._list_weights(0)]
-        optimiser = self._make_optimiser(0, weights)
-        closure = inspect.signature(optimiser.step).parameters.get("closure")
-        if closure is not None and closure.default is closure.empty:
-            raise BadParameter(f"{type(optimiser).__name__} needs a closure, which a step lacks: use Adam or SGD")
-        for weight in weights:
-            weight.grad = torch.zeros_like(weight)
-        with randomness_kept(weights[0].device), suppress(RuntimeError):
-            optimiser.step()
-        entries: list[dict[str, Any]] = [{} for _ in self._stacks]
-        for weight, (i, _) in zip(weights, self._locate(0), strict=True):
-            for name, value in optimiser.state[weight].items():
-                if isinstance(value, Tensor | int | float):
-                    entries[i][name] = value
-        self._counters = {"step"}
-        for weight in weights:
-            for name, value in optimiser.state[weight].items():
-                if isinstance(value, int | float) or (isinstance(value, Tensor) and value.ndim == 0 < weight.ndim):
-                    self._counters.add(name)
-        return entries
-
     def _list_entries(self) -> list[tuple[int, tuple[int, ...], dict[str, Any]]]:
         """Return for each weight of the optimisers the number of its stack, its position there, and its state."""
         entries = []
@@ -275,17 +267,19 @@ class Optimiser:
         tensors = {}
         numbers = {}
         for i, index, entries in reversed(self._list_entries()):  # the first replication comes last, and wins
-            for name, example in (entries | self._new_state[i]).items():
+            for name, example in (entries | self._layout.entries[i]).items():
                 if not isinstance(example, Tensor | int | float):
                     continue
                 gathered = tensors if isinstance(example, Tensor) else numbers
                 key = f"{i}.{name}"
                 if key not in gathered:
-                    axes = () if name in self._counters else self._stacks[i].shape[: n_axes[i]]
+                    axes = () if name in self._layout.counters else self._stacks[i].shape[: n_axes[i]]
                     gathered[key] = as_tensor(example).new_zeros((*axes, *as_tensor(example).shape))
                 if name in entries:
-                    gathered[key][() if name in self._counters else index] = as_tensor(entries[name])
-        if self._steppers[0].is_scheduled:
+                    gathered[key][() if name in self._layout.counters else index] = as_tensor(entries[name])
+        if not self._layout.is_complete and any(self._steps):
+            numbers["(state outside tensors)"] = torch.tensor(True)  # a new agent lacks it, so `Policy.save` refuses
+        if _is_scheduled(self._steppers[0].optimiser):
             numbers["steps"] = torch.tensor(self._steps)
         return State(tensors, numbers)
 
@@ -300,10 +294,43 @@ class Optimiser:
         gathered = {**state.tensors, **state.later}
         for i, index, entries in self._list_entries():
             values = {}
-            for name in self._new_state[i]:
-                values[name] = gathered[f"{i}.{name}"][() if name in self._counters else index]
+            for name in self._layout.entries[i]:
+                values[name] = gathered[f"{i}.{name}"][() if name in self._layout.counters else index]
             if any(value.any() for value in values.values()):  # else torch creates it in the first step
-                entries.update({name: like(self._new_state[i][name], value) for name, value in values.items()})
+                entries.update({name: like(self._layout.entries[i][name], value) for name, value in values.items()})
+
+
+def _find_layout(optimiser: torch.optim.Optimizer, weights: Sequence[Tensor], stacks: Sequence[int]) -> _Layout:
+    """Take a step with a throw-away optimiser, and look at its state; ``stacks`` has the number of each weight's stack.
+
+    Raises:
+        BadParameter: Its step needs a closure.
+    """
+    closure = inspect.signature(optimiser.step).parameters.get("closure")
+    if closure is not None and closure.default is closure.empty:
+        raise BadParameter(f"{type(optimiser).__name__} needs a closure, which a step lacks: use Adam or SGD")
+    for weight in weights:
+        weight.grad = torch.zeros_like(weight)
+    settings = list_settings(optimiser, weights)
+    with randomness_kept(weights[0].device), suppress(RuntimeError):  # SparseAdam takes no dense gradients
+        optimiser.step()
+    is_complete = _is_scheduled(optimiser) or list_settings(optimiser, weights) == settings
+    entries: dict[int, dict[str, Any]] = {i: {} for i in stacks}
+    counters = {"step"}
+    for weight, i in zip(weights, stacks, strict=True):
+        for name, value in optimiser.state[weight].items():
+            if isinstance(value, Tensor | int | float):
+                entries[i][name] = value
+                if not isinstance(value, Tensor) or (value.ndim == 0 and weight.ndim > 0):
+                    counters.add(name)
+            elif value is not None:
+                is_complete = False
+    return _Layout(entries, counters, is_complete)
+
+
+def _is_scheduled(optimiser: torch.optim.Optimizer) -> bool:
+    """Whether a scheduler is attached to an optimiser, perhaps in a hook."""
+    return "initial_lr" in optimiser.param_groups[0]
 
 
 def _replace_weights(groups: Iterable[Any], replacements: Mapping[int, Tensor]) -> list[Any]:
@@ -321,9 +348,8 @@ def _replace_weights(groups: Iterable[Any], replacements: Mapping[int, Tensor]) 
 
 def _refuse_outside_scheduler(optimiser: torch.optim.Optimizer) -> None:
     """Refuse a scheduler that the agent steps itself: it would have that of the last replication only."""
-    has_hooks = optimiser._optimizer_step_pre_hooks or optimiser._optimizer_step_post_hooks
-    is_of_torch = type(optimiser).__module__.startswith("torch.")
-    if "initial_lr" in optimiser.param_groups[0] and is_of_torch and not has_hooks:
+    is_of_torch = type(optimiser).__module__.startswith("torch.")  # another class may step the scheduler itself
+    if is_of_torch and _is_scheduled(optimiser) and not has_hooks(optimiser):
         raise BadParameter(
             "a scheduler is created with the optimiser, but each replication needs its own: return it from "
             "make_scheduler(optimiser), or pass it as schedule="

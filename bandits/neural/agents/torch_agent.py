@@ -65,7 +65,7 @@ class TorchAgent:
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
         need_torch("a neural agent")
-        from .networks import Loop
+        from .loop import Loop
 
         kind, self._share = current_placement()
         self.device = torch_device(kind)
@@ -195,10 +195,10 @@ class TorchAgent:
         """Convert contexts or rewards to the tensor that `choose` and `learn` get."""
         return self.tensor(array)
 
-    def _context_tensor(self) -> Tensor:
-        """Return the present context in the shape that the user gave."""
-        context = self._input(self._context)
-        return context.reshape(*context.shape[:-1], *self.context_shape)
+    def _shaped(self, context: np.ndarray[Any, Any]) -> Tensor:
+        """Convert a context of the engine to a tensor in the shape that the user gave."""
+        flat = self._input(context)
+        return flat.reshape(*flat.shape[:-1], *self.context_shape)
 
     # --- the engine's side
 
@@ -214,7 +214,7 @@ class TorchAgent:
             self._context = context.copy()
         self._loop.noise = self.noise(t, "loop of choose")
         with torch.no_grad():
-            arms = self.choose(t, self._context_tensor())
+            arms = self.choose(t, self._shaped(self._context))
         if not isinstance(arms, torch.Tensor):
             raise PlayError(f"choose must return an int64 tensor of shape ({self.size},), got {type(arms).__name__}")
         return arms.cpu().numpy().copy()
@@ -225,7 +225,7 @@ class TorchAgent:
 
         self._loop.noise = self.noise(t, "loop of learn")
         with torch.enable_grad():  # a server may have switched them off
-            self.learn(t, self._context_tensor(), self.tensor(action), self._input(feedback.reward))
+            self.learn(t, self._shaped(self._context), self.tensor(action), self._input(feedback.reward))
         self._loop.announce()
 
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
@@ -247,7 +247,8 @@ class TorchAgent:
         import torch
 
         from ..training.networks import Networks
-        from .networks import AgentNetworks, Loop
+        from .loop import Loop
+        from .networks import AgentNetworks
         from .optimiser import Optimiser
         from .state import State
 

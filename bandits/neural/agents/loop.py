@@ -1,0 +1,53 @@
+"""An agent's side of the loop over replications, which replaces a batch where that would differ from plain torch."""
+
+from __future__ import annotations
+
+import warnings
+from typing import TYPE_CHECKING
+
+from .noise import RoundNoise
+from .state import State
+
+if TYPE_CHECKING:
+    from .networks import AgentNetworks
+
+
+class Loop:
+    """The seeds with which an agent's networks and optimisers play in a loop, and the warning that they do.
+
+    Args:
+        agent: The name of the agent's class.
+        noise: Random numbers for calls before the first round.
+
+    Attributes:
+        noise: Random numbers of the present round; the agent replaces them.
+        networks: All networks that the agent has built.
+    """
+
+    def __init__(self, agent: str, noise: RoundNoise) -> None:
+        self.noise = noise
+        self.networks: list[AgentNetworks] = []
+        self._agent = agent
+        self._reason: str | None = None
+        self._announced = False
+
+    def state(self) -> State:
+        """Return the state of all networks that lies outside their ``state_dict``."""
+        tensors = {}
+        for i, nets in enumerate(self.networks):
+            tensors |= {f"{i}.{name}": tensor for name, tensor in nets.attributes().later.items()}
+        return State({}, tensors)
+
+    def note(self, reason: str) -> None:
+        """Keep the first reason for the loop."""
+        self._reason = self._reason or reason
+
+    def announce(self) -> None:
+        """Warn once if the loop was chosen. Call it after a round: the reason was then no mistake in the code."""
+        if self._reason is not None and not self._announced:
+            self._announced = True
+            warnings.warn(
+                f"{self._agent} plays its replications in a loop, as {self._reason}. That is slower than a batch; "
+                "vectorised = False in its class turns this note off",
+                stacklevel=1,
+            )
