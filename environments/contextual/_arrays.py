@@ -51,7 +51,8 @@ def as_frame(given: dict[str, Any]) -> dict[str, Any]:
     if hasattr(features, "toarray"):  # a sparse matrix
         features = features.toarray()
     if getattr(features, "ndim", 2) > 2:
-        raise ValueError(f"X must have the shape (n, d), got {features.shape}: pass X.reshape(len(X), -1)")
+        given.setdefault("shape", tuple(features.shape[1:]))
+        features = _as_column_of_lists(np.asarray(features))
     frame = pandas_frame(features) if is_frame(features) else pd.DataFrame(features).infer_objects()
     frame = frame.rename(columns=lambda name: name if isinstance(name, str) else f"x{name}")
     frame = frame.astype(
@@ -68,6 +69,23 @@ def as_frame(given: dict[str, Any]) -> dict[str, Any]:
         "data": pd.concat([frame, pd.Series(labels.ravel(), frame.index, name=label)], axis=1),
         "label": label,
     }
+
+
+def _as_column_of_lists(arrays: np.ndarray[Any, Any]) -> Any:
+    """Return a data frame with each of n arrays, such as images, as a list in its one column ``x``.
+
+    A column for each pixel would take minutes to prepare.
+    """
+    import pandas as pd
+    import pyarrow as pa
+
+    if arrays.dtype.kind not in "biuf" or arrays.size == 0 or not np.isfinite(arrays).all():
+        raise ValueError(f"X of the shape {arrays.shape} must hold finite numbers: fill in those that are missing")
+    if arrays.dtype.kind == "b":
+        arrays = arrays.astype(np.uint8)
+    starts = np.arange(len(arrays) + 1) * arrays[0].size
+    lists = pa.LargeListArray.from_arrays(starts, arrays.ravel())
+    return pd.DataFrame({"x": pd.arrays.ArrowExtensionArray(lists)})
 
 
 def _as_sparse_rows(features: Any, given: Mapping[str, Any]) -> SparseRows | None:
