@@ -27,7 +27,7 @@ def choose_agents(experiment: Experiment, lists: Sequence[str]) -> Experiment:
     A list that begins with + adds its agents to what the other lists name, or else to all of the experiment.
     """
     additions = _additions(experiment.agents, lists)
-    added = read_agents([text[1:] for text in additions])
+    added = read_agents([name.removeprefix("+") for name in names_in(additions)])
     filters = [text for text in lists if text not in additions]
     chosen = [] if filters else list(experiment.agents)
     for name, parameters in _calls(experiment.agents, filters):

@@ -44,3 +44,12 @@ def test_the_bare_list_fits_one_screen_and_names_the_plug_ins(bandits, plugin):
 
 def test_the_help_recommends_the_tour(bandits):
     assert "Start with 'bandits run tour'" in bandits("--help").out
+
+
+def test_each_added_agent_may_have_its_own_plus():
+    from bandits import Experiment
+    from bandits.cli.agent_names import choose_agents
+
+    study = Experiment(name="one", environments="bernoulli(means=[0, 1])", agents="ucb1", horizon=5, replications=2)
+    for added in ("+moss,+imed", "+moss,imed"):
+        assert [spec.name for spec in choose_agents(study, [added]).agents] == ["ucb1", "moss", "imed"]
