@@ -241,6 +241,7 @@ class Experiment:
         forget_outdated_code()
         cells: dict[str, Cell] = {}
         left_out = []
+        inspected = set[int]()  # ids of the agents whose attributes were looked at
         excused = (UsageError,) if lenient else ()
         shared = self.seed, self.recorded_rounds, self.replications, self.extras, self.shuffle_arms, self.block
         tasks = len(self.environments) * len(self.agents) * self.replications  # at most
@@ -259,7 +260,9 @@ class Experiment:
                 try:
                     if agent_spec.full_label not in unbuilt:
                         player = cell.build_agent(env, Streams(self.seed, 2))
-                        for remark in [*_ignored_declarations(agent_spec, player), *_remarks(env, player)]:
+                        ignored = [] if id(agent_spec) in inspected else _ignored_declarations(agent_spec, player)
+                        inspected.add(id(agent_spec))
+                        for remark in [*ignored, *_remarks(env, player)]:
                             warnings.warn(f"{cell.label}: {remark}", stacklevel=2)
                         check_memory(cell.label, env, player, min(workers, tasks))
                 except (UnsupportedProblem, *excused) as error:

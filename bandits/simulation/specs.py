@@ -105,11 +105,23 @@ class Spec:
     @property
     def declared(self) -> dict[str, Any]:
         """Its `parameters` as `written`, without those that later versions have added."""
-        known: dict[str, Any] = written(self.parameters | {name: _spelt_out(a) for name, a in self._inner.items()})
+        known = self._written_parameters() | {name: _spelt_out(inner) for name, inner in self._inner.items()}
         if self.defaults is None:
             return known
         then = {name: value for name, value in self.defaults.items() if name not in self.given}
         return {name: value for name, value in known.items() if name in self.given or name in then} | then
+
+    def _written_parameters(self) -> dict[str, Any]:
+        """Return its `parameters` as `written`. They are kept, for every cell asks several times."""
+        parameters = self.parameters
+        if vars(self).get("_written", (None,))[0] is not parameters:
+            vars(self)["_written"] = (parameters, written(parameters))
+        known: dict[str, Any] = vars(self)["_written"][1]
+        return known
+
+    def __getstate__(self) -> dict[str, Any]:
+        """Travel to workers without a second copy of the parameters."""
+        return {name: value for name, value in vars(self).items() if name != "_written"}
 
     @property
     def identity(self) -> list[Any]:
