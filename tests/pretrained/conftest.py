@@ -13,11 +13,13 @@ OTHER_FORMATS = ["onnx/*", "openvino/*", "*.h5", "*.msgpack", "*.ot", "*.onnx", 
 
 
 @cache
-def _fetched(name: str) -> Path | str:
+def _fetched(name: str, files: tuple[str, ...]) -> Path | str:
     """The folder of a model, or why there is none."""
     from huggingface_hub import snapshot_download
 
     try:
+        if files:
+            return Path(snapshot_download(name, allow_patterns=list(files)))
         folder = Path(snapshot_download(name, ignore_patterns=[*OTHER_FORMATS, "*.bin"]))
         has_weights = any(folder.rglob("*.safetensors"))
         return folder if has_weights else Path(snapshot_download(name, ignore_patterns=OTHER_FORMATS))
@@ -27,10 +29,10 @@ def _fetched(name: str) -> Path | str:
 
 @pytest.fixture(scope="session")
 def fetch():
-    """Download a model of the hub, and return its folder. Without the model, the test is skipped."""
+    """Download a model of the hub, or some of its files, and return its folder. Without it, the test is skipped."""
 
-    def folder_of(name: str) -> Path:
-        if isinstance(found := _fetched(name), str):
+    def folder_of(name: str, files: tuple[str, ...] = ()) -> Path:
+        if isinstance(found := _fetched(name, files), str):
             pytest.skip(f"NOT CHECKED: {name} cannot be fetched ({found})")
         return found
 
