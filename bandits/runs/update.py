@@ -22,7 +22,6 @@ from ..scheduler.jobs import Job
 from ..scheduler.processes import stop_workers_here
 from ..scheduler.progress import Progress
 from ..scheduler.settings import Settings
-from ..simulation.experiment import Experiment
 from ..text.terminal import remark
 from ..text.wording import count
 from .code_record import PresentCode
@@ -94,7 +93,8 @@ def update(experiment: Declaration, out: str | Path | None, request: Request, **
     stop_workers_here()
     settings = request.settings
     progress = request.progress()
-    if out is None or settings.part or not isinstance(experiment, Experiment) or not RunFolder(out).is_run():
+    is_neural = experiment.horizon is None
+    if out is None or settings.part or is_neural or not RunFolder(out).is_run():
         return begin(experiment, out, settings, progress, request.batch, request.files, **more)
     folder = RunFolder(out)
     check_updatable(folder)
@@ -129,7 +129,7 @@ def check_updatable(folder: RunFolder) -> None:
         raise folder.not_empty()
 
 
-def _check_related(folder: RunFolder, before: Mapping[str, Any], experiment: Experiment, plan: Planned) -> None:
+def _check_related(folder: RunFolder, before: Mapping[str, Any], experiment: Declaration, plan: Planned) -> None:
     """Refuse a run of another name that shares no cell with the study: its folder was named by mistake."""
     name = before["experiment"].get("name")
     if name != experiment.name and folder.logged_cells().isdisjoint(cell.key for cell in plan.cells):
