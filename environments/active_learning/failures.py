@@ -28,9 +28,10 @@ from bandits.applications.active_learning.patterns import groups_of, links_betwe
 from bandits.io.tables.files import is_file, read_table
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, IntArray, Problem
-from bandits.registry import register_environment
+from bandits.registry import former_version, register_environment
 
 from .._base import FromTable
+from .._identifiers import columns_with_identifiers, with_identifier_digest
 from ._pools import digits, made
 
 __all__ = ["Failures"]
@@ -62,6 +63,8 @@ class Failures(FromTable):
 
     examples = ({},)
     regret_unknown = True  # what counts is how many errors are found
+    resolve = staticmethod(with_identifier_digest)
+    _keeps_identifiers = False
 
     def __init__(
         self,
@@ -80,6 +83,8 @@ class Failures(FromTable):
         columns = {"label": label, "guess": guess, "right": right, "features": features}
         if is_file(data):
             names = None if features is None else tuple(features)
+            if self._keeps_identifiers and names is None:
+                names = columns_with_identifiers(data, digest, decimal, label, guess, right, words=False)
             table = _guesses(data, digest, decimal, label, guess, right, names)
             checked = table.checked
             self.note = table.note
@@ -122,3 +127,11 @@ class Failures(FromTable):
             patterns = self.patterns[b % len(self.patterns)]
             n_found[b] = sum(self._checked[pattern, b].sum() >= FEWEST for pattern in patterns)
         return {"patterns": n_found}
+
+
+@former_version(0)
+class _Version0(Failures):
+    """For stored runs up to 0.3.0, in which identifiers and row numbers were features."""
+
+    last_release = "0.3.0"
+    _keeps_identifiers = True

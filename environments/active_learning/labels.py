@@ -28,9 +28,10 @@ from bandits.io.tables.files import is_file, read_table
 from bandits.io.tables.identifiers import without_identifiers
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_environment
+from bandits.registry import former_version, register_environment
 
 from .._base import FromTable
+from .._identifiers import columns_with_identifiers, with_identifier_digest
 
 __all__ = ["Labels"]
 
@@ -91,6 +92,8 @@ class Labels(FromTable):
     regret_unknown = True  # there is nothing to gain by a label itself
     leading_metric = "error"
     note = "labels: error is the squared error of the model, as a share of the squared labels."
+    resolve = staticmethod(with_identifier_digest)
+    _keeps_identifiers = False
 
     def __init__(
         self,
@@ -107,6 +110,8 @@ class Labels(FromTable):
         checks.at_least("sd", sd, 0)
         if is_file(data):
             names = None if features is None else tuple(features)
+            if self._keeps_identifiers and names is None:
+                names = columns_with_identifiers(data, digest, decimal, label)
             items, self._labels, more = of_table(data, label, names, digest, decimal)
             self._add_to_note(more)
         elif data == "spring" and side >= 1:
@@ -140,3 +145,11 @@ class Labels(FromTable):
             return {"error": self._unknown}
         off = self._agent.estimate() - self._labels[:, None]
         return {"error": (off**2).sum(axis=0) / (self._labels**2).sum()}
+
+
+@former_version(0)
+class _Version0(Labels):
+    """For stored runs up to 0.3.0, in which identifiers and row numbers were features."""
+
+    last_release = "0.3.0"
+    _keeps_identifiers = True

@@ -21,6 +21,7 @@ from bandits.problem import Preparation
 from bandits.protocol import Context, FloatArray, IntArray
 from bandits.text.installing import install_command
 
+from .._identifiers import with_identifier_digest
 from ._arrays import as_frame
 from ._features import NUMBERS, Encoding, with_embedding
 from ._forms import column_features, feature_columns, table_features
@@ -73,7 +74,7 @@ def with_arrays(parameters: Mapping[str, Any]) -> dict[str, Any]:
     matrix: Any = given.get("rewards")
     if hasattr(matrix, "iterrows") and matrix.index.tolist() != [*range(len(matrix))]:
         given["rewards"] = {as_text(name): row.tolist() for name, row in matrix.iterrows()}
-    return with_embedding(given)
+    return with_embedding(with_identifier_digest(given))
 
 
 @lru_cache(maxsize=6)

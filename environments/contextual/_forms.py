@@ -90,6 +90,7 @@ def table_features(
     table: Table, names: Sequence[str], encoding: Encoding, intercept: bool, form: str | None
 ) -> Features:
     """Make contexts from these columns, in the form that an agent reads, or for None in the table's own."""
+    table = table.with_columns(name for name in names if name in table.sparse and table.sparse[name].holds_codes)
     sparse = [table.sparse[name] for name in names if name in table.sparse]
     n_nonzeros = sum(len(column.rows) for column in sparse)
     if form is None and not encoding.shape and not is_cheap_to_write_out(len(table), len(sparse), n_nonzeros):

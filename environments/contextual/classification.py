@@ -27,9 +27,10 @@ import numpy as np
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_environment
+from bandits.registry import former_version, register_environment
 from bandits.text.wording import some
 
+from .._identifiers import columns_with_identifiers
 from ._class_rewards import ClassRewards
 from ._data import labelled, with_arrays
 from ._features import Encoding, Standardise
@@ -88,6 +89,7 @@ class Classification(TableRows):
         "shape",
     )  # fmt: skip  # a list of names
     resolve = staticmethod(with_arrays)
+    _keeps_identifiers = False
 
     def __init__(
         self,
@@ -108,6 +110,8 @@ class Classification(TableRows):
         replacement: bool = True,
         shape: Sequence[int] = (),
     ) -> None:
+        if self._keeps_identifiers and not features:
+            features = columns_with_identifiers(data, digest, decimal, label) or ()
         encoding = Encoding(tuple(categories), tuple(text), encoder, embedding, standardise, tuple(shape))
         self._forms = partial(labelled, data, label, digest, intercept, decimal, tuple(features), encoding)
         dataset = self._forms(None)
@@ -157,3 +161,11 @@ class Classification(TableRows):
         """The gap between the best mean over all rows and that of each lane's arm, shape (B,)."""
         gap: FloatArray = self._gaps[action]
         return gap
+
+
+@former_version(0)
+class _Version0(Classification):
+    """For stored runs up to 0.3.0, in which identifiers and row numbers were features."""
+
+    last_release = "0.3.0"
+    _keeps_identifiers = True

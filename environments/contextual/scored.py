@@ -86,7 +86,14 @@ def score_table(
         raise ValueError(f"'{named[0]}' is not among the features: add it, as in features=['{named[0]}']")
     made = table_features(table, features, encoding, True, form) if features else None
     paid = table.matrix(costs, "costs") if costs else None
-    return replace(ScoreTable.of(table.matrix(scores, "scores"), scores, made, table.note), costs=paid)
+    values = np.stack([table.numbers(name, "scores", empty=np.nan) for name in scores], axis=1)
+    if (gaps := np.argwhere(np.isnan(values.T))).size:
+        arm, row = gaps[0]
+        raise ValueError(
+            f"{data}: column '{scores[arm]}', row {row + 1} is empty, expected a finite number. If that arm is absent "
+            "there, give a long table with user, item and rating"
+        )
+    return replace(ScoreTable.of(values, scores, made, table.note), costs=paid)
 
 
 @register_environment("scored", source="this project")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
@@ -10,6 +11,7 @@ import pandas as pd
 import pytest
 
 from bandits import Context, Policy, Problem, Streams, agent, environment, evaluate_policy
+from bandits.applications.serving.scales import rescaler
 from bandits.errors import BadParameter
 from bandits.io.tables.files import read_log_table, read_sparse_table, read_table
 from bandits.io.tables.frames import digest_of
@@ -224,3 +226,48 @@ def test_a_feature_that_a_libsvm_test_file_lacks_is_zero(rare):
     policy = Policy(agent("linucb_disjoint", alpha=0.1), training)
     policy.play(training, 200)
     assert policy.play(file("./test", rare), 20).mean() == 1
+
+
+@pytest.mark.parametrize(
+    ("name", "roles"), [("classification", {"label": "y"}), ("labels", {"label": "y"}), ("failures", {"right": "y"})]
+)
+def test_identifiers_are_features_only_in_stored_runs_of_their_time(name, roles):
+    text = "id,x,y\n" + "".join(f"{i},{i * 7 % 5},{i % 2}\n" for i in range(30))
+    new = environment(name, data=saved(text), **roles)
+    stored = replace(new.with_parameters(digest=digest_of(text.encode())), version=0)
+    assert stored.identity != new.identity
+    assert stored.identity == replace(stored, version=None).identity
+
+    def features(spec):
+        world = spec.build(Streams(0, 2))
+        return (world.observe(1) if name == "classification" else world.problem.arm_values).tolist()
+
+    assert features(stored) == features(environment(name, data="./data", features=["id", "x"], **roles))
+    assert features(new) == features(environment(name, data="./data", features=["x"], **roles))
+
+
+def test_rare_categories_of_a_log_stay_sparse():
+    log = saved("".join(f"{1 + i % 2}:{-(i % 2)}:0.5 | w{i // 2}=x{i % 2}\n" for i in range(400)))
+    assert read_log_table(log, None, None, None).frame.shape == (400, 3 + 50)
+    rule = evaluate_policy(lambda row: 2 if row["w150"] == "x1" else 1, log)
+    assert rule.values["ips"].value == pytest.approx(1 / 200)
+
+
+def test_a_policy_is_evaluated_on_a_log_that_lacks_one_of_its_features():
+    def log(name, words):
+        return saved("".join(f"{a}:{1 - a}:0.5 | {word}\n" for a in (1, 2) for word in words * 20), name)
+
+    policy = Policy(agent("linucb_disjoint"), environment("logged", data=log("./monday", ["a", "b", "c"])))
+    assert evaluate_policy(policy, log("./tuesday", ["a", "c"])).rows == 80
+
+
+def test_the_user_ids_of_a_long_table_are_no_arm():
+    with pytest.raises(BadParameter, match="column 'userId' may number the rows"):
+        built("arms", data=pd.DataFrame({"userId": [7, 7, 3, 3, 9, 9] * 2, "a": [1, 2, 3] * 4, "b": [2, 4] * 6}))
+
+
+def test_a_column_that_does_not_vary_in_a_test_table_keeps_its_value():
+    training = built(data=pd.DataFrame({"size": [1, 5], "mark": [0, 1], "y": [0, 1]}), label="y")
+    test = built(data=pd.DataFrame({"size": [5, 5], "mark": [0, 1], "y": [0, 1]}), label="y")
+    rescale = rescaler(training.problem.preparation(), test.problem, "the test table", pytest.fail)
+    assert rescale(np.array([-1.0, 1.0])).tolist() == [1, -1, 1]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -69,16 +69,16 @@ class FixedLog:
             return None
         return np.unique(self.counted(self.design.unit.number), return_inverse=True)[1]
 
-    def with_features(self, names: Iterable[str]) -> Any:
-        """Return `rows` with these columns, where the log keeps them sparse or omits them since they are always 0."""
+    def with_features(self, defaults: Mapping[str, float | str]) -> Any:
+        """Return `rows` with these columns, which a log of events may keep sparse, or omit if all are default."""
         import pandas as pd
 
         table = self.table
         if table is None or not table.schema.omits_zeros:
             return self.rows
         added = {
-            name: table.sparse[name].dense(len(table)) if name in table.sparse else np.zeros(len(table))
-            for name in names
+            name: table.sparse[name].dense(len(table)) if name in table.sparse else default
+            for name, default in defaults.items()
             if name not in self.rows
         }
         return pd.concat([self.rows, pd.DataFrame(added, self.rows.index)], axis=1)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Mapping, Sequence, Sized
+from collections.abc import Mapping, Sequence, Sized
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -11,6 +11,7 @@ import numpy as np
 from ...errors import BadParameter
 from ...io.tables.alignment import aligned, index_of
 from ...io.tables.frames import is_frame, pandas_frame
+from ...io.tables.sparse_columns import SparseColumn
 from ...numerics.arrays import BoolArray, FloatArray, IntArray
 from ...numerics.sparse_rows import SparseRows, is_scipy
 from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
@@ -97,16 +98,16 @@ def target_of(
 class _Row(dict[str, Any]):
     """A row for a rule, which says what it has if the rule asks for more. Sparse columns that it lacks are 0."""
 
-    def __init__(self, cells: Mapping[str, Any], sparse: Container[str]) -> None:
+    def __init__(self, cells: Mapping[str, Any], sparse: Mapping[str, SparseColumn]) -> None:
         super().__init__(cells)
         self._sparse = sparse
 
     def get(self, name: str, default: Any = None, /) -> Any:
-        return super().get(name, 0.0 if name in self._sparse else default)
+        return super().get(name, self._sparse[name].cell(0.0) if name in self._sparse else default)
 
     def __missing__(self, name: str) -> Any:
         if name in self._sparse:
-            return 0.0
+            return self._sparse[name].cell(0.0)
         known = some([*map(repr, self)], "and") if self else "nothing"
         raise BadParameter(f"the rule reads {name!r}, but a row has only what was known before the choice: {known}")
 
@@ -117,7 +118,7 @@ def _rows_for_rule(log: FixedLog) -> list[_Row]:
     rows = [_Row(record, sparse) for record in records]
     for name, column in sparse.items():
         for row, value in zip(column.rows.tolist(), column.values.tolist(), strict=True):
-            rows[row][name] = value
+            rows[row][name] = column.cell(value)
     return rows
 
 
@@ -243,7 +244,7 @@ def _contexts_for(policy: Policy, log: FixedLog) -> Any:
         return len(log.rows)
     if policy.problem.preparation is not None:
         sources = policy.problem.preparation().sources
-        return log.with_features(source.column for source in sources if source.kind == "number")
+        return log.with_features({source.column: "" if source.kind == "word" else 0.0 for source in sources})
     if isinstance(log.contexts, SparseRows) and context.sparse:
         return log.contexts
     if isinstance(log.contexts, np.ndarray) and log.contexts.shape[1] == context.n_features and not context.per_arm:

@@ -103,7 +103,7 @@ def table_of_events(read: Callable[[], Iterator[Event | str]], costs: bool) -> E
         arms = f"the same {len(usual)} arms" if usual else "all arms"
         remarks.append(f"took the {n:,} of {n_events:,} visitors who could see {arms}: others had another choice")
     rows: list[tuple[str, float, float, float]] = []
-    features = _Columns(n)
+    features = _Columns()
     for event in read():
         if isinstance(event, str) or (names := names_of(event.arms)[k]) is None or tuple(sorted(names)) != usual:
             continue
@@ -113,23 +113,22 @@ def table_of_events(read: Callable[[], Iterator[Event | str]], costs: bool) -> E
     frame = pd.DataFrame(rows, columns=["action", "reward", "propensity", "pdrop"])
     pdrop = frame.pop("pdrop").to_numpy()
     frame["reward"] = rewards_of(frame["reward"], costs, remarks)
-    columns = {**frame}
-    for name, column in features.named().items():
-        columns[f"{name}_of_visitor" if name in frame else name] = column  # a feature may be called "reward"
-    numbers = {name: column for name, column in columns.items() if isinstance(column, SparseColumn)}
+    columns = {  # a feature may be called "reward"
+        f"{name}_of_visitor" if name in frame else name: column for name, column in features.named().items()
+    }
+    order = (*frame.columns, *columns)
     rare = [
-        name for name, column in numbers.items() if len(column.rows) < RARE * n and np.isfinite(column.values).all()
+        name for name, column in columns.items() if len(column.rows) < RARE * n and np.isfinite(column.values).all()
     ]
-    sparse = {name: numbers.pop(name) for name in rare[DENSE_RARE:]}
-    dense = columns | {name: column.dense(n) for name, column in numbers.items()}
-    frame = pd.DataFrame({name: column for name, column in dense.items() if name not in sparse})
+    sparse = {name: columns.pop(name) for name in rare[DENSE_RARE:]}
+    frame = pd.DataFrame({**frame, **{name: column.dense(n) for name, column in columns.items()}})
     if sparse:
         remarks.append(f"left out {count(len(sparse), 'rare feature')}, unless named")
     if not (kept := thinned(pdrop, frame["action"], remarks)).all():
         frame = frame[kept].reset_index(drop=True)
         renumbered = kept.cumsum() - 1
         sparse = {name: column.of_rows(kept, renumbered) for name, column in sparse.items()}
-    return EventTable(frame, sparse, tuple(columns), remarks)
+    return EventTable(frame, sparse, order, remarks)
 
 
 def rewards_of(outcomes: Any, costs: bool, remarks: list[str]) -> Any:
@@ -161,10 +160,9 @@ def thinned(pdrop: Any, action: Any, remarks: list[str]) -> Any:
 
 
 class _Columns:
-    """The features of n events. A number that an event lacks is 0, and one that it repeats adds up."""
+    """The features of events. A number that an event lacks is 0, and one that it repeats adds up."""
 
-    def __init__(self, n: int) -> None:
-        self.n = n
+    def __init__(self) -> None:
         self.entries: dict[tuple[str, str], tuple[list[int], list[Any]]] = defaultdict(lambda: ([], []))
         self.words: set[tuple[str, str]] = set()
 
@@ -176,9 +174,9 @@ class _Columns:
             rows.append(row)
             values.append(value)
 
-    def named(self) -> dict[str, Any]:
-        """Columns by name, with the namespace in front where several have the name. Those of numbers are sparse."""
-        columns: dict[str, Any] = {}
+    def named(self) -> dict[str, SparseColumn]:
+        """Columns by name, with the namespace in front where several have the name."""
+        columns: dict[str, SparseColumn] = {}
         uses = Counter(name for _, name in self.entries)
         for (namespace, name), (rows, values) in self.entries.items():
             full = f"{namespace}.{name}" if namespace and uses[name] > 1 else name
@@ -188,11 +186,17 @@ class _Columns:
                     rows_of[f"{full}={value}"].append(row)
                 columns |= {word: _summed(own, [1.0] * len(own)) for word, own in rows_of.items()}
             elif any(isinstance(value, str) for value in values):
-                texts = dict(zip(rows, values, strict=True))
-                columns[full] = [str(texts.get(row, "")) for row in range(self.n)]
+                columns[full] = _coded(rows, values)
             else:
                 columns[full] = _summed(rows, values)
         return columns
+
+
+def _coded(rows: Sequence[int], values: Sequence[Any]) -> SparseColumn:
+    """Number the words of a column from 1; the rows are in ascending order."""
+    codes = {"": 0}
+    cells = {row: codes.setdefault(str(value), len(codes)) for row, value in zip(rows, values, strict=True)}
+    return SparseColumn(np.array([*cells], dtype=np.int64), np.array([*cells.values()], dtype=np.float64), [*codes])
 
 
 def _summed(rows: Sequence[int], values: Sequence[Any]) -> SparseColumn:

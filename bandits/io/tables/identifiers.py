@@ -27,7 +27,7 @@ ID_NAME = re.compile(
     r"(?:.* )?(?:id|uid|identifier)(?: (?:number|no|nr))?|id .*"
     r"|(?:row|user|customer|client|patient|passenger|subject|sample|record|order|item|product|session)id"
 )
-KEY_NAME = re.compile(r"(?:user|customer|client|visitor|subject|participant|patient|person|item|movie|product)s?")
+KEY_NAME = re.compile(r"(?:user|customer|client|visitor|subject|participant|patient|person|item|movie|product)")
 CODE_NAME = re.compile(r"(?:code|zip|key|type|category|\bno|\bnr|\bnumber)\b")
 ROW_NUMBER_NAME = re.compile(r"row ?(?:names?|number|num|no|nr|index)|index|idx|level 0|unnamed 0(?: \d+)?|sl? no")
 NO_NAME = re.compile(r"|1|no|nr")  # such as "#", R's "...1", or the first column of a file without a header
@@ -111,16 +111,18 @@ def is_identifier(table: Table, name: str) -> bool:
 
 
 def is_key(table: Table, name: str) -> bool:
-    """Whether a column has another whole number in each row, like the index of a pivot table, and unlike a sample.
+    """Whether a column of whole numbers says whose row it is, like the index of a pivot table, and is no sample.
 
-    It is called a user or the like, or it is the first column and the only one that is sorted.
+    It is called an id, a user or the like; or it is the first, the only sorted one, and differs in every row.
     """
     column = table.frame[name]
-    if not _holds_whole_numbers(column) or not column.is_unique:
+    if not _holds_whole_numbers(column):
         return False
-    if KEY_NAME.fullmatch(phrase(name)):
-        return True
-    if not _is_first(table, name) or len(column) < LEAST_SORTED or not column.is_monotonic_increasing:
+    words = phrase(name)
+    if KEY_NAME.fullmatch(words) or (ID_NAME.fullmatch(words) and not words[-1].isdecimal()):  # "id 7" names an arm
+        return bool(column.nunique() > 2)  # an arm with rewards of 0 and 1 may have any name
+    is_sorted = len(column) >= LEAST_SORTED and column.is_unique and column.is_monotonic_increasing
+    if not _is_first(table, name) or not is_sorted:
         return False
     return not any(table.frame[other].is_monotonic_increasing for other in table.others(name))
 

@@ -8,7 +8,8 @@ been corrected ends in `REVISED`. An older declaration has the bare digest, and 
 - Vowpal Wabbit's features without a name are one feature, and any space of Unicode ends a word.
 - A first row of different whole numbers is a header, and "::" is two separators.
 
-For all other files both readings are the same, and their cells keep their keys.
+Tables whose identifiers are left out of the features are marked, too. For all other files both readings are the same,
+and their cells keep their keys.
 """
 
 from __future__ import annotations

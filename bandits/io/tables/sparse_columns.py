@@ -16,12 +16,21 @@ class SparseColumn(NamedTuple):
     Attributes:
         rows: Their rows, in ascending order.
         values: Their values, which are finite.
-        words: The categories that 0 and 1 stand for, such as "no" and "yes"; empty for quantities.
+        words: The categories that 0, 1 and so on stand for, such as "no" and "yes"; empty for quantities.
     """
 
     rows: IntArray
     values: FloatArray
     words: Sequence[str] = ()
+
+    @property
+    def holds_codes(self) -> bool:
+        """Whether its values are neither quantities nor indicators: 0 stands for an empty cell."""
+        return "" in self.words[:1]
+
+    def cell(self, value: float) -> float | str:
+        """Return what a value stands for."""
+        return self.words[int(value)] if self.words else value
 
     def dense(self, n_rows: int) -> Any:
         """Return all cells as an array (n,)."""

@@ -115,16 +115,16 @@ class Table:
         """The name of a column as the frame has it; letter case, spaces and underscores may differ."""
         if name in self.frame.columns or name in self.sparse:
             return name
-        if self.is_empty(name):
-            raise BadParameter(f"{self.name}: column {quoted(name)} is empty")
         columns = self.columns
         key = _match_key(name)
         matches = [column for column in columns if _match_key(column) == key]
-        if len(matches) == 1:
+        if len(matches) == 1 and not self.is_empty(name):
             return matches[0]
         names = ", ".join(quoted(column)[1:-1] for column in columns[:10])
         if len(columns) > 10:
             names += ", ..."
+        if self.is_empty(name):
+            raise BadParameter(f"{self.name}: column {quoted(name)} is empty; those with values are {names}")
         if not self.named:
             raise BadParameter(
                 f"{self.name} has no column {quoted(name)}: its first line holds data, not names. Put a line of "

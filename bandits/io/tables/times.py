@@ -13,6 +13,7 @@ from .cells import is_missing, quoted
 from .dates import looks_like_date, readings_of
 
 SAMPLE = 200  # different cells that show whether a column holds dates
+FEWEST_DIGITS = 3  # of a date or a time, as in 9:30; to count them is much quicker than to parse
 WEEKDAYS = tuple(calendar.day_name)
 MONTHS = tuple(calendar.month_name)[1:]
 SECONDS = 9.5e8, 4.1e9  # from 2000 to 2100, since 1970
@@ -76,7 +77,9 @@ def time_readings(column: Any, *, dated: bool = False) -> list[Any]:
         return []
     texts = pd.Series(cells).astype(str)  # a spreadsheet may have dates among texts
     sample = [text for text in texts[:SAMPLE] if not is_missing(text)]
-    if not sample or np.isnat(readings_of(sample)[0]).mean() > 0.5:
+    if not sample or np.mean([len(re.findall(r"\d", text)) < FEWEST_DIGITS for text in sample]) > 0.5:
+        return []
+    if np.isnat(readings_of(sample)[0]).mean() > 0.5:
         return []
     readings = readings_of(texts)
     blank = texts.str.fullmatch(r"\W*").to_numpy(bool)

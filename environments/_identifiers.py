@@ -1,0 +1,44 @@
+"""Keys and stored runs of tables with identifiers, which were features up to release 0.3.0."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any
+
+from bandits.errors import BadParameter
+from bandits.io.tables.columns import is_lists, is_words
+from bandits.io.tables.files import is_file, read_sparse_table, read_table, with_digest
+from bandits.io.tables.identifiers import is_identifier
+from bandits.io.tables.revisions import REVISED, is_former
+from bandits.io.tables.sparse_files import read_labelled
+
+__all__ = ["columns_with_identifiers", "with_identifier_digest"]
+
+
+def with_identifier_digest(parameters: Mapping[str, Any]) -> dict[str, Any]:
+    """`with_digest`, marked as revised if the table has identifiers that will be left out of its features."""
+    given = with_digest(parameters)
+    digest = given.get("digest")
+    if parameters.get("digest") is not None or not is_former(digest) or given.get("features"):
+        return given
+    with suppress(BadParameter):  # it is reported when the table is played
+        if read_labelled(given["data"], digest, given.get("label")) is None:
+            table = read_sparse_table(given["data"], digest, given.get("decimal"))
+            if any(is_identifier(table, name) for name in table.frame.columns):
+                return given | {"digest": f"{digest}{REVISED}"}
+    return given
+
+
+def columns_with_identifiers(
+    data: str, digest: str | None, decimal: str | None, *roles: str | None, words: bool = True
+) -> tuple[str, ...] | None:
+    """Return the default features of release 0.3.0: all columns but the ``roles``, or all that are no ``words``.
+
+    None if ``data`` is built in.
+    """
+    if not is_file(data):
+        return None
+    table = read_table(data, digest, decimal)
+    columns = {name: table.frame[name] for name in table.others(*roles)}
+    return tuple(name for name, column in columns.items() if words or is_lists(column) or not is_words(column))
