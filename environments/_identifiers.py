@@ -13,7 +13,12 @@ from bandits.io.tables.identifiers import is_identifier
 from bandits.io.tables.revisions import REVISED, is_former
 from bandits.io.tables.sparse_files import read_labelled
 
-__all__ = ["columns_with_identifiers", "with_identifier_digest"]
+__all__ = ["columns_with_identifiers", "has_default_features", "with_identifier_digest"]
+
+
+def has_default_features(parameters: Mapping[str, Any]) -> bool:
+    """Whether a table is played without named features: only then do releases differ."""
+    return is_file(parameters["data"]) and not parameters.get("features")
 
 
 def with_identifier_digest(parameters: Mapping[str, Any]) -> dict[str, Any]:

@@ -177,7 +177,7 @@ CALLS: dict[
     "cli.tables": {"print_comparisons": {"found": "comparisons"}},
     "cli.watch": {"look": {"place": "run"}, "watch": {"place": "run"}},
     "environments.contextual._data": {"with_arrays": _GIVEN},
-    "environments.contextual._features": {"with_embedding": _GIVEN},
+    "environments.contextual._score_table": {"with_scores": _GIVEN},
     "environments.multi_agent._gossip_matrix": {"resolve": _GIVEN},
     "environments.side_observations._feedback_graph": {"resolve": _GIVEN},
     "neural.methods.attention.controls": {

@@ -173,12 +173,21 @@ def _in_stored_versions(experiment: Any, folder: RunFolder, release: str) -> Dec
 
 
 def _versions(spec: Spec, release: str) -> list[Spec]:
-    """Return the specification, followed by a copy for each former version that this release may have stored."""
+    """Return the specification, and a copy for each former version that this release may have stored.
+
+    One with a ``last_release`` comes first, for it shares its keys with a later version.
+    """
     entry = find(spec.kind, spec.name) if spec.version is None else None
+    target = entry and entry.target
+    with suppress(UsageError):  # whoever plays it says what is wrong
+        if (differs := getattr(target, "differs_between_versions", None)) and not differs(spec.parameters):
+            return [spec]
     candidates = [spec]
-    for version, former in sorted(former_versions(entry and entry.target).items()):
-        if _numbers_of(release) <= _numbers_of(getattr(former, "last_release", release)):
+    for version, former in sorted(former_versions(target).items()):
+        if not hasattr(former, "last_release"):
             candidates.append(replace(spec, version=version))
+        elif _numbers_of(release) <= _numbers_of(former.last_release):
+            candidates.insert(0, replace(spec, version=version))
     return candidates
 
 

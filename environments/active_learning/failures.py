@@ -31,7 +31,7 @@ from bandits.protocol import BoolArray, Feedback, IntArray, Problem
 from bandits.registry import former_version, register_environment
 
 from .._base import FromTable
-from .._identifiers import columns_with_identifiers, with_identifier_digest
+from .._identifiers import columns_with_identifiers, has_default_features, with_identifier_digest
 from ._pools import digits, made
 
 __all__ = ["Failures"]
@@ -64,6 +64,7 @@ class Failures(FromTable):
     examples = ({},)
     regret_unknown = True  # what counts is how many errors are found
     resolve = staticmethod(with_identifier_digest)
+    differs_between_versions = staticmethod(has_default_features)
     _keeps_identifiers = False
 
     def __init__(

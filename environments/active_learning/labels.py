@@ -31,7 +31,7 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import former_version, register_environment
 
 from .._base import FromTable
-from .._identifiers import columns_with_identifiers, with_identifier_digest
+from .._identifiers import columns_with_identifiers, has_default_features, with_identifier_digest
 
 __all__ = ["Labels"]
 
@@ -93,6 +93,7 @@ class Labels(FromTable):
     leading_metric = "error"
     note = "labels: error is the squared error of the model, as a share of the squared labels."
     resolve = staticmethod(with_identifier_digest)
+    differs_between_versions = staticmethod(has_default_features)
     _keeps_identifiers = False
 
     def __init__(

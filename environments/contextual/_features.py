@@ -74,7 +74,7 @@ NUMBERS = Encoding()
 
 
 def with_embedding(parameters: Mapping[str, Any]) -> dict[str, Any]:
-    """The ``resolve`` of both environments: fill in ``digest``, and with an ``encoder`` also ``embedding``.
+    """For the ``resolve`` of both environments: fill in ``digest``, and with an ``encoder`` also ``embedding``.
 
     That has two parts: a hash of the parameters that it was made for, and the digest of the embeddings.
     """

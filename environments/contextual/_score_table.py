@@ -2,21 +2,32 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass
+from typing import Any
 
 import numpy as np
 
 from bandits.errors import BadParameter
+from bandits.io.tables.files import with_path
 from bandits.io.tables.size import PER_CELL
 from bandits.numerics.memory import memory
 from bandits.problem import Preparation
 from bandits.protocol import Context, FloatArray
 from bandits.text.wording import file_size
 
+from ._features import with_embedding
 from ._forms import Features
 from ._rows import Rows
 
-__all__ = ["ScoreTable", "empty_scores"]
+__all__ = ["BUILT_IN", "ScoreTable", "empty_scores", "with_scores"]
+
+BUILT_IN = "language_models"
+
+
+def with_scores(parameters: Mapping[str, Any]) -> dict[str, Any]:
+    """The ``resolve`` of `scored`: `with_embedding`, also for a file without a suffix."""
+    return with_embedding(with_path(parameters, [BUILT_IN]))
 
 
 @dataclass(frozen=True, eq=False)

@@ -30,7 +30,7 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import former_version, register_environment
 from bandits.text.wording import some
 
-from .._identifiers import columns_with_identifiers
+from .._identifiers import columns_with_identifiers, has_default_features
 from ._class_rewards import ClassRewards
 from ._data import labelled, with_arrays
 from ._features import Encoding, Standardise
@@ -89,6 +89,7 @@ class Classification(TableRows):
         "shape",
     )  # fmt: skip  # a list of names
     resolve = staticmethod(with_arrays)
+    differs_between_versions = staticmethod(has_default_features)
     _keeps_identifiers = False
 
     def __init__(

@@ -17,7 +17,7 @@ has not rated are absent (sleeping arms). Multi-label data have an arm for each 
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import lru_cache, partial
 from pathlib import Path
@@ -26,25 +26,24 @@ from typing import Any
 import numpy as np
 
 from bandits.interfaces import SupportsPhases, SupportsRecommendation, supports
-from bandits.io.tables.files import is_file, read_table, with_path
+from bandits.io.tables.files import is_file, read_table
 from bandits.io.tables.hashing import HASHING
 from bandits.numerics.streams import Streams
 from bandits.protocol import Abilities, BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 from bandits.text.numbers import count_text
 
-from ._features import NUMBERS, Encoding, Standardise, with_embedding
+from ._features import NUMBERS, Encoding, Standardise
 from ._forms import table_features
 from ._label_sets import label_table, labelled_file
 from ._ratings import Ratings, rating_table
 from ._row_order import RowOrder
 from ._rows import TableRows
-from ._score_table import ScoreTable
+from ._score_table import BUILT_IN, ScoreTable, with_scores
 
 __all__ = ["Scored"]
 
-BUILT_IN = "language_models"
-MODELS = ("calculator", "sentiment", "flan_t5_small", "flan_t5_base")  # its arms
+MODELS = ("calculator", "sentiment", "flan_t5_small", "flan_t5_base")  # the arms of the built-in table
 
 
 @lru_cache(maxsize=6)
@@ -133,6 +132,7 @@ class Scored(TableRows):
         "decimal", "cost_weight", "categories", "encoder", "text", "embedding", "standardise", "replacement", "user",
         "item", "rating", "item_features", "labels",
     )  # fmt: skip  # a list of names
+    resolve = staticmethod(with_scores)
 
     def __init__(
         self,
@@ -221,11 +221,6 @@ class Scored(TableRows):
         self._lane = np.arange(streams.size)
         self._pulls: IntArray | None = None  # (K, B), if the agent shares items
         self._halves_unpaired = False
-
-    @staticmethod
-    def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
-        """Fill in ``digest``, and with an ``encoder`` also ``embedding``."""
-        return with_embedding(with_path(parameters, [BUILT_IN]))
 
     def _absent_arms(self, t: int) -> BoolArray:
         return np.ascontiguousarray(self._absent[self.row].T)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import random
-from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
@@ -15,6 +14,7 @@ from bandits.applications.serving.scales import rescaler
 from bandits.errors import BadParameter
 from bandits.io.tables.files import read_log_table, read_sparse_table, read_table
 from bandits.io.tables.frames import digest_of
+from bandits.runs.declarations import _versions
 
 NUMBERS = tuple(str(k) for k in range(1, 13))
 NUMBERED = {
@@ -234,9 +234,10 @@ def test_a_feature_that_a_libsvm_test_file_lacks_is_zero(rare):
 def test_identifiers_are_features_only_in_stored_runs_of_their_time(name, roles):
     text = "id,x,y\n" + "".join(f"{i},{i * 7 % 5},{i % 2}\n" for i in range(30))
     new = environment(name, data=saved(text), **roles)
-    stored = replace(new.with_parameters(digest=digest_of(text.encode())), version=0)
-    assert stored.identity != new.identity
-    assert stored.identity == replace(stored, version=None).identity
+    declared = new.with_parameters(digest=digest_of(text.encode()))
+    stored = _versions(declared, "0.3.0")[0]
+    assert stored.identity == declared.identity != new.identity
+    assert _versions(declared, "0.4.0") == [declared]
 
     def features(spec):
         world = spec.build(Streams(0, 2))

@@ -460,4 +460,4 @@ def test_a_cell_has_a_new_key_only_where_the_versions_differ(spec, differs):
 @pytest.mark.parametrize(("release", "version"), [("0.2.0", 0), ("0.3.0", 0), ("0.4.0", 1)])
 def test_the_release_of_a_run_decides_between_versions_with_one_key(release, version):
     candidates = _versions(RANDOM_GRAPH, release)
-    assert [spec.version for spec in candidates[:2]] == [None, version]
+    assert next(spec.version for spec in candidates if spec.version is not None) == version

@@ -152,14 +152,14 @@ def clean_table(name: str, raw: Raw, decimal: str | None) -> Table:
     if raw.sparse:  # rows that look empty have their values there
         rows, foot = np.ones(len(frame), dtype=np.bool_), []
     frame = only_rows(frame.set_axis(columns, axis=1), rows)
-    empty = [column for column in frame.columns if len(frame) and frame[column].isna().all()]
+    empty = frame.columns[frame.isna().all() & (len(frame) > 0)].tolist()
     if names[:1] == [""] and numbers_rows(frame.iloc[:, 0]):
         empty.append(frame.columns[0])
     before = with_plain_types(frame.drop(columns=empty))
     frame, written, assumed = cleaned(before.copy(deep=False), decimal, raw.separator, typed=head is None)
     labels: dict[str, Callable[[], Any]] = {}
     for c, column in enumerate(columns):
-        if column in empty or column in written or not is_number(frame[column]):
+        if column not in frame.columns or column in written or not is_number(frame[column]):
             continue
         if raw.percent is not None and (percent := raw.percent[rows, c] & frame[column].notna()).any():
             written[column] = _as_percentages(frame[column], percent)
@@ -168,12 +168,13 @@ def clean_table(name: str, raw: Raw, decimal: str | None) -> Table:
             labels[column] = cache(partial(labels_of, frame[column], before[column]))
         elif raw.texts is not None and frame[column].dtype != bool:
             labels[column] = cache(partial(_read_labels, name, frame[column], partial(raw.texts, c), rows))
+    headings = set(names)
     return Table(
         name,
         frame,
         remarks=(*raw.remarks, *(head.remarks if head else ()), *foot, *assumed),
         written=written,
-        empty=tuple(column for column in empty if column in names),
+        empty=tuple(column for column in empty if column in headings),
         named=head is None or head.named,
         labels=labels,
         schema=raw.schema,
