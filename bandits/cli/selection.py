@@ -50,9 +50,10 @@ class Selection:
     agents: Annotated[list[str], Option(metavar="NAME,...", help="Only these agents (or trials).")] = field(
         default_factory=list
     )
-    environment: Annotated[list[str], Option(metavar="NAME", help="Only this environment; may be repeated.")] = field(
-        default_factory=list
-    )
+    environment: Annotated[
+        list[str],
+        Option(metavar="NAME", help="Only this environment, or those with a setting such as draw=3; may be repeated."),
+    ] = field(default_factory=list)
     skip_damaged: SkipDamaged = False
     over: Over = None
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import textwrap
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -19,6 +20,7 @@ if TYPE_CHECKING:
 
 
 _MOST_VERTICES = 40_000  # of bands: beyond, a picture of them is smaller than their outlines, in SVG and PDF
+_MOST_DECADES = 8  # that have a tick each
 
 
 def need_replications(finished: object) -> None:
@@ -250,8 +252,23 @@ def plain_logarithms(axis: Any, low: float, high: float) -> None:
         widest = 1000 if high < 10_000 else 100  # longer labels need more room
         if high < widest * low:
             axis.set_minor_formatter(label_2_and_5)
+            major = axis.get_major_ticks(1)[0]
+            shorter = major.get_tick_padding() - axis.get_minor_ticks(1)[0].get_tick_padding()
+            axis.set_tick_params(which="minor", pad=major.get_pad() + shorter)  # all labels on one line
         else:
             axis.set_minor_formatter("")
+
+
+def logarithms_with_zero(panel: Any, name: str, low: float, high: float) -> None:
+    """Make the axis "x" or "y" logarithmic from the decade of ``low`` to ``high``, and linear from 0 to there."""
+    first = math.floor(math.log10(low))
+    decades = math.log10(high) - first
+    getattr(panel, f"set_{name}scale")("symlog", linthresh=10.0**first, linscale=max(0.4, 0.12 * decades))
+    exponents = range(first, math.floor(math.log10(high)) + 1, math.ceil(decades / _MOST_DECADES) or 1)
+    axis = getattr(panel, f"{name}axis")
+    axis.set_ticks([0.0, *(10.0**exponent for exponent in exponents)])
+    axis.set_ticks([], minor=True)
+    panel.set(**{f"{name}lim": (-0.3 * 10.0**first, high)})
 
 
 def label_2_and_5(tick: float, _position: int) -> str:

@@ -14,6 +14,7 @@ import pyarrow as pa
 
 from ...errors import BadParameter, did_you_mean
 from ...protocol import Bound, IntArray
+from ...text.labels import split
 from .grouping import grouped
 from .trials.variants import READINGS
 
@@ -268,7 +269,8 @@ def choose(
 ) -> list[CellInfo]:
     """Cells of the agents and environments asked for, by default all.
 
-    Each is called by its label, by what stands there before ":" or "(", or by its registered name.
+    Each is called by its label, by what stands there before ":" or "(", or by its registered name. An
+    environment is also called by one setting in its label, such as ``density=0.3``.
 
     Raises:
         BadParameter: There is none of that name.
@@ -290,7 +292,10 @@ def choose(
 
 def _names(facts: CellInfo, kind: str) -> set[str]:
     labels = {getattr(facts, kind), facts.declared_as.get(kind, facts.name_of(kind))}
-    return {*labels, *(re.split("[:(]", label)[0].strip() for label in labels), facts.name_of(kind)}
+    names = {*labels, *(re.split("[:(]", label)[0].strip() for label in labels), facts.name_of(kind)}
+    if kind == "environment" and facts.environment.endswith(")"):
+        names |= {part for part in split(facts.environment.partition("(")[2][:-1]) if "=" in part}
+    return names
 
 
 def by_environment(cells: Sequence[CellInfo]) -> dict[str, list[CellInfo]]:

@@ -68,6 +68,7 @@ def families(cells: Sequence[CellInfo], target: str) -> Families:
     Args:
         cells: The cells.
         target: ``environment.gap`` or ``agent.c``, or with a registered name in front, as for ``Experiment.sweep``.
+            The name alone is enough if only one swept parameter has it.
 
     Raises:
         BadParameter: There is no such parameter, or it takes one value only.
@@ -129,7 +130,7 @@ def arranged(cells: Sequence[CellInfo], against: str) -> tuple[list[Any], Rows]:
     """
     sweep = families(cells, against)
     own = {}  # of agents that were not swept, and have one value
-    if against.startswith("agent."):
+    if sweep.kind == "agent" and against in (sweep.parameter, f"agent.{sweep.parameter}"):
         own = {point.facts.cell: point.facts.agent_parameters.get(sweep.parameter) for point in sweep.points}
         known = {json.dumps(value): value for value in (*sweep.values, *own.values()) if value is not None}
         sweep = replace(sweep, values=list(known.values()))
@@ -204,6 +205,9 @@ def _resolve_parameter(cells: Sequence[CellInfo], target: str) -> tuple[str, str
     owned = [f"{facts.name_of(kind)}.{name}" for kind, facts in every for name in facts.parameters_of(kind)]
     if target not in known and target not in owned:
         axes = _axes(cells)
+        meant = [axis for axis in axes if axis.partition(".")[2] == target]
+        if len(meant) == 1:
+            return meant[0].partition(".")[0], "", target
         raise BadParameter(
             f"no environment or agent of this run has the parameter '{target}'."
             f"{did_you_mean(target, [*axes, *known, *owned])} Those that vary: {', '.join(axes) or 'none'}."

@@ -236,10 +236,11 @@ def _by_parameter(cells: Sequence[CellInfo], against: str) -> tuple[list[Any], R
     values, rows = arranged(cells, against)
     groups = list(dict.fromkeys(group for group, _ in rows))
     shown = {facts.environment for row in rows.values() for facts in row.values()}
-    lines = []
+    titles, lines = tell_apart(groups)
     if len(groups) == 1:
-        rows = {("", agent): row for (_, agent), row in rows.items()}
-        lines.append(f"Environment: {groups[0]}.")
+        titles = [""]
+        lines = [f"Environment: {groups[0]}."]
+    rows = {(titles[groups.index(group)], agent): row for (group, agent), row in rows.items()}
     if missing := [name for name in by_environment(cells) if name not in shown]:
         lines.append(f"Not shown, as {against} does not vary: {', '.join(missing)}.")
     return values, rows, lines

@@ -81,6 +81,11 @@ def test_another_swept_parameter_keeps_its_families_apart():
     assert pivot.to_numpy().ravel() == pytest.approx(log.summary()["regret"].to_numpy().reshape(2, 2).mean(axis=1))
 
 
+def test_a_setting_selects_an_instance_and_a_bare_name_is_a_parameter(log):
+    assert [facts.environment_parameters["draw"] for facts in log.select(environments=["draw=3"]).cells] == [3, 3]
+    assert log.table("draw").columns == log.table("environment.draw").columns == list("012345")
+
+
 def test_one_draw_under_several_settings_is_one_instance():
     log = simulate(graphs(range(3)) + graphs(range(3), sigma=2.0), agent("ucb1"), horizon=20, replications=2)
     by_draw = log.summary()["regret"].to_numpy().reshape(2, 3).mean(axis=0)

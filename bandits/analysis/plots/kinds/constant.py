@@ -15,7 +15,7 @@ from ...results.cells import CellInfo, unfolded
 from ...results.grouping import grouped
 from ...results.instances import MANY_DRAWS
 from ...results.log import Log
-from ..panels import Grid, log_axes, moment, need_replications, plain_logarithms
+from ..panels import Grid, log_axes, logarithms_with_zero, moment, need_replications, plain_logarithms
 from ..style import current, line_style, marker, plain_text
 from ..theory import bound_line, stationary
 
@@ -60,18 +60,14 @@ def draw_constant(
     everything = np.concatenate(list(points.values()), axis=1)
     log_x, log_y = log_axes(log, "xy" if _is_wide(everything) else "")
     grid = Grid.of(list(groups), [*chosen.agent_labels, DIAGONAL])
-    instances = 0
     for name, panel in grid.panels.items():
         by_agent = grouped(groups[name], lambda facts: facts.agent)
         clouds = {agent: np.hstack([points[facts.cell] for facts in own]) for agent, own in by_agent.items()}
         _draw_panel(panel, clouds, chosen.colour_order, log_x, log_y)
         grid.head(name)
-        instances += max(cloud.shape[1] for cloud in clouds.values())
     unknown = {facts.environment for facts in single} - {facts.environment for facts in cells}
     notes = [f"Not shown: {count(len(unknown), 'environment')} without such a bound"] if unknown else []
-    title = (
-        f"Regret / ln T{moment(cells, at)} against the constant of the lower bound, on {count(instances, 'instance')}"
-    )
+    title = f"Regret / ln T{moment(cells, at)} against the constant of the lower bound; a point for each instance"
     return grid.finish(title, notes)
 
 
@@ -136,7 +132,5 @@ def _scale(panel: Any, name: str, values: FloatArray, logarithmic: bool) -> None
     if positive.size == values.size:
         panel.set(**{f"{name}scale": "log", f"{name}lim": (low, high)})
         plain_logarithms(getattr(panel, f"{name}axis"), low, high)
-        return
-    linear_below = 10.0 ** math.floor(math.log10(low))
-    getattr(panel, f"set_{name}scale")("symlog", linthresh=linear_below, linscale=0.4)
-    panel.set(**{f"{name}lim": (-0.3 * linear_below, high)})
+    else:
+        logarithms_with_zero(panel, name, low, high)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -18,7 +17,7 @@ from ...results.grouping import grouped
 from ...results.log import Log
 from ...results.summaries import why_uncounted
 from ..bands import at_round, check_band, draw_level, explained, sample
-from ..panels import Grid, log_axes, moment, need_replications
+from ..panels import Grid, log_axes, logarithms_with_zero, moment, need_replications
 from ..style import current, line_style, marker, plain_text
 
 if TYPE_CHECKING:
@@ -187,6 +186,4 @@ def _cost_axis(panel: Any, sent: Sequence[float], logarithmic: bool) -> None:
         panel.set_xscale("log")
         panel.set_xlim(nearest / room, farthest * room)
         return
-    linear_below = 10.0 ** math.floor(math.log10(nearest))
-    panel.set_xscale("symlog", linthresh=linear_below, linscale=0.6)
-    panel.set_xlim(-0.25 * linear_below, farthest * room)
+    logarithms_with_zero(panel, "x", nearest, farthest * room)
