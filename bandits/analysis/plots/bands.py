@@ -10,8 +10,7 @@ import numpy as np
 
 from ...errors import BadParameter, did_you_mean
 from ...numerics.arrays import FloatArray, IntArray
-from ...text.wording import count
-from ..results.cells import CellInfo, unit_of
+from ..results.cells import CellInfo, units_of
 from ..results.log import Band, Log, band_of
 from .style import current, line_style, marker, plain_text
 
@@ -49,7 +48,7 @@ def explained(what: str, kind: str, n: int, marks: str = "bands", cells: Iterabl
         cells: The cells that are drawn, which say what n counts.
     """
     middle, span = BANDS[kind]
-    over = count(n, unit_of(cells))
+    over = units_of(cells, n)
     if span and n > 1:
         return f"{middle} {what}; {marks}: {span.format(n=over)}"
     return f"{middle} {what} over {over}"

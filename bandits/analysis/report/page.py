@@ -13,7 +13,7 @@ from ...text.comparisons import sequential_note, who_won
 from ...text.html import Html, html, joined
 from ...text.numbers import number
 from ...text.wording import count
-from ..results.cells import by_environment, unfolded, unit_of
+from ..results.cells import by_environment, unfolded, units_of
 from ..results.grouping import grouped
 from ..results.identification import answer_tables, answering
 from ..results.log import Log
@@ -61,7 +61,7 @@ def build_page(
     results = _answers(opened) if stopped.any() else []
     results += _environments(opened, data, summary, stopped)
     remarks = [
-        EXPLAINED.format(units=f"{unit_of(opened.cells)}s"),
+        EXPLAINED.format(units=units_of(opened.cells)),
         *environment_notes(opened.cells),
         *too_good(summary, opened.cells),
     ]

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from ...errors import DamagedPart, NotLogged, RunFolderError, UsageError
 from ..plots import as_svg, draw, kinds_for
+from ..plots.draw import OF_ONE_INSTANCE
 from ..results.cells import by_environment
 from ..results.log import Log, load
 from ..results.trial_log import NeuralLog
@@ -71,6 +72,7 @@ def _figures(opened: Log) -> tuple[dict[str, str], list[str]]:
     """SVG of each other kind of figure that the run holds, and why the rest is missing."""
     drawn = {}
     lacking = []
+    single = [facts.environment for facts in opened.cells if not facts.instances]
     panels = len(by_environment(opened.cells))
     for kind in kinds_for(opened):
         if kind in INTERACTIVE:
@@ -81,7 +83,8 @@ def _figures(opened: Log) -> tuple[dict[str, str], list[str]]:
             )
             continue
         try:
-            drawn[kind] = as_svg(draw(opened, kind, over="none"))
+            environments = single if kind in OF_ONE_INSTANCE else None
+            drawn[kind] = as_svg(draw(opened, kind, environments=environments, over="none"))
         except DamagedPart:
             raise
         except RunFolderError:  # nothing is finished: the page says so at each environment

@@ -15,6 +15,7 @@ import pyarrow as pa
 from ...errors import BadParameter, did_you_mean
 from ...protocol import Bound, IntArray
 from ...text.labels import split
+from ...text.wording import count
 from .grouping import grouped
 from .trials.variants import READINGS
 
@@ -303,10 +304,12 @@ def by_environment(cells: Sequence[CellInfo]) -> dict[str, list[CellInfo]]:
     return grouped(cells, lambda facts: facts.environment)
 
 
-def unit_of(cells: Iterable[CellInfo]) -> str:
-    """The noun for the independent units of some cells: "replication", "instance", or "unit" where they differ."""
-    units = {facts.unit for facts in cells} or {"replication"}
-    return units.pop() if len(units) == 1 else "unit"
+def units_of(cells: Iterable[CellInfo], n: int | None = None) -> str:
+    """Name the independent units of some cells: "replications", or "30 instances"; no number if they have both."""
+    units = sorted({facts.unit for facts in cells}, reverse=True) or ["replication"]
+    if n is None or len(units) > 1:
+        return " or ".join(f"{unit}s" for unit in units)
+    return count(n, units[0])
 
 
 def unfolded(cells: Iterable[CellInfo]) -> list[CellInfo]:

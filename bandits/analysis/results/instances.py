@@ -123,7 +123,8 @@ def _evident_families(cells: Sequence[CellInfo]) -> list[list[CellInfo]]:
             continue
         lists = [name for name in differing if all(isinstance(f.environment_parameters.get(name), list) for f in alike)]
         for family in _families(alike, lists):
-            if len(family) >= MANY_LISTS and all(_same_length(name, family) for name in lists):
+            one_size = all(_same_length(name, family) for name in lists)
+            if len(family) >= MANY_LISTS and one_size and not all(_on_a_line(name, family) for name in lists):
                 families.append(family)
     return [family for family in families if _same_rounds(cells, family) and _same_agents(cells, family)]
 
@@ -137,6 +138,16 @@ def _same_length(name: str, family: Sequence[CellInfo]) -> bool:
     """Whether a list, or a list of edges, describes problems of one size: a sweep of K is no family."""
     values = [facts.environment_parameters[name] for facts in family]
     return name == "graph" or len({len(value) for value in values}) == 1
+
+
+def _on_a_line(name: str, family: Sequence[CellInfo]) -> bool:
+    """Whether lists of numbers change in one direction only, as means do in a sweep of the gap."""
+    try:
+        points = np.array([facts.environment_parameters[name] for facts in family], dtype=np.float64)
+    except (TypeError, ValueError):  # such as edges between named nodes
+        return False
+    points = np.where(np.isfinite(points), points, -1.0).reshape(len(family), -1)  # a missing edge has infinite noise
+    return bool(np.linalg.matrix_rank(points - points[0], tol=1e-9 * np.abs(points).max(initial=0.0)) <= 1)
 
 
 def _same_rounds(cells: Sequence[CellInfo], family: Sequence[CellInfo]) -> bool:
@@ -180,7 +191,7 @@ def _shared_label(family: Sequence[CellInfo]) -> str:
             kept = [part for part in split(inside[:-1]) if part.partition("=")[0] not in differing]
             labels.add(as_call(title, kept))
         else:
-            labels.add(facts.environment)
+            labels.add(facts.environment.rstrip("0123456789 ") or facts.environment)  # "random 7" is one of "random"
     return labels.pop() if len(labels) == 1 else family[0].environment_name
 
 

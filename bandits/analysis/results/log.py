@@ -154,7 +154,8 @@ class Log(Records):
         Args:
             parameters: Parameters of environments, such as "draw" or ``environment.draw``. "auto" averages where there
                 are many instances, as tables in the terminal, figures and reports do: five or more values of a ``draw``
-                or ``seed``, or ten or more lists of one shape, such as ``means``. "none" averages nothing.
+                or ``seed``, or ten or more lists of one length, such as ``means``, unless these are a sweep of one
+                number, such as the gap. "none" averages nothing.
 
         Raises:
             BadParameter: There is no such parameter, no two environments differ in nothing else, or instances were

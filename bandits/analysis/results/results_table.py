@@ -15,7 +15,7 @@ from ...text.labels import tell_apart
 from ...text.markdown import markdown_table, markdown_text
 from ...text.tables import TextTable
 from ..statistics.comparison import LARGER_IS_BETTER, SMALLER_IS_BETTER, cost_sign
-from .cells import CellInfo, by_environment, unit_of
+from .cells import CellInfo, by_environment, units_of
 from .families import Rows, arranged
 from .grouping import grouped
 from .pairs import comparisons
@@ -207,7 +207,7 @@ def table(
     rounds = [facts.checkpoint(at) for facts in shown]
     caption = [
         f"Mean {column.replace('_', ' ')} at {'T' if at is None else 't'} = {_span(rounds)}, ± the half-width of its "
-        f"{100 * level:g} % confidence interval over {_span([n for n in sizes if n])} {unit_of(shown)}s."
+        f"{100 * level:g} % confidence interval over {_span([n for n in sizes if n])} {units_of(shown)}."
     ]
     if best:
         paired = all(len({facts.noise for facts in own}) == 1 for own in by_environment(shown).values())

@@ -14,7 +14,7 @@ from ...text.numbers import interval, number
 from ...text.tables import TextTable
 from ...text.wording import count
 from ..statistics.comparison import cost_sign
-from .cells import CellInfo, unit_of
+from .cells import CellInfo, units_of
 from .grouping import grouped
 from .identification import answer_tables, answering, answers
 from .records import Records
@@ -126,7 +126,7 @@ def pivot_tables(pivot: pd.DataFrame, what: str) -> list[TextTable]:
 
 def summary_notes(summary: Summary, cells: Sequence[CellInfo]) -> list[str]:
     """Return the notes below a summary: on its intervals, its environments, and agents without any regret."""
-    line = f"Intervals are for the mean over {unit_of(cells)}s (Student's t)."
+    line = f"Intervals are for the mean over {units_of(cells)} (Student's t)."
     if any(facts.instances for facts in cells):
         line += " An instance counts once, with the mean of its replications."
     if not all(isnan(row["bound"]) for row in _rows(summary)):

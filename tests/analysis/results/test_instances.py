@@ -115,16 +115,17 @@ def test_an_agent_that_lacks_an_instance_is_paired_on_the_others():
 
 
 def test_a_sweep_of_a_number_or_of_few_draws_is_not_averaged_unasked():
-    gaps = [environment("gaussian", means=[0, 1], sd=1 + k) for k in range(12)]
-    for environments in (gaps, graphs(range(3))):
+    noises = [environment("gaussian", means=[0, 1], sd=1 + k) for k in range(12)]
+    gaps = [environment("gaussian", means=[1, 1 - 0.1 * k, 1 - 0.1 * k]) for k in range(12)]
+    for environments in (noises, gaps, graphs(range(3))):
         log = simulate(environments, agent("uniform"), horizon=5, replications=2)
         assert log.over("auto") is log
 
 
 def test_many_lists_of_means_are_averaged_unasked():
-    coins = [environment("bernoulli", means=[0.9, k / 20]).named(f"coin {k}") for k in range(10)]
+    coins = [environment("bernoulli", means=[k**2 / 100, k / 20]).named(f"coin {k}") for k in range(10)]
     log = simulate(coins, agent("uniform"), horizon=5, replications=2)
-    assert "bernoulli   T = 5, 10 instances" in repr(log)
+    assert "coin   T = 5, 10 instances" in repr(log)
     assert len(log.summary()) == 10
 
 
@@ -177,3 +178,12 @@ def test_the_figure_of_the_constant_has_a_point_for_each_instance(log):
     (panel,) = log.plot("constant").axes
     assert panel.lines[0].get_xdata() == pytest.approx(rows["bound"] / np.log(60))
     assert panel.lines[0].get_ydata() == pytest.approx(rows["regret"] / np.log(60))
+
+
+@pytest.mark.slow
+def test_a_report_keeps_the_figures_of_environments_beside_a_family(tmp_path, bandits):
+    environments = [*graphs(range(5)), environment("bernoulli", means=[0.3, 0.6])]
+    study = Experiment(name="mixed", environments=environments, agents=AGENTS, horizon=20, replications=2)
+    run = start(study.replace(extras=("pulls",)), tmp_path / "run", Settings(backend="serial"))
+    page = Path(bandits("report", run.place).out.strip()).read_text()
+    assert "figure: allocation" in page and "mean over replications or instances" in page

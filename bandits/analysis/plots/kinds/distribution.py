@@ -9,8 +9,7 @@ import numpy as np
 
 from ....errors import BadParameter
 from ....numerics.arrays import FloatArray
-from ....text.wording import count
-from ...results.cells import CellInfo, by_environment, unit_of
+from ...results.cells import CellInfo, by_environment, units_of
 from ...results.log import Log
 from ...results.tables import environment_notes
 from ...statistics.comparison import cost_sign
@@ -90,7 +89,7 @@ def draw_distribution(
         grid.head(environment, constants(all_bounds(here[0], column)[:1]), 0.65)
     most = max(len(values[facts.cell]) * facts.block for facts in cells)
     what = column.replace("_", " ").capitalize() + moment(cells, at)
-    replications = count(most, unit_of(cells))
+    replications = units_of(cells, most)
     if most > 1:
         replications = f"each of {replications}"
     return grid.finish(f"{what} of {replications}", environment_notes(cells))

@@ -72,7 +72,8 @@ def draw_ratio(
         _draw_panel(panel, {facts.agent: bands[facts.cell] for facts in here}, labels, log_t, log_y)
         bound = here[0].bound
         assert bound is not None
-        grid.head(environment, "" if np.isnan(bound.constant) else f"C = {bound.constant:.4g}")
+        name = "mean C" if here[0].bound_varies else "C"
+        grid.head(environment, "" if np.isnan(bound.constant) else f"{name} = {bound.constant:.4g}")
     replications = max(curve.replications for curve in bands.values())
     title = explained("regret over the asymptotic lower bound", band, replications, cells=drawn)
     return grid.finish(title, missing=missing)
