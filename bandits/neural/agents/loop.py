@@ -9,6 +9,8 @@ from .noise import RoundNoise
 from .state import State
 
 if TYPE_CHECKING:
+    from torch import Tensor
+
     from .networks import AgentNetworks
 
 
@@ -33,7 +35,7 @@ class Loop:
 
     def state(self) -> State:
         """Return the state of all networks that lies outside their ``state_dict``."""
-        tensors = {}
+        tensors: dict[str, Tensor] = {}
         for i, nets in enumerate(self.networks):
             tensors |= {f"{i}.{name}": tensor for name, tensor in nets.attributes().later.items()}
         return State({}, tensors)

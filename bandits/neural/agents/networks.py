@@ -189,7 +189,7 @@ class AgentNetworks(Networks):
         """Apply a function to the modules of the chosen replications in turn; the others' results are zero."""
         with torch.enable_grad():  # the function may switch them on
             rows = {name: self._unbind(stack) for name, stack in self.weights.items()}
-        results = {}
+        results: dict[int, Any] = {}
         for b in chosen:
             if seeds is not None:
                 seed_everything(seeds[b])
@@ -281,7 +281,7 @@ class AgentNetworks(Networks):
     def _collect_result(self, values: Any) -> Result:
         """Return the outputs of a call, the gradient of a weighted sum of them, and the buffers."""
         outputs = tree_leaves(values)
-        total = 0
+        total: Tensor | float = 0.0
         for output in outputs:
             if output.requires_grad:  # unequal factors, as the plain sum of a softmax has no gradient
                 factors = torch.linspace(1, 2, output.numel(), device=output.device, dtype=output.dtype)

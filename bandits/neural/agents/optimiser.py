@@ -83,7 +83,7 @@ class Optimiser:
         checks.positive("max_grad_norm", max_grad_norm, optional=True)
         self._networks = networks
         self._make = make
-        self._groups = groups or nn.Module.parameters
+        self._groups: MakeGroups = groups or nn.Module.parameters
         self._schedule = schedule
         self._max_grad_norm = max_grad_norm
         self._stacks = [stack for nets in networks for stack in nets.parameters()]
@@ -198,7 +198,7 @@ class Optimiser:
     def _make_optimiser(self, b: int, weights: Sequence[Tensor]) -> torch.optim.Optimizer:
         """Return an optimiser with the groups of a replication, in which these weights stand for its own."""
         replacements = dict(zip(map(id, self._weights[b]), weights, strict=True))
-        groups = []
+        groups: list[Any] = []
         for nets in self._networks:
             for module in nets.modules[b]:
                 groups += _replace_weights(self._groups(module), replacements)
@@ -218,7 +218,7 @@ class Optimiser:
     def _make_stacked(self, stacks: Sequence[Tensor]) -> torch.optim.Optimizer:
         """Return an optimiser for stacked weights, in the groups of the first module of each of the networks."""
         remaining = iter(stacks)
-        groups = []
+        groups: list[Any] = []
         for nets in self._networks:
             module = nets.modules[0][0]
             names = [name for name, stack in nets.weights.items() if stack.requires_grad]
@@ -264,8 +264,8 @@ class Optimiser:
     def _gather(self) -> State:
         """Copy the state of the optimisers into stacked tensors."""
         n_axes = {i: len(index) for i, index in self._locate(0)}
-        tensors = {}
-        numbers = {}
+        tensors: dict[str, Tensor] = {}
+        numbers: dict[str, Tensor] = {}
         for i, index, entries in reversed(self._list_entries()):  # the first replication comes last, and wins
             for name, example in (entries | self._layout.entries[i]).items():
                 if not isinstance(example, Tensor | int | float):
