@@ -318,6 +318,8 @@ class Rewards:
 
     def replace(self, **changes: Any) -> Self:
         """Return a copy with other values in some fields. Unlike ``dataclasses.replace``, it makes no noise matrix."""
+        if all(name in vars(self) and vars(self)[name] is value for name, value in changes.items()):
+            return self  # it is frozen, and every batch asks for this
         changes.setdefault("observation_sd", vars(self)["observation_sd"])
         return replace(self, **changes)
 
@@ -410,7 +412,7 @@ class Problem(Truth, Population, Rewards, Arms):
     if TYPE_CHECKING:  # in a frozen subclass, mypy would read the field with the type that it is set with
         observation_sd: _NoiseMatrix = field(default=_NoiseMatrix())
 
-    @property
+    @cached_property
     def features(self) -> frozenset[Feature]:
         """The features that it has, such as slates or sleeping arms: see `bandits.problem_features`."""
         found = {feature for feature in Feature if any(map(self._is_set, feature.fields))}

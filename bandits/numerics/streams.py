@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Callable
+from functools import lru_cache
 from typing import Any
 
 import numpy as np
@@ -160,6 +161,11 @@ def _choose(weights: FloatArray, uniform: FloatArray, out: IntArray) -> None:
         out[b] = choose(weights[:, b], uniform[b])
 
 
+@lru_cache(maxsize=64)  # the small cells of a sweep ask for the same few, dozens of times each
+def _make_key(seed: int, first: int, number: int) -> Key:
+    return Key(np.uint64(seed), np.uint64(first), np.uint64(number << 24))
+
+
 class Stream:
     """One named stream of a batch. ``t`` is a round (0 for draws made before the first).
 
@@ -175,7 +181,7 @@ class Stream:
     earliest = 0
 
     def __init__(self, seed: int, first: int, number: int, size: int) -> None:
-        self.key = Key(np.uint64(seed), np.uint64(first), np.uint64(number << 24))
+        self.key = _make_key(seed, first, number)
         self.size = size
         self._blocks: dict[int, tuple[int, FloatArray]] = {}
 
