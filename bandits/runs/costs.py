@@ -19,7 +19,7 @@ from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import Estimate, Job
 from ..scheduler.progress import Progress, SilentProgress
 from ..scheduler.settings import Settings
-from ..scheduler.task_queue import cut, task_seconds
+from ..scheduler.task_queue import SHORT_SECONDS, cut, task_seconds
 from ..simulation.cell import Cell
 from ..text.wording import file_size
 from .declarations import planned
@@ -28,7 +28,7 @@ MOST_MEASURED = 100  # cells; of more, some of each agent and environment stand 
 PATIENCE_S = 30.0  # for all cells together, and no more than a second for one
 START_S = 1.0  # to load the program and its compiled code
 TORCH_S = 3.0  # more, where it is a neural run
-CELL_S = 0.007  # to plan a cell, and to write its file
+CELL_S = 0.003  # to plan a cell, and to write its file
 FILE_BYTES = 1800  # of a file of the log, beside its rows
 ROW_BYTES = 5  # of a log of regret and reward, as it is on the disk
 
@@ -88,6 +88,7 @@ def predict(
     with IsolatedCall.of(settings, progress) as apart:
         jobs = experiment.jobs(planned(experiment, apart).cells, settings, batch)
         estimates, measured = measure(jobs, apart, progress)
+    estimates = _measure_short_kinds_once(jobs, estimates)
     work = [(job, settings.share_of(job.cell), estimates[i]) for i, job in enumerate(jobs)]
     seconds = sum(CELL_S + estimate.once + len(share) * estimate.seconds for _, share, estimate in work)
     serial = choose_backend(settings, seconds) == "serial"
@@ -124,6 +125,17 @@ def _measure(jobs: Sequence[Any], apart: IsolatedCall, progress: Progress) -> tu
         usual = _mean([estimates[i] for i in group if i in estimates])
         estimates |= {i: usual for i in group if i not in estimates}
     return [estimates[i] for i in range(len(jobs))], [estimates[i] for i in chosen]
+
+
+def _measure_short_kinds_once(jobs: Sequence[Job], estimates: Sequence[Estimate]) -> list[Estimate]:
+    """Take off the time of measuring a job if a short one of its kind comes before it, as `TaskQueue` does."""
+    short_kinds: set[str] = set()
+    kept = []
+    for job, estimate in zip(jobs, estimates, strict=True):
+        kept.append(replace(estimate, once=0.0) if job.kind in short_kinds else estimate)
+        if estimate.seconds * job.replications < SHORT_SECONDS:
+            short_kinds.add(job.kind)
+    return kept
 
 
 def _tasks(work: Sequence[tuple[Job, range, Estimate]], left: float, workers: int) -> tuple[int, float]:
