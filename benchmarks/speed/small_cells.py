@@ -2,12 +2,13 @@
 
     python benchmarks/speed/small_cells.py                 # 2,000 cells, two minutes
     python benchmarks/speed/small_cells.py 10              # 10 instances in place of 100
-    python benchmarks/speed/small_cells.py 100 ray         # only the driver's share of that run, on a local Ray
+    python benchmarks/speed/small_cells.py 25 ray          # only the driver's share of a run, on a local Ray
 
 A cell has ten Bernoulli arms, 1,000 rounds, 20 replications and 200 checkpoints. Times are CPU times of this process,
 once the kernels are compiled.
 """
 
+import json
 import sys
 import tempfile
 import time
@@ -60,6 +61,9 @@ def run_to_disk(experiment: Experiment, settings: Settings) -> None:
     """Write a run folder, and remove it again."""
     with tempfile.TemporaryDirectory() as folder:
         start(experiment, Path(folder) / "run", settings)
+        backend = json.loads((Path(folder) / "run" / "run.json").read_text())["backend"]
+    if backend != settings.backend:
+        sys.exit(f"{settings.backend} did not start, and the run used the {backend} backend")
 
 
 def report(workload: str, play: Callable[[], object], cells: int, turns: int = 2) -> None:
