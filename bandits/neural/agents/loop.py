@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 import warnings
-from typing import TYPE_CHECKING
+from collections.abc import Callable
+
+from torch import Tensor
 
 from .noise import RoundNoise
 from .state import State
-
-if TYPE_CHECKING:
-    from torch import Tensor
-
-    from .networks import AgentNetworks
 
 
 class Loop:
@@ -23,12 +20,12 @@ class Loop:
 
     Attributes:
         noise: Random numbers of the present round; the agent replaces them.
-        networks: All networks that the agent has built.
+        attributes: For all networks that the agent has built, a function that returns their modules' attributes.
     """
 
     def __init__(self, agent: str, noise: RoundNoise) -> None:
         self.noise = noise
-        self.networks: list[AgentNetworks] = []
+        self.attributes: list[Callable[[], State]] = []
         self._agent = agent
         self._reason: str | None = None
         self._announced = False
@@ -36,8 +33,8 @@ class Loop:
     def state(self) -> State:
         """Return the state of all networks that lies outside their ``state_dict``."""
         tensors: dict[str, Tensor] = {}
-        for i, nets in enumerate(self.networks):
-            tensors |= {f"{i}.{name}": tensor for name, tensor in nets.attributes().later.items()}
+        for i, read in enumerate(self.attributes):
+            tensors |= {f"{i}.{name}": tensor for name, tensor in read().later.items()}
         return State({}, tensors)
 
     def note(self, reason: str) -> None:

@@ -128,7 +128,7 @@ class TorchAgent:
 
         noise = self.batch.noise("weights", name)
         nets = AgentNetworks(build, noise, self._loop, members=members, shared=shared, vectorised=self.vectorised)
-        self._loop.networks.append(nets)
+        self._loop.attributes.append(nets.attributes)
         return nets
 
     def optimiser(
