@@ -96,7 +96,7 @@ def with_interval(value: float, resampled: FloatArray) -> str:
 
 def held_out_at(horizon: int, replications: int, quantile: float, rivals: list[str]) -> None:
     title = f"T = {horizon:,}, {replications} replications, {quantile:.0%} quantile"
-    header(title, "instance", [*(f"`{name}`" for name in (INDEX, *rivals)), "ratio to the best other"])
+    header(title, "instance", [f"`{name}`" for name in (INDEX, *rivals)])
     random = np.random.default_rng(SEED)
     to_controls: dict[str, list[tuple[float, FloatArray]]] = {"`lp_thompson`": [], "version 1": []}
     for name, world in held_out_instances().items():
@@ -107,10 +107,8 @@ def held_out_at(horizon: int, replications: int, quantile: float, rivals: list[s
                 others[rival] = regret(world, agent(rival), horizon, replications)
             elif world.build(Streams(SEED, 2)).problem.n_arms <= MOST_ARMS_FOR_IDS:
                 others[rival] = regret(world, agent(rival), horizon, replications // 4)
-        best = min(others.values(), key=np.mean)
-        to_best = with_interval(ours[: best.size].mean() / best.mean(), resampled_ratios(ours, best, random))
         cells = [cell(others[rival], quantile) if rival in others else "" for rival in rivals]
-        row([name, cell(ours, quantile), *cells, to_best])
+        row([name, cell(ours, quantile), *cells])
         former = regret(world, FORMER_INDEX, horizon, replications)
         for ratios, control in zip(to_controls.values(), (others["lp_thompson"], former), strict=True):
             ratios.append((ours.mean() / control.mean(), resampled_ratios(ours, control, random)))
@@ -131,11 +129,11 @@ def tail() -> None:
     """Rare long mistakes, on two of the instances that the constants were chosen on."""
     players = [agent(INDEX), agent(INDEX, a=1.5, c=0.0), agent("lp_thompson")]
     header("T = 10,000, 4,000 replications", "instance, agent", ["mean", "99 %", "99.9 %", "runs above 1,000"])
-    for name in ("E1", "E9"):
+    for title, name in {"no edges": "E1", "isolated best": "E9"}.items():
         for player in players:
             values = regret(WORKED_INSTANCES[name], player, 10_000, 4000)
             quantiles = [f"{value:.0f}" for value in np.quantile(values, [0.99, 0.999])]
-            row([f"{name}, `{player.label}`", cell(values), *quantiles, (values > 1000).sum()])
+            row([f"{title}, `{player.label}`", cell(values), *quantiles, (values > 1000).sum()])
 
 
 def uncertain() -> None:
