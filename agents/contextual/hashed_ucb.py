@@ -1,7 +1,8 @@
 """Hashed UCB: a contextual bandit for sparse features and changing pools, whose cost follows the non-zeros.
 
-The context x and the features z of an arm are sparse vectors, each scaled to length 1. An arm without features is its
-own indicator. x also gets a constant feature. The mean reward is
+The context x and the features z of an arm are sparse vectors, each scaled to length 1. A vector of at most four
+non-zeros, such as a lone number, is divided by the root mean square length of all such so far, and so keeps its size.
+An arm without features is its own indicator. x also gets a constant feature. The mean reward is
 
     level  +  sum_j x[j] shared[j]  +  sum_jk x[j] z[k] crossed[j, k]
 
@@ -18,6 +19,11 @@ and are stacked with weights s (`_stacked/stack.py`). The agent plays the arm wi
 
 where the inner sum is over the crossed weights. Play is uniform until two rewards have differed. It does not change,
 except by rounding, if rewards are shifted or multiplied by a positive number.
+
+One unit serves all arms, so after a steady small reward the widths would rule out an arm that pays rarely but well.
+Hence each round draws one of K numbered arms, and plays it if it has fewer than ``sqrt((n + 1) / K)`` of the n rewards.
+Plays in contexts where little can be earned can meet this quota. So where rewards are either nothing or an amount
+(`_regression/stakes.py`), every arm also has a probability of at least ``1 / sqrt(K (n + 1))``.
 
 The first model assumes that numbered arms exclude each other, as classes do; the stack drops it where they do not. It
 also learns of the rival, the other arm with the largest bound. After a reward above the mean, the rival counts as
@@ -47,10 +53,12 @@ from bandits.numerics.kernels import inline, kernel
 from bandits.numerics.sparse_rows import ENTRY, SHARED, Entries
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
+from bandits.registry import former_version, register_agent
 
 from .._requirements import known_context
 from ._hashed.model import (
+    COUNT,
+    FEW,
     LEVEL_VARIANCE,
     TALLY_ROWS,
     Models,
@@ -63,6 +71,7 @@ from ._hashed.model import (
     write_means,
 )
 from ._hashed.weights import N_MODELS, HashedWeights, Table
+from ._regression.stakes import ROWS, applies
 
 __all__ = ["HashedUCB"]
 
@@ -85,19 +94,28 @@ def list_nonzeros(dense: FloatArray, per_arm: bool, context: Entries) -> None:
 
 
 @inline
-def draw(scores: FloatArray, epsilon: float, uniform: float, probabilities: FloatArray, b: int) -> int:
-    """Write the probabilities (K, B) of lane b, and draw an arm. The score (K,) of an absent arm is -inf."""
+def draw(
+    scores: FloatArray, forced: FloatArray, epsilon: float, uniform: float, probabilities: FloatArray, b: int
+) -> int:
+    """Write the probabilities (K, B) of lane b, and draw an arm.
+
+    The score (K,) of an absent arm is -inf. Each arm is ``forced`` with a probability of its own, (K,).
+    """
     best = -np.inf
     for score in scores:
         best = max(best, score)
     n_best = 0
     n_available = 0
-    for score in scores:
-        n_best += score == best
-        n_available += score > -np.inf
+    all_forced = 0.0
+    for a in range(scores.size):
+        n_best += scores[a] == best
+        n_available += scores[a] > -np.inf
+        all_forced += forced[a]
+    greedy = (1.0 - epsilon) * max(1.0 - all_forced, 0.0)
     arm = 0
     for a in range(scores.size):
-        p = (1.0 - epsilon) / n_best if scores[a] == best else 0.0
+        p = greedy / n_best if scores[a] == best else 0.0
+        p += (1.0 - epsilon) * forced[a]
         if scores[a] > -np.inf:
             p += epsilon / n_available
         probabilities[a, b] = p
@@ -105,6 +123,18 @@ def draw(scores: FloatArray, epsilon: float, uniform: float, probabilities: Floa
             arm = a
         uniform -= p
     return arm
+
+
+@inline
+def forced_share(models: Models, arm: int, b: int) -> float:
+    """Return the probability with which a numbered arm is played in lane b, whatever its score."""
+    n_arms = len(models.pulls)
+    rounds = models.tally[COUNT, b] + 1.0
+    if models.pulls[arm, b] ** 2 * n_arms < rounds:
+        return 1.0 / n_arms
+    if applies(models.stakes, b):
+        return 1.0 / math.sqrt(n_arms * max(rounds, n_arms))
+    return 0.0
 
 
 @inline
@@ -132,9 +162,11 @@ def choose(
     models = Models(*state[2])
     scores = np.empty(setting.n_arms)
     lengths = np.empty(setting.n_arms)
+    counts = np.empty(setting.n_arms, np.int64)
+    forced = np.empty(setting.n_arms)
     scratch = scratch_for(context, setting.n_arms)
     for b in range(action.size):
-        write_lengths(context, b, setting.per_arm, lengths)
+        write_lengths(context, b, setting, models.sizes, counts, lengths)
         if b < len(table.slots):
             score_arms(context, b, setting, table, models, scratch, lengths, scores)
         else:
@@ -143,7 +175,8 @@ def choose(
         for a in range(scores.size):
             if absent[a, min(b, absent.shape[1] - 1)] or (setting.pooled and lengths[a] == 0.0):
                 scores[a] = -np.inf
-        action[b] = draw(scores, setting.epsilon, uniform[b], probabilities, b)
+            forced[a] = forced_share(models, a, b) if setting.forces and scores[a] > -np.inf else 0.0
+        action[b] = draw(scores, forced, setting.epsilon, uniform[b], probabilities, b)
 
 
 @kernel
@@ -176,7 +209,7 @@ def learn_where(
     return 0
 
 
-@register_agent("hashed_ucb", source="this project; after Graepel et al. (2010)")
+@register_agent("hashed_ucb", source="this project; after Graepel et al. (2010)", version=2)
 class HashedUCB:
     """Hashed UCB: contextual bandits with sparse features, such as words and identifiers, and changing pools.
 
@@ -195,6 +228,9 @@ class HashedUCB:
         level: Mean and variance of each model's level, (2, models, B).
         unit: The factor of each model's variances, (models, B); 0 while all rewards were equal.
         products, stack: Mean products of the models' errors, (models, models, B), and their weights, (models, B).
+        pulls: Number of rewards of each arm, (K, B).
+        sizes: Of the vectors x and z with few non-zeros, their number and their mean squared length, (2, 2, B).
+        stakes: The statistics that tell whether rewards are either nothing or an amount.
     """
 
     context_form = "sparse"
@@ -202,6 +238,7 @@ class HashedUCB:
     drawn_from = "_probabilities"
     remembers = ("_context", "_leader", "_runner_up")
     remembers_played_arm_only = True
+    _version = 2
 
     def __init__(self, problem: Problem, streams: Streams, *, bits: int = 22, epsilon: float = 0.0) -> None:
         checks.whole("bits", bits, 4, 30)
@@ -215,6 +252,13 @@ class HashedUCB:
         self.unit = np.zeros((N_MODELS, size))
         self.products = np.zeros((N_MODELS, N_MODELS, size))
         self.stack = np.full((N_MODELS, size), 1.0 / N_MODELS)
+        self._pulls = np.zeros((problem.n_arms, size))
+        self._sizes = np.zeros((2, 2, size))
+        self._stakes = np.zeros((ROWS, size))
+        if self._version > 1:  # version 1 reads none of them, and its saved policies lack them
+            self.pulls = self._pulls
+            self.sizes = self._sizes
+            self.stakes = self._stakes
         self._problem = problem
         self._stream = streams.agent
         self._setting = Setting(
@@ -222,6 +266,8 @@ class HashedUCB:
             per_arm=bool(context.per_arm),
             pooled=bool(context.per_arm and context.sparse),
             epsilon=epsilon,
+            few=FEW if self._version > 1 else 0,
+            forces=self._version > 1 and not context.per_arm,
         )
         self._context = np.zeros((0, size), ENTRY)
         self._nobody_absent = np.zeros((problem.n_arms, 1), np.bool_)
@@ -253,7 +299,8 @@ class HashedUCB:
         return means
 
     def _state(self) -> State:
-        return self._setting[:], self.weights.arrays(), (self.tally, self.level, self.unit, self.products, self.stack)
+        models = (self.tally, self.level, self.unit, self.products, self.stack, self._pulls, self._sizes, self._stakes)
+        return self._setting[:], self.weights.arrays(), models
 
     def _as_sparse(self, context: Any) -> Entries:
         if context.dtype.names:
@@ -271,3 +318,10 @@ class HashedUCB:
         ranking = (self._leader, self._runner_up)
         while needed := learn_where(self._state(), seen, self._context, *ranking, action, feedback.reward):
             self.weights.grow(needed)
+
+
+@former_version(1)
+class _Version1(HashedUCB):
+    """For stored runs and policies: no forced exploration, and every vector is scaled to length 1."""
+
+    _version = 1

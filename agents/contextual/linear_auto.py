@@ -21,6 +21,9 @@ One model for all arms never lacks rewards, but fixed features can leave a direc
 at 3, and the drawn arm counts ``2 d / q`` rewards. As in MOSS, `linucb_auto` also multiplies q by
 ``1 + log(q n / d) / 2`` where it exceeds d / n, which is about its mean over the arms that were played.
 
+Where rewards are either nothing or an amount, such as sales at a price, and arms share the context, `linucb_auto` also
+explores more in the contexts where much can be earned: see `_regression/stakes.py`.
+
 Provenance: the rule is this project's own and has no regret bound. Its constants were chosen on the design
 problems of `benchmarks/regret/self_tuning.py`, which also measures it on held-out tables. The agents follow [1] and
 [2].
@@ -48,11 +51,12 @@ from bandits.registry import former_version, register_agent
 from .._estimates import where_observed
 from ._bulk import FIRST, BulkPolicy
 from ._linear import LinearPolicy, add_widths, features_of_arms, models_of
+from ._regression import stakes
 from ._regression.packed import take
 from ._regression.ridge import Posterior, Ridge
-from ._regression.standardised import FADING, FLAT, POOLING, FeatureScales, Prior
+from ._regression.standardised import FADING, FLAT, POOLING, FeatureScales, Moments, Prior, observe
 
-__all__ = ["LinTSAuto", "LinUCBAuto"]
+__all__ = ["LinTSAuto", "LinUCBAuto", "SelfTuningUCB"]
 
 
 class Rule(NamedTuple):
@@ -70,22 +74,50 @@ class Rule(NamedTuple):
     widening: float = 0.5
 
 
+class Tally(NamedTuple):
+    """The statistics of the rewards, and what the prior was set from, as `SelfTuning` describes them."""
+
+    pulls: FloatArray
+    first: FloatArray
+    low: FloatArray
+    high: FloatArray
+    squares: FloatArray
+    span: FloatArray
+    has_prior: BoolArray
+
+
 @kernel
-def tally(
-    action: IntArray, reward: FloatArray, weight: FloatArray, count: FloatArray, pulls: FloatArray,
-    first: FloatArray, low: FloatArray, high: FloatArray, squares: FloatArray, out: FloatArray,
-) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Count one reward where the weight is not 0, and write it less the first one; ``count`` includes it."""
+def count_round(
+    x: FloatArray, action: IntArray, reward: FloatArray, weight: FloatArray,
+    state: tuple[Any, Any], u: FloatArray, centred: FloatArray, outdated: BoolArray,
+) -> bool:  # fmt: skip  # arguments in rows that belong together
+    """Count a round where the weight is not 0; return whether the prior of any lane is ``outdated``, (B,).
+
+    ``state`` has the fields of `Moments` and of `Tally`. The kernel writes the played arm's features into u (d + 1, B),
+    and the reward less the first one into ``centred`` (B,).
+    """
+    moments = Moments(*state[0])
+    tally = Tally(*state[1])
+    take(x, action, u)
+    observe(u, weight, moments, outdated)
+    any_outdated = False
     for b in range(weight.size):
-        out[b] = 0.0
-        if weight[b] != 0.0:
-            if count[b] == 1.0:
-                first[b] = reward[b]
-            out[b] = reward[b] - first[b]
-            low[b] = min(low[b], out[b])
-            high[b] = max(high[b], out[b])
-            squares[b] += out[b] * out[b]
-            pulls[action[b] if len(pulls) > 1 else 0, b] += 1.0
+        centred[b] = 0.0
+        if weight[b] == 0.0:
+            continue
+        count = int(moments.n_contexts[b])
+        if count == 1:
+            tally.first[b] = reward[b]
+        centred[b] = reward[b] - tally.first[b]
+        tally.low[b] = min(tally.low[b], centred[b])
+        tally.high[b] = max(tally.high[b], centred[b])
+        tally.squares[b] += centred[b] * centred[b]
+        tally.pulls[action[b] if len(tally.pulls) > 1 else 0, b] += 1.0
+        is_power_of_two = count & (count - 1) == 0
+        range_has_doubled = tally.high[b] - tally.low[b] > 2.0 * tally.span[b]
+        outdated[b] |= is_power_of_two or range_has_doubled or not tally.has_prior[-1, b]
+        any_outdated |= outdated[b]
+    return any_outdated
 
 
 @kernel
@@ -183,6 +215,7 @@ class SelfTuning(BulkPolicy):
         self._chosen = np.ones((d + 1, size))
         self._ones = np.ones(size)
         self._reward = empty(size)
+        self._outdated = zeros(size, np.bool_)
         self._scores = empty((self.n_arms, size))
         self._squares = zeros((self.n_arms, size))
         self._explained = empty((n_models, size))
@@ -221,15 +254,12 @@ class SelfTuning(BulkPolicy):
         self._learn(t, action, feedback.reward, seen.astype(np.float64))
 
     def _learn(self, t: int, action: IntArray, reward: FloatArray, weight: FloatArray) -> None:
-        take(self._x, action, self._chosen)
-        outdated = self.scales.observe(self._chosen, weight)
-        count = self.scales.count
-        tally(action, reward, weight, count, self.pulls, self.first, self.low, self.high, self.squares, self._reward)
+        tally = (self.pulls, self.first, self.low, self.high, self.squares, self.span, self.prior.is_set)
+        state = (self.scales.arrays(), tally)
+        is_due = count_round(self._x, action, reward, weight, state, self._chosen, self._reward, self._outdated)
         self.models.learn(t, action, self._chosen, self._reward, weight)
-        outdated |= np.frexp(count)[0] == 0.5  # a power of 2
-        outdated |= (self.high - self.low > 2.0 * self.span) | ~self.prior.is_set[-1]
-        if (lanes := np.flatnonzero(outdated * weight)).size:
-            self.renew(lanes)
+        if is_due:
+            self.renew(np.flatnonzero(self._outdated))
         self._set_radius()
 
     def _set_radius(self) -> None:
@@ -282,12 +312,8 @@ class SelfTuning(BulkPolicy):
         return where_observed(means + self.first, self.scales.count)
 
 
-@register_agent("linucb_auto", source="this project; after Li et al. (2010)", version=2)
-class LinUCBAuto(SelfTuning):
-    """Self-tuning LinUCB: linear contextual bandits with nothing to tune, in any units of features and rewards.
-
-    Start with this one. Its rule is this project's own, and has no regret bound.
-    """
+class SelfTuningUCB(SelfTuning):
+    """Optimism over the self-tuning regressions: the base of `linucb_auto`, and a part of other agents."""
 
     def score(self, t: int, u: FloatArray, out: FloatArray) -> None:
         inner_products(u, self.models.theta, out)
@@ -298,6 +324,60 @@ class LinUCBAuto(SelfTuning):
 
     def leverages(self) -> FloatArray:
         return self._squares  # as `score` left them
+
+
+@register_agent("linucb_auto", source="this project; after Li et al. (2010)", version=3)
+class LinUCBAuto(SelfTuningUCB):
+    """Self-tuning LinUCB: linear contextual bandits with nothing to tune, in any units of features and rewards.
+
+    Start with this one. Its rule is this project's own, and has no regret bound.
+
+    Attributes:
+        stakes: The statistics of `_regression/stakes.py`, (rows, B).
+        rich_pulls: Number of rewards of each arm in rich contexts, (K, B).
+        has_amounts: Whether the rewards are either nothing or an amount, (B,).
+    """
+
+    def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
+        super().__init__(problem, streams, **shared)
+        self.stakes = zeros((stakes.ROWS, streams.size))
+        self.rich_pulls = zeros((self.n_arms, streams.size))
+        self.has_amounts = zeros(streams.size, np.bool_)
+        self._shares_context = self._u.shape[1] == 1 and self.n_arms > 1
+        self._factor = empty(streams.size)
+        self._rich = zeros(streams.size, np.bool_)
+        self._means = empty((self.n_arms, streams.size))
+
+    def score(self, t: int, u: FloatArray, out: FloatArray) -> None:
+        if not np.count_nonzero(self.has_amounts):
+            super().score(t, u, out)
+            return
+        inner_products(u, self.models.theta, out)
+        self.models.squares(u, self._squares)
+        stakes.write_factors(out, self.stakes, self.radius, self._factor, self._rich)
+        add_widths(self._squares, self._factor, out)
+        stakes.force_in_rich_contexts(self._stream.integers(t, self.n_arms), self._rich, self.rich_pulls, out)
+
+    def _learn(self, t: int, action: IntArray, reward: FloatArray, weight: FloatArray) -> None:
+        if np.count_nonzero(self.has_amounts):
+            self.scales.encode(self._x, self._u)
+            inner_products(self._u, self.models.theta, self._means)
+            stakes.count_stakes(self._means, action, weight, self.stakes, self.rich_pulls)
+        super()._learn(t, action, reward, weight)
+        if self._shares_context:
+            stakes.count_values(self._reward, weight, self.stakes, self.has_amounts)
+
+    def learn_all(self, x: FloatArray, action: IntArray, reward: FloatArray) -> None:
+        """Learn from n rounds. Their contexts are judged by the models that have learnt from all of them."""
+        super().learn_all(x, action, reward)
+        if not self._shares_context:
+            return
+        stakes.count_values_of_rows(reward - self.first[0], self.stakes, self.has_amounts)
+        if self.has_amounts[0]:
+            u = np.ones((x.shape[1] + 1, len(x), 1))
+            self.scales.encode(np.ascontiguousarray(x.T[..., None]), u)
+            means = np.einsum("in,ik->nk", u[..., 0], self.models.theta[..., 0])
+            stakes.count_stakes_of_rows(np.ascontiguousarray(means), action, self.stakes, self.rich_pulls)
 
 
 @register_agent("lin_ts_auto", source="this project; after Agrawal and Goyal (2013)", version=2)
@@ -329,8 +409,13 @@ class LinTSAuto(SelfTuning):
 _FIRST_RULE = Rule(fading=math.inf, fewest=1.0, most=1.0, widening=0.25)
 
 
-@former_version(1)
-class _LinUCBVersion1(LinUCBAuto):
+@former_version(2, of=LinUCBAuto)
+class _LinUCBVersion2(SelfTuningUCB):
+    """For stored runs and policies: exploration ignores what is at stake in a context."""
+
+
+@former_version(1, of=LinUCBAuto)
+class _LinUCBVersion1(SelfTuningUCB):
     """For stored runs and policies: pooling never fades, and forced exploration ignores the context."""
 
     rule = _FIRST_RULE

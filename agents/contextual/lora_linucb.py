@@ -40,7 +40,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Context, Feedback, FloatArray, Problem
 from bandits.registry import register_agent
 
-from .linear_auto import LinUCBAuto
+from .linear_auto import SelfTuningUCB
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -122,7 +122,7 @@ class LoraLinUCB(TorchAgent):
         self.memory = self.replay(self._due[-1], context=context, action=torch.tensor(0), reward=torch.tensor(0.0))
         n_features = self.nets.weights["output.weight"].shape[-1]
         self._linear_problem = Problem(n_arms=self.n_arms, context=Context(n_features=n_features, per_arm=False))
-        self.head = LinUCBAuto(self._linear_problem, streams)
+        self.head = SelfTuningUCB(self._linear_problem, streams)
         self._embedded: tuple[Tensor, FloatArray] | None = None
 
     def choose(self, t: int, context: Tensor) -> Tensor:
@@ -187,7 +187,7 @@ class LoraLinUCB(TorchAgent):
 
     def _refit_head(self, contexts: Tensor, actions: Tensor, rewards: Tensor) -> None:
         """Replace the head by one that has learnt these rounds, each (B, n, ...), on the present embeddings."""
-        self.head = LinUCBAuto(self._linear_problem, self._streams)
+        self.head = SelfTuningUCB(self._linear_problem, self._streams)
         features = self._features(contexts)
         for i in range(len(features)):
             self._update_head(i + 1, features[i], actions[:, i], rewards[:, i])

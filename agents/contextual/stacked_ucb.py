@@ -49,7 +49,7 @@ from ._stacked.experts import Experts
 from ._stacked.forest import MOST_NODES, TREES
 from ._stacked.sparse_process import LANDMARKS
 from ._stacked.stack import mean_squared_error, restack
-from .linear_auto import LinUCBAuto, Rule, lacks_rewards
+from .linear_auto import Rule, SelfTuningUCB, lacks_rewards
 
 __all__ = ["StackedUCB"]
 
@@ -142,7 +142,7 @@ def mix_in_uniform(
 
 
 @register_agent("stacked_ucb", source="this project; after Breiman (1996) and Li et al. (2010)")
-class StackedUCB(LinUCBAuto):
+class StackedUCB(SelfTuningUCB):
     """Stacked UCB: non-linear contextual bandits with nothing to tune, in any units of features and rewards.
 
     An online stack of the model of `linucb_auto`, a sparse Gaussian process and two forests, which stays linear until

@@ -11,6 +11,7 @@ from agent_rules import cell_of, same_in_two_batches
 from scipy import sparse
 
 from bandits import Context, Feedback, Policy, Problem, Streams, agent, environment
+from bandits.agents.contextual import hashed_ucb
 from bandits.agents.contextual._stacked.stack import restack
 from bandits.agents.contextual.hashed_ucb import HashedUCB
 from bandits.applications.serving import file
@@ -74,7 +75,8 @@ class Slow:
         restack(errors, float(len(self.rewards)), self.products, self.stack, 0)
 
 
-def test_it_plays_the_largest_bound_of_its_formulas_while_its_table_grows():
+def test_it_plays_the_largest_bound_of_its_formulas_while_its_table_grows(monkeypatch):
+    monkeypatch.setattr(hashed_ucb, "FEW", 0)
     random = np.random.default_rng(0)
     problem = Problem(n_arms=4, context=Context(n_features=2**32, per_arm=True, sparse=True))
     player = HashedUCB(problem, Streams(0, 2), bits=30)
@@ -100,7 +102,8 @@ def test_it_plays_the_largest_bound_of_its_formulas_while_its_table_grows():
     assert player.weights.n_filled[0] == (len(slow.variance) - 4) / 4 > 512  # a row for each pair, and no more
 
 
-def test_the_first_model_also_learns_of_the_rival_of_a_numbered_arm():
+def test_the_first_model_also_learns_of_the_rival_of_a_numbered_arm(monkeypatch):
+    monkeypatch.setattr(hashed_ucb, "FEW", 0)
     random = np.random.default_rng(0)
     player = HashedUCB(Problem(n_arms=3, context=Context(n_features=3, per_arm=False)), Streams(0, 2), bits=30)
     slow = Slow()
@@ -191,3 +194,37 @@ def test_a_policy_with_the_table_layout_of_0_4_0_is_loaded(tmp_path):
     arrays["agent/weights/n_filled"] = arrays["agent/weights/n_filled"].repeat(2)
     file.write(tmp_path / "policy.npz", facts, arrays)
     assert np.array_equal(Policy.load(tmp_path / "policy.npz").estimates_many(x), policy.estimates_many(x))
+
+
+def test_an_available_arm_with_few_rewards_is_forced_with_probability_one_in_k():
+    policy = Policy(agent("hashed_ucb"), Problem(n_arms=4, context=Context(n_features=1, per_arm=False)))
+    policy.learn(np.ones((103, 1)), [1, 2, 3] + [0] * 100, [0.0] * 3 + [5.0] * 100)
+    assert policy.probabilities([1.0]).tolist() == [0.25] * 4
+    assert policy.probabilities([1.0], absent=[3]).tolist() == [0.5, 0.25, 0.25, 0.0]
+
+
+def test_every_arm_keeps_a_probability_where_rewards_are_nothing_or_an_amount():
+    policy = Policy(agent("hashed_ucb"), Problem(n_arms=4, context=Context(n_features=1, per_arm=False)))
+    arms = np.arange(99) % 4
+    policy.learn(np.ones((99, 1)), arms, np.array([0.0, 0.0, 5.0, 50.0])[arms])
+    assert policy.probabilities([1.0]) == pytest.approx([0.05, 0.05, 0.05, 0.85])
+
+
+@pytest.mark.parametrize("unit", [1e-3, 1.0, 1e3])
+def test_a_lone_number_of_an_arm_keeps_its_size(unit):
+    scores = np.random.default_rng(0).uniform(0.05, 0.95, 200)
+    policy = Policy(
+        agent("hashed_ucb"), Problem(n_arms=2, context=Context(n_features=2**32, per_arm=True, sparse=True))
+    )
+    policy.learn([({}, [{"score": unit * score}]) for score in scores], np.zeros(200, int), scores)
+    assert policy.estimates(({}, [{"score": 0.2 * unit}, {"score": 0.8 * unit}])) == pytest.approx([0.2, 0.8], abs=0.1)
+
+
+def test_a_lone_number_of_the_context_keeps_its_size():
+    ages = np.random.default_rng(0).uniform(20, 70, 600)
+    arms = np.arange(600) % 2
+    policy = Policy(
+        agent("hashed_ucb"), Problem(n_arms=2, context=Context(n_features=2**32, per_arm=False, sparse=True))
+    )
+    policy.learn([{"age": age} for age in ages], arms, arms == (ages > 45))
+    assert policy.estimates_many([{"age": 25}, {"age": 65}]).argmax(axis=1).tolist() == [0, 1]

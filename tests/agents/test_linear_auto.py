@@ -156,7 +156,7 @@ def test_a_policy_of_release_0_3_goes_on_with_its_rule(name, arms, total, tmp_pa
     world = environment("linear", **arms)
     file = tmp_path / "policy.npz"
     Policy(agent(name), world).save(file)
-    assert Policy.load(file).spec.entries[0].version == 2
+    assert Policy.load(file).spec.entries[0].version == agent(name).entries[0].version
     facts, arrays = read(file)
     del facts["agent_version"]
     write(file, facts, arrays)

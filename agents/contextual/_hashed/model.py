@@ -15,10 +15,13 @@ from bandits.numerics.kernels import inline, kernel, lean_kernel, unsigned
 from bandits.numerics.sparse_rows import SHARED, Entries
 from bandits.protocol import FloatArray, IntArray
 
+from .._regression.stakes import count_value
 from .._stacked.stack import restack
 from .weights import N_MODELS, Table, claim_row, find_row, scatter
 
 __all__ = [
+    "COUNT",
+    "FEW",
     "LEVEL_VARIANCE",
     "TALLY_ROWS",
     "Models",
@@ -37,10 +40,13 @@ SHARED_VARIANCES = (0.0, 0.0, 0.5, 0.5)
 LEVEL_VARIANCE = 10.0
 CONSTANT_SQUARE = 0.05  # of the constant feature, which carries the weights of the arms' features alone
 WIDTH = 2.0  # standard deviations in the upper bound
+FEW = 4  # non-zeros; to scale so few numbers to length 1 would lose much of what they say, and all of a lone one
+LONGEST = 3.0  # such a vector may get this length at most, so that an outlier cannot drown the others
 
 # The rows of a tally. All rewards are taken less the first one.
 COUNT, FIRST, MEAN, N_LOW, LOW = range(5)  # LOW is the mean of those rewards that were not above the MEAN before them
 TALLY_ROWS = 5
+OF_CONTEXT, OF_ARM = range(2)  # the rows of the sizes
 
 _CONSTANT_INDEX = -2  # which no feature has
 
@@ -52,6 +58,8 @@ class Setting(NamedTuple):
     per_arm: bool  # whether arms have features of their own
     pooled: bool  # whether an arm without features is absent
     epsilon: float
+    few: int  # vectors of at most so many non-zeros keep their relative lengths
+    forces: bool  # whether numbered arms with few rewards are played now and then
 
 
 class Models(NamedTuple):
@@ -62,6 +70,9 @@ class Models(NamedTuple):
     unit: FloatArray
     products: FloatArray
     stack: FloatArray
+    pulls: FloatArray
+    sizes: FloatArray
+    stakes: FloatArray
 
 
 class Features(NamedTuple):
@@ -113,9 +124,18 @@ def rows_needed(context: Entries, b: int, arm: int) -> int:
     return (n_shared + 1) * (max(n_own, 2) + 1)  # without features: those of the arm and of its rival
 
 
+@inline
+def length_of(square: float, n: int, few: int, sizes: FloatArray, kind: int, b: int) -> float:
+    """Return the length by which a vector of n non-zeros is divided: its own, or if they are few, the usual one."""
+    own = math.sqrt(square)
+    if n == 0 or n > few or sizes[kind, 0, b] == 0.0:
+        return own
+    return max(math.sqrt(sizes[kind, 1, b]), own / LONGEST)
+
+
 @lean_kernel
-def unit_vector(context: Entries, b: int, arm: int, indices: IntArray, values: FloatArray) -> int:
-    """Write the features of an arm, or the `SHARED` ones, at length 1; return their number."""
+def gather(context: Entries, b: int, arm: int, indices: IntArray, values: FloatArray) -> tuple[int, float]:
+    """Write the features of an arm, or the `SHARED` ones; return their number and their squared length."""
     n = 0
     square = 0.0
     for i in range(n_entries(context, b)):
@@ -124,22 +144,39 @@ def unit_vector(context: Entries, b: int, arm: int, indices: IntArray, values: F
             values[n] = context[i, b]["value"]
             square += values[n] * values[n]
             n += 1
-    if square == 0.0:
-        return 0
-    scale = 1.0 / math.sqrt(square)
+    return (n if square > 0.0 else 0), square
+
+
+@inline
+def scaled_vector(
+    context: Entries, b: int, arm: int, few: int, sizes: FloatArray, indices: IntArray, values: FloatArray
+) -> int:
+    """`gather` features, and divide them by their `length_of`; return their number."""
+    n, square = gather(context, b, arm, indices, values)
+    scale = 1.0 / length_of(square, n, few, sizes, OF_CONTEXT if arm == SHARED else OF_ARM, b)
     for j in range(n):
         values[j] *= scale
     return n
 
 
 @inline
-def shared_features(context: Entries, b: int, scratch: Scratch) -> Features:
+def count_size(context: Entries, b: int, arm: int, few: int, sizes: FloatArray, scratch: Scratch) -> None:
+    """Add the features of an arm, or the `SHARED` ones, to the mean squared length of vectors with few non-zeros."""
+    n, square = gather(context, b, arm, scratch.indices, scratch.z)
+    if 0 < n <= few:
+        kind = OF_CONTEXT if arm == SHARED else OF_ARM
+        sizes[kind, 0, b] += 1.0
+        sizes[kind, 1, b] += (square - sizes[kind, 1, b]) / sizes[kind, 0, b]
+
+
+@inline
+def shared_features(context: Entries, b: int, few: int, sizes: FloatArray, scratch: Scratch) -> Features:
     """Return x: the shared features, and the constant.
 
     Call it only from `inline` functions: a `kernel` would release references to its arrays that it has not counted.
     """
     hashes, x = scratch.hashes, scratch.x
-    n = unit_vector(context, b, SHARED, hashes, x)
+    n = scaled_vector(context, b, SHARED, few, sizes, hashes, x)
     hashes[n] = _CONSTANT_INDEX
     x[n] = math.sqrt(CONSTANT_SQUARE) if n else 1.0
     for j in range(n + 1):
@@ -188,18 +225,22 @@ def condition(
 
 
 @inline
-def write_lengths(context: Entries, b: int, per_arm: bool, lengths: FloatArray) -> None:
-    """Write the length of each arm's features, (K,); that of an indicator is 1."""
-    if not per_arm:
+def write_lengths(
+    context: Entries, b: int, setting: Setting, sizes: FloatArray, counts: IntArray, lengths: FloatArray
+) -> None:
+    """Write the `length_of` each arm's features, (K,), which is 1 for an indicator; ``counts`` (K,) is scratch."""
+    if not setting.per_arm:
         lengths[:] = 1.0
         return
     lengths[:] = 0.0
+    counts[:] = 0
     for i in range(n_entries(context, b)):
         entry = context[i, b]
         if 0 <= entry["arm"] < lengths.size:
             lengths[entry["arm"]] += entry["value"] * entry["value"]
+            counts[entry["arm"]] += 1
     for a in range(lengths.size):
-        lengths[a] = math.sqrt(lengths[a])
+        lengths[a] = length_of(lengths[a], counts[a], setting.few, sizes, OF_ARM, b)
 
 
 @inline
@@ -224,7 +265,8 @@ def score_arms(
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Write each arm's upper bound without the terms that all arms share, (K,)."""
     moments = scratch.moments
-    write_crossed(context, b, setting, table, shared_features(context, b, scratch), moments)
+    x = shared_features(context, b, setting.few, models.sizes, scratch)
+    write_crossed(context, b, setting, table, x, moments)
     for a in range(scores.size):
         score = 0.0
         for e in range(N_MODELS):
@@ -241,7 +283,7 @@ def estimate_arms(
     """Write the stack's mean reward of every arm, (K,)."""
     n_arms = setting.n_arms
     moments = scratch.moments
-    x = shared_features(context, b, scratch)
+    x = shared_features(context, b, setting.few, models.sizes, scratch)
     write_crossed(context, b, setting, table, x, moments)
     add_moments(table, b, x, 0, 1.0, moments, n_arms)  # the shared weights
     for a in range(n_arms):
@@ -256,10 +298,11 @@ def estimate_arms(
 def write_means(context: Entries, setting: Setting, table: Table, models: Models, out: FloatArray) -> None:
     """Write the mean rewards, (K, B), except for arms outside the pool, and in lanes without a reward."""
     lengths = np.empty(setting.n_arms)
+    counts = np.empty(setting.n_arms, np.int64)
     means = np.empty(setting.n_arms)
     scratch = scratch_for(context, setting.n_arms)
     for b in range(len(table.slots)):
-        write_lengths(context, b, setting.per_arm, lengths)
+        write_lengths(context, b, setting, models.sizes, counts, lengths)
         estimate_arms(context, b, setting, table, models, scratch, lengths, means)
         for a in range(setting.n_arms):
             if models.tally[COUNT, b] > 0.0 and (lengths[a] > 0.0 or not setting.pooled):
@@ -284,15 +327,20 @@ def learn(
     table: Table, models: Models, scratch: Scratch,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Teach all models a reward, and stack them anew. ``rival`` is -1 if there is none. The table must have room."""
-    tally, level, unit, products, stack = models
+    tally, level, unit, products, stack, pulls, sizes, stakes = models
+    pulls[arm, b] += 1.0
+    count_size(context, b, SHARED, setting.few, sizes, scratch)
+    if setting.per_arm:
+        count_size(context, b, arm, setting.few, sizes, scratch)
     if tally[COUNT, b] == 0.0:
         tally[FIRST, b] = reward
     reward -= tally[FIRST, b]
+    count_value(reward, stakes, b)
     is_high = count_reward(tally, b, reward)
     _, _, indices, z, moments, errors, precisions = scratch
-    x = shared_features(context, b, scratch)
+    x = shared_features(context, b, setting.few, models.sizes, scratch)
     if setting.per_arm:
-        n_own = unit_vector(context, b, arm, indices, z)
+        n_own = scaled_vector(context, b, arm, setting.few, sizes, indices, z)
     else:  # its indicator
         n_own = 1
         indices[0] = arm

@@ -33,7 +33,7 @@ from bandits.protocol import BoolArray, FloatArray, IntArray
 
 from .ridge import Ridge
 
-__all__ = ["FADING", "FLAT", "FeatureScales", "Prior"]
+__all__ = ["FADING", "FLAT", "FeatureScales", "Moments", "Prior", "observe"]
 
 RIDGE = 0.5
 POOLING = 20.0  # rewards
@@ -123,31 +123,17 @@ class FeatureScales:
         self.scale = np.full((n_features, size), _INDICATOR)
         self._grown = np.zeros(size, np.bool_)
 
-    @property
-    def _moments(self) -> Moments:
-        return Moments(
-            n_contexts=self.count,
-            n_varying=self.n_varying,
-            origin=self.origin,
-            unit=self.unit,
-            mean=self.mean,
-            squares=self.squares,
-            deviations=self.deviations,
-            scale=self.scale,
-        )
+    def arrays(self) -> tuple[FloatArray, ...]:
+        """Return the fields of `Moments`, as a plain tuple: a named one is slower to pass from Python to a kernel."""
+        return self.count, self.n_varying, self.origin, self.unit, self.mean, self.squares, self.deviations, self.scale
 
     def encode(self, x: FloatArray, out: FloatArray) -> None:
         """Write u for every arm: x is (d, K, B), out (d + 1, K, B)."""
         encode(x, self.origin, self.unit, out)
 
-    def observe(self, x: FloatArray, weight: FloatArray) -> BoolArray:
-        """Learn from the context in x (d + 1, B) and replace it by u; return the lanes whose scales are outdated."""
-        observe(x, weight, self._moments, self._grown)
-        return self._grown
-
     def observe_rows(self, x: FloatArray) -> tuple[int, bool]:
         """`observe` rows (n, d + 1) in the first lane until a scale has grown; return how many, and whether it has."""
-        n = observe_rows(x[..., None], self._moments, self._grown)
+        n = observe_rows(x[..., None], Moments(*self.arrays()), self._grown)
         return n, bool(self._grown[0])
 
     def settle(self, lanes: IntArray) -> FloatArray:

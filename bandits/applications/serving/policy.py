@@ -197,7 +197,7 @@ class Policy(ServedAgent):
         """Learn from the rewards of n rounds, as n calls of `update` do; if one is refused, from none.
 
         Each argument has an entry for each round, as `update` takes it. Linear agents learn all in one step, which
-        changes the last bits of their estimates.
+        changes the last bits of their estimates, and for `linucb_auto` which rounds count as exploration of prices.
         """
         t, rewards, observations, costs = by_index(t=t, rewards=rewards, observations=observations, costs=costs)
         rounds = rounds_of(t)
