@@ -365,14 +365,14 @@ class LinUCBAuto(SelfTuningUCB):
             stakes.count_stakes(self._means, action, weight, self.stakes, self.rich_pulls)
         super()._learn(t, action, reward, weight)
         if self._shares_context:
-            stakes.count_values(self._reward, weight, self.stakes, self.has_amounts)
+            stakes.count_values(action, self._reward, weight, self.stakes, self.has_amounts)
 
     def learn_all(self, x: FloatArray, action: IntArray, reward: FloatArray) -> None:
         """Learn from n rounds. Their contexts are judged by the models that have learnt from all of them."""
         super().learn_all(x, action, reward)
         if not self._shares_context:
             return
-        stakes.count_values_of_rows(reward - self.first[0], self.stakes, self.has_amounts)
+        stakes.count_values_of_rows(action, reward - self.first[0], self.stakes, self.has_amounts)
         if self.has_amounts[0]:
             u = np.ones((x.shape[1] + 1, len(x), 1))
             self.scales.encode(np.ascontiguousarray(x.T[..., None]), u)

@@ -23,10 +23,16 @@ def market(**options):
 
 @pytest.mark.parametrize(
     ("rewards", "expected"),
-    [([0, 1, 0, 1], False), ([0.3, 0.1, 0.2, 0.4], False), ([5, 0, 9, 0], True), ([0, 0, 5, -1], False)],
+    [
+        ([0, 1, 0, 1], False),
+        ([0.3, 0.1, 0.2, 0.4], False),
+        ([5, 0, 0, 9], True),
+        ([5, 0, 9, 0], False),
+        ([0, 0, 5, -1], False),
+    ],
 )
 @pytest.mark.parametrize("padding", [0, 30], ids=["one by one", "in bulk"])
-def test_amounts_have_three_values_and_a_repeated_lowest_one(rewards, expected, padding):
+def test_amounts_have_three_values_and_a_lowest_one_that_two_arms_share(rewards, expected, padding):
     rewards = rewards + [max(rewards)] * padding
     policy = Policy(agent("linucb_auto"), ONE_NUMBER)
     policy.learn(np.arange(len(rewards), dtype=float)[:, None], np.arange(len(rewards)) % 2, rewards)
@@ -37,6 +43,7 @@ def test_an_arm_that_failed_in_poor_contexts_is_tried_in_a_rich_one():
     x = np.tile([0.0, 0.0, 0.0, 0.0, 1.0], 200)
     arms = (np.arange(1000) % 5 < 2).astype(int)  # arm 1 has many rewards, but none where x is 1
     rewards = np.where(arms == 1, 0.0, 1.0 + 9.0 * x)
+    rewards[2] = 0.0  # arm 0 can fail, too
     shares = []
     for spec in (replace(agent("linucb_auto"), version=2), agent("linucb_auto")):
         policy = Policy(spec, ONE_NUMBER)

@@ -335,7 +335,7 @@ def learn(
     if tally[COUNT, b] == 0.0:
         tally[FIRST, b] = reward
     reward -= tally[FIRST, b]
-    count_value(reward, stakes, b)
+    count_value(arm, reward, stakes, b)
     is_high = count_reward(tally, b, reward)
     _, _, indices, z, moments, errors, precisions = scratch
     x = shared_features(context, b, setting.few, models.sizes, scratch)

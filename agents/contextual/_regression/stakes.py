@@ -9,8 +9,8 @@ a context, and the running mean and standard deviation of v:
   ``sqrt(n / K)``: the drawn arm is played if it has fewer.
 - Widths are multiplied by ``(v - lowest) / (mean - lowest)``, within [1, 5], as the noise of an amount grows with it.
 
-They apply once the lowest reward has occurred twice and rewards have taken three values. So they change nothing for
-clicks, classes or rewards with a density.
+They apply once two arms have had the same lowest reward, and rewards have taken three values. So they change nothing
+for clicks, classes, rewards with a density, or a loss that only one arm risks.
 """
 
 from __future__ import annotations
@@ -33,8 +33,9 @@ __all__ = [
 ]
 
 # The rows of the statistics of each lane. Rewards and predictions count from the first reward.
-LOWEST, HIGHEST, N_LOWEST, IS_GRADED, N_CONTEXTS, MEAN, VARIANCE = range(7)
-ROWS = 7
+# LOWEST_ARM was the first to have the lowest reward, and N_LOWEST counts such arms up to 2.
+LOWEST, HIGHEST, LOWEST_ARM, N_LOWEST, IS_GRADED, N_CONTEXTS, MEAN, VARIANCE = range(8)
+ROWS = 8
 _MOST_WIDENING = 5.0  # the mean of v can be close to the lowest reward
 
 
@@ -60,25 +61,29 @@ def is_rich(best: float, stakes: FloatArray, b: int) -> bool:
 
 
 @inline
-def count_value(reward: float, stakes: FloatArray, b: int) -> None:
+def count_value(arm: int, reward: float, stakes: FloatArray, b: int) -> None:
     """Note a reward of lane b, for `applies`."""
     lowest = stakes[LOWEST, b]
     highest = stakes[HIGHEST, b]
     if lowest < highest and reward not in (lowest, highest):
         stakes[IS_GRADED, b] = 1.0
-    if reward < lowest:
+    if reward < lowest or stakes[N_LOWEST, b] == 0.0:
         stakes[LOWEST, b] = reward
-        stakes[N_LOWEST, b] = 0.0
-    stakes[N_LOWEST, b] += reward <= lowest
+        stakes[LOWEST_ARM, b] = arm
+        stakes[N_LOWEST, b] = 1.0
+    elif reward == lowest and arm != stakes[LOWEST_ARM, b]:
+        stakes[N_LOWEST, b] = 2.0
     stakes[HIGHEST, b] = max(highest, reward)
 
 
 @kernel
-def count_values(reward: FloatArray, weight: FloatArray, stakes: FloatArray, active: BoolArray) -> None:
+def count_values(
+    action: IntArray, reward: FloatArray, weight: FloatArray, stakes: FloatArray, active: BoolArray
+) -> None:
     """Note the rewards (B,) whose weight is not 0, and write in which lanes the rules apply."""
     for b in range(weight.size):
         if weight[b] != 0.0:
-            count_value(reward[b], stakes, b)
+            count_value(action[b], reward[b], stakes, b)
             active[b] = applies(stakes, b)
 
 
@@ -100,11 +105,11 @@ def count_stakes(
 
 
 @kernel
-def count_values_of_rows(reward: FloatArray, stakes: FloatArray, active: BoolArray) -> None:
+def count_values_of_rows(action: IntArray, reward: FloatArray, stakes: FloatArray, active: BoolArray) -> None:
     """`count_values` of n rounds in the first lane."""
     one = np.ones(1)
     for i in range(reward.size):
-        count_values(reward[i : i + 1], one, stakes, active)
+        count_values(action[i : i + 1], reward[i : i + 1], one, stakes, active)
 
 
 @kernel
