@@ -99,7 +99,7 @@ class LinTS(LinearPolicy):
 
     def estimate_rewards(self, context: Any) -> FloatArray:
         """Return the posterior mean of every arm, (K, B)."""
-        theta = np.empty(self.models.theta.shape)  # that of the models is not kept up to date
+        theta = np.empty_like(self.models.theta)  # that of the models is not kept up to date
         self.models.draw(np.zeros((self.models.dimension, theta.shape[-1])), theta)
         means = np.empty(self._scores.shape)
         inner_products(features_of_arms(context), theta, means)

@@ -120,7 +120,10 @@ class InformationIndex:
         self.rounds_left = np.zeros(size, np.int64)
         self.work = np.zeros(size, np.int64)
         self.unanswered = np.zeros(size, np.int64)
-        private = {"priority": np.asfortranarray(tie_breakers(streams, n_arms)), "price": np.zeros(n_arms)}
+        private: dict[str, Any] = {
+            "priority": np.asfortranarray(tie_breakers(streams, n_arms)),
+            "price": np.zeros(n_arms),
+        }
         self._state = State(**{name: getattr(self, name) for name in State._fields if name not in private}, **private)
         self._action = np.zeros(size, np.int64)
         self._revealed: Revealed | None = None  # for the compiled loop

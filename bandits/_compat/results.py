@@ -25,7 +25,7 @@ def _facts(cell: str) -> SimpleNamespace:
     """The metadata that a reader needs of a cell with one seed and a full log."""
     source = SimpleNamespace(cell=cell, offset=0)
     labels = {"agent": f"cell {cell}", "environment": "its environment"}
-    plain = {"block": 1, "checkpoints": None, "n_learners": None, "instances": {}}
+    plain: dict[str, Any] = {"block": 1, "checkpoints": None, "n_learners": None, "instances": {}}
     return SimpleNamespace(cell=cell, sources=[source], **plain, **labels)
 
 

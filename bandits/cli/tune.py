@@ -31,16 +31,18 @@ def tune(
             help="A command with placeholders such as {lr}, a Python function, or an experiment by its name or file.",
         ),
     ],
-    changes: TrialChanges,
-    execution: Execution,
-    display: Display,
     budget: Annotated[
         int | None,
         Option(
             min=1,
+            default_factory=lambda: None,  # a default in the signature would move it from its released position
+            show_default=False,
             help="Number of evaluations, or of replications of all trials or settings together. Only agents need none.",
         ),
-    ] = None,
+    ],
+    changes: TrialChanges,
+    execution: Execution,
+    display: Display,
     metric: Annotated[
         str | None, Option(help="The objective, such as psnr: a logged metric, or a word that a command prints.")
     ] = None,

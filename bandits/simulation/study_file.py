@@ -148,7 +148,7 @@ class _StudyFile:
             table = value if isinstance(value, dict) else {}
             parameter = error.parameter if isinstance(error, BadParameter) else None
             remedy = ""
-            if parameter in table:
+            if parameter is not None and parameter in table:
                 path = (*path, parameter)
                 if parameter in _FIELDS:  # TOML gives every key below a table's heading to that table
                     remedy = " If it is a key of the experiment, move it above all tables."

@@ -131,7 +131,8 @@ def _with_items(
         return made._replace(note=note)
     pairs = Pairs(np.ones((len(scores), 1)) if users is None else users.rows, items.rows)
     norms = [context_of(rows).feature_norm or 0.0 for rows in pairs]
-    corners = np.outer(*([rows.min(), rows.max()] for rows in pairs))
+    user_range, item_range = ([rows.min(), rows.max()] for rows in pairs)
+    corners = np.outer(user_range, item_range)
     context = Context(
         n_features=pairs.users.shape[1] * pairs.items.shape[1],
         per_arm=True,

@@ -80,7 +80,7 @@ def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
     assignment = parameters.get("assignment")
     if n is None and isinstance(assignment, Sized):
         n = len(assignment)
-    if n is not None and not (isinstance(n, Real) and abs(n) < 2**63 and n == int(float(n))):
+    if n is not None and not (isinstance(n, Real) and -(2**63) < n < 2**63 and n == int(float(n))):
         return plain  # the check of types refuses it
     learners = Nodes("network", "learner", MAX_LEARNERS, None if n is None else int(float(n)))
     names = given_names(parameters.get("learner_names"), learners)

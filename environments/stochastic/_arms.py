@@ -128,9 +128,9 @@ class Arms:
 
     def gap_of(self, t: int, action: IntArray) -> FloatArray:
         """The gap of each replication's arm to the best mean of round t, (B,)."""
-        if self.gaps.shape[1] == 1:
-            return self.gaps[action, 0]
-        return self.gaps[action, np.arange(action.size)]
+        instance = np.arange(action.size) if self.gaps.shape[1] > 1 else 0
+        gaps: FloatArray = self.gaps[action, instance]
+        return gaps
 
     def step(self, t: int, action: IntArray) -> Feedback:
         """Play one round: reward, and regret against the best arm of this round, are float64 of shape (B,)."""

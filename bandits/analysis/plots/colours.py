@@ -7,8 +7,10 @@ distances look about equally different.
 from __future__ import annotations
 
 from functools import cache
+from typing import Any
 
 import numpy as np
+from numpy.typing import NDArray
 
 from ...numerics.arrays import FloatArray
 
@@ -60,7 +62,7 @@ def _lightness(rgb: FloatArray) -> FloatArray:
     return lightness
 
 
-def _oklab(rgb: FloatArray) -> FloatArray:
+def _oklab(rgb: NDArray[Any]) -> FloatArray:
     """Lightness and the two opponent coordinates of colours: (n, 3)."""
     points: FloatArray = np.cbrt(_linear(rgb) @ _TO_CONES.T) @ _TO_OKLAB.T
     return points

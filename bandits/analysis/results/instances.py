@@ -166,7 +166,7 @@ def _same_agents(cells: Sequence[CellInfo], family: Sequence[CellInfo]) -> bool:
 def _labels(families: Sequence[Sequence[CellInfo]], taken: Collection[str]) -> dict[str, str]:
     """A label for each family that no other environment has, by the label of its first instance."""
     labels = [_shared_label(family) for family in families]
-    distinct = {}
+    distinct: dict[str, str] = {}
     for family, label in zip(families, labels, strict=True):
         first = family[0]
         if labels.count(label) > 1 or label in taken:

@@ -14,7 +14,7 @@ import logging
 import random
 import sys
 from collections.abc import Iterable, Iterator, Mapping
-from functools import cached_property, reduce
+from functools import cached_property
 from types import CodeType, FunctionType, MappingProxyType, ModuleType
 from typing import Any, NamedTuple
 
@@ -200,5 +200,7 @@ def _installed_name(module: str, name: str) -> tuple[str, str, str]:
 
 def _is_importable(cls: type) -> bool:
     """Whether its name leads to a class. One that a library has made around user code has no such name."""
-    module = sys.modules.get(cls.__module__)
-    return reduce(lambda holder, name: getattr(holder, name, None), cls.__qualname__.split("."), module) is cls
+    found: object = sys.modules.get(cls.__module__)
+    for name in cls.__qualname__.split("."):
+        found = getattr(found, name, None)
+    return found is cls

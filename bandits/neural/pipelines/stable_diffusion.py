@@ -123,7 +123,7 @@ def scheduler_in(folder: Path) -> Any:
     cls = getattr(diffusers, str(kind), None)
     if not isinstance(cls, type) or not issubclass(cls, diffusers.SchedulerMixin):  # a pipeline would load any part
         raise AdapterError(f"the pipeline at '{folder}' has a scheduler {kind} that diffusers does not know")
-    return cls.from_pretrained(home_of(folder, "scheduler"))
+    return getattr(diffusers, str(kind)).from_pretrained(home_of(folder, "scheduler"))
 
 
 def read_scheduler(scheduler: Any) -> tuple[Schedule, int | None, str]:
