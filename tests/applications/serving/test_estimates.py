@@ -35,10 +35,11 @@ ESTIMATING = [
 def policy_in(name, low, high):
     """A policy for rewards in this interval, on the first kind of problem that the agent plays; or None."""
     horizon = 20 if name == "bayes_optimal" else 10**4
+    spec = agent(name, d=0.1) if name == "epsilon_greedy_lp" else agent(name)
     for kind in KINDS:
         try:
             with warnings.catch_warnings(action="ignore"):
-                return Policy(agent(name), Problem(n_arms=2, reward_range=(low, high), **kind), horizon=horizon)
+                return Policy(spec, Problem(n_arms=2, reward_range=(low, high), **kind), horizon=horizon)
         except UnsupportedProblem:
             continue
     return None
