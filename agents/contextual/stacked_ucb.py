@@ -62,7 +62,7 @@ class Counts(NamedTuple):
     """The statistics by which `lacks_rewards` judges an arm."""
 
     pulls: FloatArray
-    count: FloatArray
+    n_rewards: FloatArray
     n_varying: FloatArray
     squares: FloatArray
 
@@ -231,7 +231,7 @@ class StackedUCB(SelfTuningUCB):
         if len(self.pulls) == 1:  # `score` has widened the leverages
             self.models.squares(self._u, self._squares)
         counts = Counts(
-            pulls=self.pulls, count=self.scales.count, n_varying=self.scales.n_varying, squares=self.squares
+            pulls=self.pulls, n_rewards=self.scales.count, n_varying=self.scales.n_varying, squares=self.squares
         )
         drawn = self._stream.integers(t, self.n_arms)
         explore(drawn, self._scores, self._squares, counts, self.rule, action, self._probabilities)

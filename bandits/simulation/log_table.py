@@ -43,7 +43,7 @@ def to_table(log: dict[str, Any], numbers: range, checkpoints: tuple[int, ...]) 
 def _index_columns(numbers: range, checkpoints: tuple[int, ...], n_learners: int | None) -> dict[str, pa.Array]:
     """Return the columns ``replication``, ``t`` and, unless ``n_learners`` is None, ``learner``."""
     rows_of_a_round = n_learners or 1
-    columns = {
+    columns: dict[str, np.ndarray] = {
         "replication": np.repeat(np.array(numbers, dtype=np.int32), len(checkpoints) * rows_of_a_round),
         "t": np.tile(np.repeat(np.asarray(checkpoints, dtype=np.int64), rows_of_a_round), len(numbers)),
     }

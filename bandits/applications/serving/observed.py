@@ -52,7 +52,7 @@ def context_of(problem: Problem, context: ArrayLike | None) -> FloatArray | None
         return None
     if context is None and facts.features is not None:
         context = facts.features[..., 0]
-    shape = (facts.n_features, problem.n_arms) if facts.per_arm else (facts.n_features,)
+    shape: tuple[int, ...] = (facts.n_features, problem.n_arms) if facts.per_arm else (facts.n_features,)
     if context is None:
         raise BadParameter(f"context must have the shape {shape}, got none")
     features = _floats(context, "context must be an array of numbers")
