@@ -30,7 +30,7 @@ References:
 
 from __future__ import annotations
 
-from typing import Any, NamedTuple
+from typing import Any, ClassVar, NamedTuple
 
 import numpy as np
 
@@ -160,6 +160,7 @@ class StackedUCB(SelfTuningUCB):
         products, scored: The mean products of the experts' errors, (4, 4, B), and the number of these errors, (B,).
     """
 
+    former_versions: ClassVar[dict[int, type]] = {}  # it has none; 0.4.0 had this attribute
     drawn_from = "_probabilities"
     later_parameters = ("epsilon",)
     bulk = ()

@@ -27,15 +27,16 @@ class SparseSolver:
         side: The feedback graph.
         pulls: The agent's counts of plays, (K, B), which tell how many rounds each replication has learnt from.
         gap_floor: Smallest gap, relative to ``max(1, largest mean - smallest mean)``.
+        unit: The unit of the means that `solve` gets.
 
     Attributes:
         due: Number of rounds from which each replication solves again, (B,).
     """
 
-    def __init__(self, side: SideInformation, pulls: IntArray, gap_floor: float) -> None:
+    def __init__(self, side: SideInformation, pulls: IntArray, gap_floor: float, unit: float = 1.0) -> None:
         graph = side.graph
         with np.errstate(divide="ignore"):
-            sd = side.shown.precision**-0.5
+            sd = side.shown.precision**-0.5 / unit
         unseen = np.flatnonzero(~side.visible)  # a self-loop keeps their constraints feasible
         ends = np.append(graph.played, unseen), np.append(graph.seen, unseen)
         self._graph = FeedbackGraph.of_edges(graph.n_arms, *ends, np.append(sd, np.ones(unseen.size)))

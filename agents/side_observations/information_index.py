@@ -193,5 +193,9 @@ class _Version1(InformationIndex):
 
     round_kernels = InformationIndex.round_kernels  # they read the rule
 
+    def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
+        super().__init__(problem, streams, **shared)
+        del self.concentration, self.pending, self.unanswered  # its saved policies lack them, and its rule reads none
+
     def _make_rule(self) -> Rule:
         return super()._make_rule()._replace(most_distrust=math.inf, span=0.0, weighs_count=False, awaits=False)

@@ -124,9 +124,11 @@ def resolve_doubts(
                 action[b] = lead
 
 
-@register_agent("lp_thompson", source="this project", version=2)
+@register_agent("lp_thompson", source="this project", version=3)
 class LPThompson(ProgramPolicy):
     """LP-Thompson: Thompson sampling that explores as the lower-bound linear program allocates."""
+
+    _version = 3
 
     def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
         super().__init__(problem, streams, **shared)
@@ -148,7 +150,7 @@ class LPThompson(ProgramPolicy):
 
     def _new_solver(self, gap_floor: float) -> WarmSimplex | SparseSolver:
         if self.n_arms >= LARGE and self._version > 1:
-            return SparseSolver(self.side, self.pulls, gap_floor)
+            return SparseSolver(self.side, self.pulls, gap_floor, self._unit)
         return super()._new_solver(gap_floor)
 
     def choose(self, t: int) -> IntArray:
@@ -161,6 +163,13 @@ class LPThompson(ProgramPolicy):
             self.solve(lanes)
             resolve_doubts(self._knowledge(), self._version > 1, t, lanes, leader, action)
         return action
+
+
+@former_version(2)
+class _Version2(LPThompson):
+    """For stored runs and policies: the floor on the gaps depends on the unit of the rewards."""
+
+    _version = 2
 
 
 @former_version(1)

@@ -414,7 +414,7 @@ def test_faint_edges_do_not_stall_lp_tracking():
     assert regret.max() < 400
 
 
-@pytest.mark.parametrize("name", ["lp_tracking", "atsidakou", "wgs", "ossb"])
+@pytest.mark.parametrize("name", ["lp_tracking", "lp_thompson", "atsidakou", "wgs", "ossb"])
 def test_the_regret_of_an_lp_agent_scales_with_the_unit_of_the_rewards(name):
     regrets = []
     for unit in (1.0, 2.0**-20):
