@@ -3,7 +3,7 @@
     python benchmarks/regret/lp_slopes.py [T [REPLICATIONS]]
 
 An asymptotically optimal agent's slope tends to 1. Unlike ``R(T) / (C ln T)``, it leaves out the constant that the
-first rounds cost. The default, T = 100,000 with 32 replications, takes about five minutes on one core.
+first rounds cost. The default, T = 10,000 with 32 replications, takes about three minutes on one core.
 """
 
 import math
@@ -33,7 +33,7 @@ def measure_slope(instance, name, start, replications):
     return slopes.mean(), stats.t.ppf(0.975, replications - 1) * slopes.sem()
 
 
-def main(start=100_000, replications=32):
+def main(start=10_000, replications=32):
     print("| agent |", " | ".join(INSTANCES), "|")
     print("|---|" + "--:|" * len(INSTANCES))
     for name in AGENTS:

@@ -6,7 +6,7 @@ Every replication draws its own instance from the seed. A condition changes the 
 noise, the size or the ties, and is played with each kind of feedback. For each recommended agent the script prints the
 median and the worst ratio of its mean regret to that of the best control in the same cell, with a paired bootstrap
 interval, and the share of stuck runs. A run is stuck if, in the last quarter of its rounds, it still has half of the
-regret of uniform play. All agents have their defaults. ``--all`` prints every cell. Five minutes on one core.
+regret of uniform play. All agents have their defaults. ``--all`` prints every cell. Ten minutes on one core.
 """
 
 import argparse
@@ -217,7 +217,7 @@ def describe(cell):
 def main():
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
     parser.add_argument("settings", nargs="*", default=list(SETTINGS), help=", ".join(SETTINGS))
-    parser.add_argument("--seed", type=int, default=2027)
+    parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--all", action="store_true", help="print every cell")
     options = parser.parse_args()
     print("| agent | cells | median ratio | worst ratio | stuck runs | those of the best control |")

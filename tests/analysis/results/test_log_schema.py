@@ -18,6 +18,11 @@ from bandits.simulation.job import SimulationJob
 DOCS = Path(__file__).parents[3] / "docs/reference"
 PAGE = (DOCS / "log-schema.md").read_text()
 PLAYERS = ("uniform", "isolated_ucb", "gosine_context_aware", "random_search", "leverage_sampling")
+DRAWN = {
+    "gaussian_side_observations": {"graph": "cycle"},
+    "bernoulli_side_observations": {"graph": "cycle"},
+    "collaborative": {"n_bandits": 2},
+}
 
 
 def rows_of(page: str, header: str) -> dict[str, list[str]]:
@@ -49,6 +54,12 @@ def schemas():
                 )
                 for cell in study.cells():
                     found[entry.name, extras] = SimulationJob(cell).run(0, 2).schema
+    for name, parameters in DRAWN.items():
+        drawn = environment(name, prior="uniform", n_arms=4, **parameters)
+        (cell,) = Experiment(
+            name="drawn", environments=[drawn], agents=[agent("uniform")], horizon=3, replications=2
+        ).cells()
+        found[name, ("drawn",)] = SimulationJob(cell).run(0, 2).schema
     stops = agent("track_and_stop")
     coins = environment("bernoulli", means=[0.1, 0.9])
     (cell,) = Experiment(name="stops", environments=[coins], agents=[stops], horizon=3, replications=2).cells()
