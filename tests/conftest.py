@@ -77,14 +77,26 @@ def the_checkout_stays_as_it_is():
         yield
 
 
+def copy_the_registry(patch):
+    for kind in ("agent", "environment", "experiment", "recipe"):
+        registry.load_builtin(kind)
+    patch.setattr(registry, "_entries", {kind: dict(found) for kind, found in registry._entries.items()})
+
+
+@pytest.fixture(autouse=True, scope="module")
+def registrations_stay_in_their_file():
+    """A fixture of a file may register a class, and with any user code later runs would plan in another process."""
+    with pytest.MonkeyPatch.context() as patch:
+        copy_the_registry(patch)
+        yield
+
+
 @pytest.fixture(autouse=True)
 def plugins_stay_in_their_test(monkeypatch, tmp_path_factory):
     """Plug-ins that a test loads are forgotten afterwards, and with them what they import from beside."""
     monkeypatch.setattr(plugins, "_plugins", {})
     monkeypatch.setattr(sys, "path", list(sys.path))
-    for kind in ("agent", "environment", "experiment", "recipe"):
-        registry.load_builtin(kind)
-    monkeypatch.setattr(registry, "_entries", {kind: dict(found) for kind, found in registry._entries.items()})
+    copy_the_registry(monkeypatch)
     yield
     if plugins._plugins:
         folder = str(tmp_path_factory.getbasetemp())
