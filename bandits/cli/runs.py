@@ -99,15 +99,6 @@ def run(
             "and stale cells are played.",
         ),
     ] = None,
-    tune: Annotated[
-        str | None,
-        Option(
-            metavar="N|NAME.PARAM=[V,V,..]",
-            parser=tuning_data,
-            help="Choose each agent's best setting of a sweep on N other replications, or on other instances, such as "
-            "gaussian_side_observations.draw=100..119. The run then plays the chosen settings.",
-        ),
-    ] = None,
     batch: Batch = None,
     part: Annotated[
         str | None,
@@ -117,8 +108,17 @@ def run(
         bool,
         Option("--dry-run", help="Run nothing: say how long it will take here, and how large the log will be."),
     ] = False,
-    pdb: Pdb = False,
     plugin: Plugins = [],
+    tune: Annotated[
+        str | None,
+        Option(
+            metavar="N|NAME.PARAM=[V,V,..]",
+            parser=tuning_data,
+            help="Choose each agent's best setting of a sweep on N other replications, or on other instances, such as "
+            "gaussian_side_observations.draw=100..119. The run then plays the chosen settings.",
+        ),
+    ] = None,
+    pdb: Pdb = False,
 ) -> None:
     """Run an experiment and print its table.
 
@@ -219,8 +219,8 @@ def resume(
     display: Display,
     replications: Annotated[int | None, Option(help="New total number of replications.")] = None,
     batch: Batch = None,
-    pdb: Pdb = False,
     plugin: Plugins = [],
+    pdb: Pdb = False,
 ) -> None:
     """Continue an interrupted run, or add replications to it.
 

@@ -115,6 +115,7 @@ def test_thompson_sampling_on_growing_arms_draws_from_the_right_posteriors():
     assert np.bincount(player.act(3), minlength=4) / n == pytest.approx([1 / 4, 1 / 2, 0, 1 / 4], rel=0.04)
 
 
+@pytest.mark.slow
 def test_gossip_lies_between_independent_and_centralised_learners():
     team = environment("collaborative", n_learners=12, n_bandits=2, n_arms=30)
     agents = [agent("centralised"), agent("gossip"), agent("imed")]

@@ -76,6 +76,7 @@ def test_rb_sda_plays_as_a_plain_loop_over_lists(forced: bool):
             waiting = waiting or [seen.index(leader)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "regret", "sd"), [("thompson_jeffreys", 832.8, 1065.1), ("imed", 779.9, 896.9), ("rb_sda", 848.4, 1533.3)]
 )

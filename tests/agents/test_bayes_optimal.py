@@ -32,6 +32,7 @@ def test_the_plan_is_worth_what_a_recursion_says():
         assert plan(1.0, 1.0, horizon).value == pytest.approx(value(horizon, 0, 0, 0, 0), rel=1e-12)
 
 
+@pytest.mark.slow
 def test_the_regret_is_what_theory_says_and_nobody_s_is_smaller():
     """The better of two uniform means is 2/3 on average."""
     ours, others = (

@@ -116,6 +116,7 @@ def test_an_answer_that_is_no_arm_is_refused(monkeypatch):
         simulate(environment("bernoulli", means=[0.2, 0.9]), agent("lucb"), horizon=10)
 
 
+@pytest.mark.slow
 def test_sequential_halving_gives_the_same_answer_whenever_it_is_asked():
     def answer(seed, asked):
         policy = Policy(agent("sequential_halving", budget=40), environment("bernoulli", means=[0.5] * 4), seed=seed)
@@ -140,6 +141,7 @@ def test_agents_that_stop_have_no_place_among_those_that_play_on():
         log.compare()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("arrivals", [{"missing": 0.3}, {"delay": "exponential:5"}, {"batch_every": 24}])
 @pytest.mark.parametrize("name", ["sequential_halving", "successive_elimination"])
 def test_it_answers_whatever_rewards_are_late_or_lost(name, arrivals):
@@ -154,6 +156,7 @@ def test_sequential_halving_prefers_no_arm_whose_rewards_are_still_on_their_way(
     assert simulate(env, agent("sequential_halving"), horizon=200).answers()["wrong"].iloc[0] == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["track_and_stop", "top_two_thompson"])
 def test_where_half_of_the_rewards_are_missing_it_takes_twice_as_many_samples(name):
     means, size = [0.9, 0.5] + 6 * [0.1], {"horizon": 2000, "replications": 100}

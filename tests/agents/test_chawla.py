@@ -123,6 +123,7 @@ def test_there_is_no_upper_bound_without_a_guarantee(environment_has, agent_has)
     assert upper_bound(SMALL.with_parameters(**environment_has), agent("chawla_context_unaware", **agent_has)) is None
 
 
+@pytest.mark.slow
 def test_late_regret_grows_no_faster_than_the_upper_bound():
     agents = [agent(f"{source}_context_{kind}") for source in ("chawla", "gosine") for kind in ("unaware", "aware")]
     log = simulate(SMALL, agents, horizon=16_000, replications=6)

@@ -125,6 +125,7 @@ def test_the_first_round_is_uniform():
     assert (it.p == 1 / K).all()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("variance", "best"), [("high", 1.8), ("low", 1.6)])
 def test_costs_are_ordered_as_reported(variance, best):
     """Optimum < ChebCB < best fixed omega < Tsallis-INF, each by 2 standard errors of the paired difference."""

@@ -122,6 +122,7 @@ def test_a_bounded_table_holds_published_entries_of_different_authors_and_keeps_
     assert (tables.version > 0).all()
 
 
+@pytest.mark.slow
 def test_the_bits_of_a_learner_hardly_grow_with_the_population_and_it_still_gains():
     bits = []
     for n in (80, 320):
@@ -216,6 +217,7 @@ def test_without_messages_it_is_thompson_sampling_action_for_action(spec, alone)
 # --- regret
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("spec", "alone"), BOTH, ids=["bernoulli", "gaussian"])
 def test_it_gains_on_a_ring_whose_neighbours_play_other_bandits(spec, alone):
     ring = spec.with_parameters(n_learners=16, network="ring")

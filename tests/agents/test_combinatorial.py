@@ -21,6 +21,7 @@ def logged(env, *agents, **more):
     return [rows[rows.agent == name].drop(columns=["agent"]).reset_index(drop=True) for name in agents]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("env", [TOP_TWO, environment("ranking", attraction=[0.3, 0.2, 0.1, 0.1], n_places=2)])
 @pytest.mark.parametrize("late", [{}, {"delay": 9}, {"missing": 0.5}], ids=str)
 def test_thompson_sampling_asked_for_each_place_is_combinatorial_thompson_sampling(env, late):
@@ -47,6 +48,7 @@ def test_a_ranking_of_one_place_is_the_ordinary_bandit(clicks):
     assert listed.equals(alone)
 
 
+@pytest.mark.slow
 def test_regrets_are_those_of_public_programs():
     """multiplaybanditlib, 300 runs of 2,000 rounds: MP-TS 33.2, MP-KL-UCB 42.0, which counts plays, so log(2 t)."""
     names = ["thompson_beta", "kl_ucb"]
@@ -56,6 +58,7 @@ def test_regrets_are_those_of_public_programs():
     assert regret["kl_ucb"] == pytest.approx(42.0, abs=5)
 
 
+@pytest.mark.slow
 def test_regrets_of_rankings_are_those_of_a_public_program():
     """SASUKE40/MAB, 50 runs, with 95 % intervals: PBM-UCB 202 +- 7, TopRank 536 +- 26."""
     looks = [1.0, 1 / 1.5, 1 / 2.0, 1 / 2.5]
@@ -66,6 +69,7 @@ def test_regrets_of_rankings_are_those_of_a_public_program():
     assert regret["toprank"] == pytest.approx(536, abs=60)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["cucb", "cts", "escb"])
 def test_the_best_matching_is_found(name):
     log = simulate(MATCHES, [agent(name), agent("uniform")], horizon=1000, replications=20, seed=1)
@@ -142,6 +146,7 @@ def test_mnl_ucb_shows_the_same_articles_until_somebody_buys_nothing():
     assert after_lists("mnl_ucb", [[1], [0]], [[2], [2]], problem).act(3)[:, 0].tolist() == [0]
 
 
+@pytest.mark.slow
 def test_mnl_ucb_learns_what_to_offer_and_the_constant_of_its_proof_delays_that():
     """With 48, all articles look as good as they can, so the dear ones are shown: 5 / 14 - 0.37 / 1.4 a visitor."""
     shop = environment("assortment", attraction=[0.9, 0.8, 0.3, 0.1], prices=[0.5, 0.6, 0.9, 1.0], n_places=2)
@@ -151,6 +156,7 @@ def test_mnl_ucb_learns_what_to_offer_and_the_constant_of_its_proof_delays_that(
     assert regret[1] == pytest.approx(2000 * (5 / 14 - 0.37 / 1.4))
 
 
+@pytest.mark.slow
 def test_who_looks_at_the_visitor_shows_each_a_list_of_their_own():
     """`linucb` asked for each place is C2UCB, and on rankings CascadeLinUCB; the others show everybody the same."""
     players = [agent("linucb", alpha=0.3), agent("thompson_beta"), agent("uniform")]

@@ -105,6 +105,7 @@ def test_a_mixing_matrix_is_used_as_it_is_and_a_directed_graph_is_refused():
         network(edges=np.triu(KITE)).mixer()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", FAULTS, ids=str)
 def test_faults_slow_mixing_down_and_keep_the_sum(fault):
     mixer, values = network(**fault).mixer(), numbers()
@@ -204,6 +205,7 @@ def test_dducb_has_stages_of_35_on_the_cycle_of_25_and_does_not_accelerate_on_fa
         build(CYCLE.with_parameters(loss=0.1), agent("dducb", accelerated=True))
 
 
+@pytest.mark.slow
 def test_regret_on_a_cycle_is_that_of_independent_implementations():
     """Means and standard errors of two dozen lines of NumPy, and of the released code of DDUCB, which mixes faster."""
     found = simulate(CYCLE, [agent(name) for name in AGENTS], horizon=2000, replications=24).summary()

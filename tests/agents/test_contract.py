@@ -266,6 +266,7 @@ def test_it_can_play_a_single_arm(entry: Entry):
         assert any(can_play(cell_of(env, spec)) for env in (*EXTREMES, *ENVIRONMENTS) if has_one_arm(env))
 
 
+@pytest.mark.slow
 @every_agent
 def test_it_plays_valid_arms_where_formulas_degenerate(entry: Entry):
     """One arm, more arms than rounds, certain or enormous rewards, no noise: without a warning, for any batch."""
@@ -294,6 +295,7 @@ def test_every_agent_of_gaussian_arms_tries_an_arm_that_has_no_noise():
 # --- the rules of every round
 
 
+@pytest.mark.slow
 @every_agent
 def test_it_keeps_every_rule(entry: Entry):
     for cell in firsts(entry):
@@ -306,6 +308,7 @@ def test_some_agent_keeps_every_rule_on_each_environment(name: str):
     keeps(next(cell for cell in pairs if cell.environment.name == name), *CHECKS)
 
 
+@pytest.mark.slow
 @every_agent
 def test_it_plays_valid_arms_in_any_batch_on_every_instance(entry: Entry):
     for cell in itertools.chain(*played(entry.name)):
@@ -316,6 +319,7 @@ def variants(entry: Entry) -> list[Spec]:
     return [variant for spec in declared(entry) for variant in choices(spec)]
 
 
+@pytest.mark.slow
 @each_of(filter(variants, AGENTS))
 def test_it_keeps_the_rules_with_other_parameters(entry: Entry):
     declines = (UnsupportedProblem, BadParameter)  # some values go with another parameter
@@ -330,6 +334,7 @@ def test_it_keeps_the_rules_with_other_parameters(entry: Entry):
 TEAM = environment("collaborative", n_learners=5, n_bandits=2, n_arms=7, delay=1)  # three learners and two
 
 
+@pytest.mark.slow
 @every_agent
 def test_it_keeps_the_rules_inside_every_wrapper_that_accepts_it(entry: Entry):
     """All that play as independent copies can be centralised, and can gossip if they leave out arms."""

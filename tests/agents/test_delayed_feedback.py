@@ -121,6 +121,7 @@ def assert_need_not_learn(cell: Cell):
         assert (play(2, first, all_or_none) == together[..., first : first + 2]).all()
 
 
+@pytest.mark.slow
 @every_agent
 def test_it_may_be_asked_twice_in_a_round(entry):
     for cell in cells_of(entry.name):
@@ -128,6 +129,7 @@ def test_it_may_be_asked_twice_in_a_round(entry):
             assert_may_be_asked_twice(cell)
 
 
+@pytest.mark.slow
 @every_agent
 def test_it_stays_as_it_is_where_it_learns_nothing(entry):
     if not getattr(entry.target, "plays_population", False):  # those gossip as they learn, and play with no delay
@@ -135,6 +137,7 @@ def test_it_stays_as_it_is_where_it_learns_nothing(entry):
             assert_need_not_learn(cell)
 
 
+@pytest.mark.slow
 @every_agent
 def test_it_plays_on_with_rewards_that_are_late_or_missing(entry):
     """The same arms in any batch."""

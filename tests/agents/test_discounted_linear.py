@@ -28,6 +28,7 @@ def fitted(record, d, gamma, ridge, t):
     return np.linalg.solve(v, moment), v, w
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("world", [WORLD, VISITORS], ids=["one parameter", "one per arm"])
 def test_it_plays_by_weighted_least_squares(world):
     """The index, written out, of every arm in 60 rounds; some replications do not learn in some rounds."""
@@ -103,6 +104,7 @@ def test_the_discount_is_that_of_the_authors():
     assert player.gamma == pytest.approx(0.9941173985691094, rel=1e-12)
 
 
+@pytest.mark.slow
 def test_forgetting_pays_where_tastes_turn_over_and_costs_where_they_do_not():
     regret = {}
     for name in ("d_linucb", "d_lin_ts", "linucb", "lin_ts"):

@@ -122,6 +122,7 @@ def take_turn(w, t, memory, first, second, won):
         memory["now"], memory["then"] = sorted(memory["then"]), set()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "slow", "memory", "learn"),
     [
@@ -179,6 +180,7 @@ def test_votes_that_contradict_each_other_leave_one_option():
     assert player.act(151).tolist() == [8, 8]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("compare", ["leader", "all"])
 def test_it_drops_the_best_option_as_rarely_as_it_promises(compare):
     """All others are equally good but for a hair: nothing is harder for the best one."""
@@ -191,6 +193,7 @@ def test_it_drops_the_best_option_as_rarely_as_it_promises(compare):
     assert 0 < dropped <= 0.3 + 3 * math.sqrt(0.3 * 0.7 / 1000)
 
 
+@pytest.mark.slow
 def test_a_leader_needs_fewer_duels_than_a_tournament_where_ratings_hold():
     env = environment("duels", ratings=[1200, 1100, 1100, 1100, 1100, 1100])
     players = [agent("dueling_elimination", compare=compare) for compare in ("leader", "all")]
@@ -210,6 +213,7 @@ def test_people_who_are_asked_at_once_compare_different_pairs():
     assert [divmod(int(pair[0]), 6) for pair in asked] == [(0, j) for j in range(1, 6)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["rucb", "double_thompson", "rmed1", "self_sparring"])
 def test_it_soon_shows_the_best_option_only(name):
     env = environment("duels", ratings=[1000, 1200, 1000])

@@ -137,6 +137,7 @@ def test_they_learn_what_the_last_round_of_an_episode_pays(name):
     assert log.summary()["regret"][0] < 10, "playing at random costs 80"
 
 
+@pytest.mark.slow
 def test_planning_is_worth_it_where_the_next_reward_misleads():
     players = [agent("psrl"), agent("ucbvi_practical"), agent("linucb_disjoint")]
     log = simulate(environment("river_swim"), players, horizon=4000, replications=20)

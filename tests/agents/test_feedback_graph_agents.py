@@ -67,6 +67,7 @@ def test_the_index_is_that_of_ucb1_on_the_number_of_observations(name):
         player.update(t, action, feedback)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["ucb_n", "ucb_max_n", "exp3_set", "exp3_g"])
 def test_side_observations_lower_the_regret(name):
     worlds = [graph("standard"), graph([[0, 2, 3, 4]]), graph("full")]

@@ -22,6 +22,7 @@ def ucb1_as_formula(mean, pulls, t, scale, *, c: float = 2.0):
     return mean + np.sqrt(c * log(t)) * (scale * (1.0 / np.sqrt(pulls)))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("late", [{}, {"delay": 7}, {"missing": 0.3}], ids=str)
 @pytest.mark.parametrize("tie", ["first", "random"])
 def test_ucb1_as_a_formula_plays_like_the_tuned_one(late, tie):

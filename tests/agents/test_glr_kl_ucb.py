@@ -37,6 +37,7 @@ def has_changed(rewards, delta, every):
     return n % every == 0 and max(ratios, default=0.0) >= math.log(3 * n**1.5 / delta)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("every", "restart"), [(1, "arm"), (1, "all"), (7, "arm")])
 def test_it_plays_and_forgets_as_a_slow_loop_does(every, restart):
     n_arms, horizon, size, delta, exploration = 3, 500, 3, 0.2, 0.1

@@ -66,6 +66,7 @@ def lost(name: str, noise: float, size: int = 300) -> float:
     return float((means.max(axis=0) - means[player.mean.argmax(axis=0), np.arange(size)]).mean())
 
 
+@pytest.mark.slow
 def test_with_noise_the_knowledge_gradient_ends_with_better_arms():
     """0.125 against 0.226, each within 0.025, in a study with 600 replications."""
     assert lost("gp_kg", 1.0) < 0.75 * lost("gp_ei", 1.0)

@@ -192,6 +192,7 @@ def test_every_action_is_the_argmax_of_the_obvious_formula(name, parameters, for
         policy.update(t, action, Feedback(reward, np.zeros(size)))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("means", [[0.6, 0.525, 0.45, 0.375, 0.3], [0.999, 0.8, 0.7, 0.6, 0.5]])
 @pytest.mark.parametrize("name", ["kl_ucb", "kl_ucb_plus", "kl_ucb_plus_plus", "bayes_ucb"])
 def test_a_leader_that_is_kept_has_the_largest_of_all_indices(name, means):

@@ -94,6 +94,7 @@ def test_its_regret_follows_the_true_noise_and_not_the_stated_one():
     assert [low, high] == pytest.approx([right, right], rel=0.2)
 
 
+@pytest.mark.slow
 def test_distrust_of_few_observations_makes_long_mistakes_rarer():
     """The worse arm is played in more than half of the rounds."""
     world = environment("gaussian", means=[0.5, 0.0])
@@ -139,6 +140,7 @@ def test_late_feedback_takes_back_what_was_pending():
     assert not player.pending.any()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("world", "most"),
     [

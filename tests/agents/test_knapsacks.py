@@ -60,6 +60,7 @@ def test_with_money_for_every_round_it_is_an_ordinary_bandit_with_one_arm_more()
         assert np.allclose(spends.regret, plain.regret)
 
 
+@pytest.mark.slow
 def test_regrets_are_those_of_a_public_program():
     """SASUKE40/MAB, 50 runs, with 95 % intervals: UCB-BwK 57 +- 8, PrimalDualBwK 122 +- 10, UCB1 209 +- 15."""
     names = ["ucb_bwk", "primal_dual_bwk", "ucb1", "thompson_lp"]

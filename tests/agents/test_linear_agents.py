@@ -58,6 +58,7 @@ def test_logistic_agents_play_the_same_whatever_the_unit_of_the_features(name):
 # --- proved bounds
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("radius", ["determinant", "closed"])
 def test_oful_stays_below_its_theorem(radius):
     """Abbasi-Yadkori et al. (2011), Theorem 3, with S = L = 1, which holds with probability 1 - delta."""
@@ -94,6 +95,7 @@ def test_lin_ts_stays_below_its_bayesian_bound():
     assert regrets["lin_ts"].mean() + 4 * regrets["lin_ts"].std() / np.sqrt(size) < bound
 
 
+@pytest.mark.slow
 def test_squarecb_stays_below_its_theorem():
     """Foster and Rakhlin (2020), Theorem 1, for losses in [0, 1]: 4 sqrt(K T Reg) + 8 sqrt(K T log(2 / delta))."""
     horizon, n_arms, d, delta = 20_000, 2, 2, 0.05
@@ -121,6 +123,7 @@ LEARNERS = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("spec", "env", "flattening", "share"), LEARNERS, ids=lambda x: getattr(x, "label", None))
 def test_it_learns(spec, env, flattening, share):
     """Regret of the second half in terms of the first half's, and of all in terms of uniform play's."""

@@ -89,6 +89,7 @@ def test_thompson_scores_are_a_draw_with_half_the_radius():
     assert player._scores[:, 0] == pytest.approx(expected)
 
 
+@pytest.mark.slow
 @BOTH
 @pytest.mark.parametrize("rare", [1.0, -35.0])
 def test_it_finds_the_best_arm_where_rewards_or_losses_are_rare(name, rare):
@@ -135,6 +136,7 @@ def test_the_dominant_arm_is_not_dropped_for_a_group_of_rows(name):
     assert np.mean(arms[400:] == 1, axis=0, where=group[400:, 0]).min() > 0.7
 
 
+@pytest.mark.slow
 @BOTH
 def test_forced_plays_go_to_extreme_contexts_and_so_find_the_rim_of_the_wheel(name):
     """Version 1 does worse than uniform play in one run of eight."""

@@ -33,6 +33,7 @@ def test_one_selfish_player_is_ucb1():
     assert np.allclose(single.to_pandas().regret, alone.to_pandas().regret)
 
 
+@pytest.mark.slow
 def test_regrets_of_players_are_those_of_a_public_program():
     """SASUKE40/MAB, 50 runs, with 95 % intervals: MCTopM 262 +- 24, selfish UCB 794 +- 26."""
     env = environment("channels", n_players=3, n_arms=8, prior="uniform:0.1,0.9")

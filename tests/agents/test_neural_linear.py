@@ -80,6 +80,7 @@ def test_it_plays_the_same_in_cents_and_in_millions(name):
             player.update(t, first, Feedback(factor * reward, reward))
 
 
+@pytest.mark.slow
 def test_it_learns_what_no_linear_rule_can(tmp_path):
     """Whether two signs agree: every linear rule is right on half of the rows."""
     points = Streams(1, 400).context.normals(1, 2)

@@ -30,6 +30,7 @@ def squared_gradient(inner, outer, x, model):
     return squares
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("shared", [True, False])
 @pytest.mark.parametrize("name", ["neural_ucb", "neural_thompson"])
 def test_its_scores_are_those_of_a_slow_loop(name, shared):
@@ -80,6 +81,7 @@ def assert_regressed(trained, seen, b):
         np.testing.assert_allclose(trained.unit[b] * outer[:, m], expected, atol=1e-9)
 
 
+@pytest.mark.slow
 def test_it_learns_what_no_linear_rule_can(tmp_path):
     """Whether a number lies in the middle."""
     rows = [f"{x},{int(30 <= x <= 60)}" for x in range(18, 90)]

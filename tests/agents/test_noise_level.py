@@ -30,6 +30,7 @@ def regret(name, env, unit=1.0, start=0.0, declared=(0.0, 1.0), horizon=1000, si
     return total.mean()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name",
     ["linucb_disjoint", "oful", "lin_ts", "squarecb", "d_linucb", "d_lin_ts", "neural_ucb", "neural_thompson",
@@ -48,6 +49,7 @@ def test_the_closed_radius_of_oful_takes_a_noise_level_that_is_learnt():
     assert regret("oful", SHOP, unit=8.0, declared=(0.0, 10_000.0), radius="closed") < regret("uniform", SHOP)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["oful", "lin_ts", "d_linucb", "squarecb", "bootstrapped_linear"])
 def test_it_learns_in_any_unit(name):
     """Clicks that are worth a thousandth, such as 0.1 cent of a euro. Uniform play loses 380."""

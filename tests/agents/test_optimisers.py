@@ -47,6 +47,7 @@ def test_it_documents_its_parameters(entry):
         assert f"{parameter.name}:" in inspect.getdoc(entry.target)
 
 
+@pytest.mark.slow
 def test_it_finds_the_bottom_of_a_bowl(entry):
     """0.3 % of the box lie below 0.1, so 80 random points reach it in one case of five."""
     register_function("bowl", x=(-5, 5), y=(-5, 5))(lambda x, y: (x - 1) ** 2 + (y + 2) ** 2)

@@ -48,6 +48,7 @@ def play(spec, rounds: int, lanes=range(1), problem=PROBLEM, reward=None):
     return player, np.array(right)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "oracle", "more"),
     [
@@ -97,6 +98,7 @@ def test_a_random_estimator_plays_the_same_in_any_batch(name):
     assert np.array_equal(together[:, 1:], play(spec, 25, range(1, 2), reward=lambda x: x[1].copy())[1])
 
 
+@pytest.mark.slow
 @ALL
 def test_a_saved_policy_refits_the_same_models(name, tmp_path):
     def serve(policy: Policy, rounds: range) -> list[int]:

@@ -198,6 +198,7 @@ REFERENCE = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("instance", "name"), REFERENCE, ids=str)
 def test_mean_regret_is_the_reference_one(instance, name):
     mean, error = REFERENCE[instance, name]
@@ -222,6 +223,7 @@ def test_a_best_arm_that_does_not_see_itself_is_found(name):
     assert log.to_pandas()["regret"].mean() < 0.25 * 0.4 * 2000
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("world", ["E5", "E10"])
 def test_ucb_max_n_has_linear_regret_on_asymmetric_matrices(world):
     """In a tenth of the replications at least, half of the rounds cost as much as the other half; never so UCB-SO."""

@@ -71,6 +71,7 @@ def error_of_inverse(models, d):
     return (np.linalg.norm(difference, axis=(1, 2)) / np.linalg.norm(exact, axis=(1, 2))).max()
 
 
+@pytest.mark.slow
 def test_drift_stays_bounded_over_30_000_rounds():
     """Skewed features: one direction is seen a thousand times as strongly as another."""
     d, size = 6, 3

@@ -73,6 +73,7 @@ def test_one_play_of_a_noiseless_hub_is_the_whole_opening(name, hub):
 # --- ties and noiseless edges
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["lp_thompson", "pooled_ucb", "ucb_n", "information_index"])
 def test_two_best_arms_that_observe_nothing_cost_less_than_linear_regret(name):
     """T^(2/3) is a factor of 4.6 for ten times the rounds."""
@@ -127,6 +128,7 @@ def test_it_makes_no_matrix_of_a_sparse_graph(name):
         tracemalloc.stop()
 
 
+@pytest.mark.slow
 def test_lp_thompson_finds_the_revealing_arm_of_a_large_graph_in_any_batch():
     """Thompson sampling would play the 998 suboptimal arms instead."""
     world = gaussian(means=[0.0, 1.0] + [0.5] * 998, graph="revealing", sigma=0.5)

@@ -56,6 +56,7 @@ def law(name):
     return edges, np.concatenate([np.zeros((len(a), 1)), np.cumsum(pieces, axis=1)], axis=1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("sampler", ["thinned", "plain"])
 @pytest.mark.parametrize("name", POSTERIORS)
 def test_each_arm_is_played_as_often_as_its_sample_is_the_largest(name, sampler):
@@ -143,6 +144,7 @@ def slow_regret(means, horizon, replications, prior):
     return regret
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("prior", [1.0, 0.5])
 def test_regret_agrees_with_a_slow_loop(prior):
     means, horizon = [0.9, 0.75, 0.5], 300
@@ -156,6 +158,7 @@ def test_regret_agrees_with_a_slow_loop(prior):
     assert uniform - slow.mean() > 4 * tolerance, "the tolerance would let uniform play pass"
 
 
+@pytest.mark.slow
 def test_thinned_and_plain_play_agree_in_regret():
     here = environment("bernoulli", means=np.linspace(0.1, 0.6, 10).tolist())
     finals = [

@@ -49,6 +49,7 @@ def slow_regret(means, sd, horizon, replications):
     return regret
 
 
+@pytest.mark.slow
 def test_regret_agrees_with_a_slow_loop():
     means, sd, horizon = [1.0, 0.4, 0.0], np.array([1.0, 1.5, 0.5]), 200
     slow = slow_regret(means, sd, horizon, 300)

@@ -60,6 +60,7 @@ def assert_state_is_complete(cell: Cell, expected: np.ndarray):
 every_agent = pytest.mark.parametrize("spec", AGENTS, ids=lambda spec: spec.name)
 
 
+@pytest.mark.slow
 @every_agent
 def test_it_plays_the_same_again_without_global_randomness_and_from_its_saved_state(spec: Spec):
     before = torch.get_rng_state()

@@ -133,6 +133,7 @@ RULES = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("instance", "rounds"), [("E1", 100), ("E5", 150), ("E6", 60), ("E10", 100), ("E11", 40), ("E7c", 100)]
 )
@@ -180,6 +181,7 @@ def test_a_round_of_exploration_counts_once_when_its_reward_is_late(name, instan
     assert (player.explored == explored).all()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("instance", ["E1", "E9", "E12"])
 def test_solving_in_every_round_plays_the_same(instance):
     """Every optimum of these instances is unique, so it does not matter from which basis a program starts."""
@@ -190,6 +192,7 @@ def test_solving_in_every_round_plays_the_same(instance):
     assert lazy.to_pandas()["regret"].equals(eager.to_pandas()["regret"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("instance", ["E1", "E3", "E5", "E10", "E11", "E7c", "E5d"])
 def test_lp_thompson_resolves_the_doubt_that_a_sample_raises(instance):
     """The samples are pooled Thompson's; what is played in their place follows from the whole record."""
@@ -265,6 +268,7 @@ def mean_and_error(values: np.ndarray) -> tuple[float, float]:
     return float(values.mean()), float(stats.sem(values))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("instance", ["E5", "E10", "E12"])
 def test_lp_thompson_is_at_most_a_tenth_above_the_better_of_its_parents(instance):
     """At T = 1e3 and 1e4, with two standard errors to spare; all instances up to 1e5 are an experiment."""
@@ -304,6 +308,7 @@ def test_lp_tracking_has_the_reference_regret(instance):
     assert abs(mean - reference) < 4 * math.hypot(error, its_error)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("instance", EARLIER)
 def test_lp_tracking_has_the_reference_regret_on_the_way(instance):
     for t, reference in zip((10_000, 1000, 100), EARLIER[instance], strict=True):
@@ -311,6 +316,7 @@ def test_lp_tracking_has_the_reference_regret_on_the_way(instance):
         assert abs(mean - reference) < 4 * math.hypot(error, error), f"round {t}"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("rule", "instance"), REFERENCE_ALONE)
 def test_every_rule_has_the_reference_regret(rule, instance):
     reference, its_error = REFERENCE_ALONE[rule, instance]
@@ -350,6 +356,7 @@ def test_under_full_feedback_lp_tracking_stops_paying():
     assert (at(log, 10_000) == at(log, 1000)).all()
 
 
+@pytest.mark.slow
 def test_a_best_arm_that_does_not_see_itself_costs_the_exact_constant():
     """E7b: C ln T is 122.8 at T = 1e4 and the linear program's value half of that, which nobody attains."""
     log = simulate(INSTANCES["E7b"], agent("lp_tracking"), horizon=10_000, replications=50, checkpoints=[1000, 10_000])

@@ -65,6 +65,7 @@ def slow_regret(means, horizon, replications, seed):
     return np.array(final)
 
 
+@pytest.mark.slow
 def test_mean_regret_is_that_of_a_slow_obvious_loop():
     means, horizon = [0.9, 0.6, 0.5], 500
     slow = slow_regret(means, horizon, 300, seed=1)

@@ -85,6 +85,7 @@ WORLDS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("rule", ["arms", "gaps"])
 @pytest.mark.parametrize("world", WORLDS)
 def test_ucb_lp_plays_what_a_slow_loop_plays(world, rule):

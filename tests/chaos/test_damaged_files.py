@@ -57,6 +57,7 @@ def table(reply):
     return [{k: v for k, v in row.items() if k != "run_steps_per_s"} for row in reply.json]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("damage", [flip, cut])
 def test_damage_anywhere_gives_one_line_or_right_numbers(study, tmp_path, bandits, tries, tally, damage):
     expected, draw = table(bandits("show", study, "--json")), random.Random(1)

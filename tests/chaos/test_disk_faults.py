@@ -43,6 +43,7 @@ def played_on(place):
     return load(place).to_pandas()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("turn", [0, 1])
 def test_whatever_fails_to_be_written_a_run_goes_on_with_the_same_bits(tmp_path, expected, turn, tries, tally):
     if turn >= tries(1, 2):
@@ -73,6 +74,7 @@ def test_a_run_that_is_complete_needs_no_time_to_reach_the_disk(tmp_path, expect
     assert RunFolder.open(there).facts()["status"] == "complete"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("all_names", [True, False], ids=["every name", "flushed names"])
 def test_after_a_power_loss_at_any_moment_a_run_goes_on_with_the_same_bits(tmp_path, expected, all_names, tally):
     for n in count():

@@ -27,6 +27,8 @@ from bandits.scheduler.progress import SilentProgress
 from bandits.scheduler.settings import Settings
 from bandits.simulation.job import SimulationJob
 
+pytestmark = pytest.mark.slow
+
 STUDY = '''
 """Tasks of some milliseconds, so that a kill always meets some of them."""
 from bandits import Experiment, agent, environment

@@ -17,6 +17,8 @@ from bandits import load
 from bandits.runs import resume
 from bandits.scheduler.settings import Settings
 
+pytestmark = pytest.mark.slow
+
 TOOLS = ("mkfs.ext4", "mount", "umount")
 SECONDS = 8  # run.json is replaced every five, and with it all before it is safe
 

@@ -78,6 +78,7 @@ def test_a_start_that_fails_leaves_the_run_of_another(tmp_path, monkeypatch):
     assert (tmp_path / "r" / "run.json").exists()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("left", [["log"], ["log", ".lock", "cells.parquet", ".run.json.0a1b2c3d.tmp"]])
 def test_a_start_that_was_killed_before_it_wrote_run_json_is_in_nobodys_way(tmp_path, expected, left):
     for name in left:
@@ -158,6 +159,7 @@ def test_of_two_writers_without_a_lock_the_later_goes_on(tmp_path, expected, no_
     assert load(tmp_path / "r").summary()["replications"].tolist() == [12]
 
 
+@pytest.mark.slow
 def test_parts_that_overlap_are_read_once_and_put_in_order(tmp_path, expected):
     start(TINY, tmp_path / "r", SERIAL)
     folder = RunFolder.open(tmp_path / "r")

@@ -42,6 +42,7 @@ def test_equal_rates_show_false_alarms_alone(bandits):
     assert "power" not in bandits(*PAGE, "--rates", "3%,3%").out
 
 
+@pytest.mark.slow
 def test_how_long_a_test_takes_is_said_whichever_page_is_better(bandits):
     worse, better = (bandits(*PAGE, "--rates", rates, "--json").json for rates in ("5%,4%", "4%,5%"))
     assert worse["days_for_power_80"] == better["days_for_power_80"] > 0

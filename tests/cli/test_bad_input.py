@@ -82,6 +82,7 @@ WRONG = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("what", WRONG)
 def test_a_wrong_request_gets_one_line_and_status_2(bandits, what):
     arguments, fact = WRONG[what]
@@ -249,6 +250,7 @@ CAUSES = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("backend", ["serial", "pool"])
 def test_a_broken_agent_is_reported_and_the_other_cells_finish(bandits, plugin, backend):
     path = plugin(BROKEN)
@@ -268,6 +270,7 @@ def test_a_broken_agent_is_reported_and_the_other_cells_finish(bandits, plugin, 
     assert sum(shown.values()) == 6
 
 
+@pytest.mark.slow
 def test_an_agent_that_reuses_its_array_is_logged_as_it_played(bandits, plugin):
     path = plugin(BROKEN.split("agents=[")[0] + "agents=[agent('reuses_its_array')], extras='pulls')\n")
     assert bandits("run", path, "--out", "r", "--backend", "serial", "--quiet").code == 0
@@ -292,6 +295,7 @@ def test_a_reward_that_is_not_a_number_is_a_failure(bandits, plugin):
     assert all(fact in answer.json["failures"][0]["cause"] for fact in ("round 9:", "environment", "NaN"))
 
 
+@pytest.mark.slow
 def test_resume_after_a_failure_does_only_what_is_missing(bandits, plugin, tmp_path):
     path = plugin(BROKEN)
     bandits("run", path, "--out", "r", "--backend", "serial", "--quiet")
@@ -307,6 +311,7 @@ def test_resume_after_a_failure_does_only_what_is_missing(bandits, plugin, tmp_p
     assert len(list(tmp_path.glob("r/log/*/*.parquet"))) == 2
 
 
+@pytest.mark.slow
 def test_a_changed_plug_in_cannot_continue_a_half_finished_cell(bandits, plugin):
     text = BROKEN.split("agents=[")[0] + "agents=[agent('good')])\n"
     path = plugin(text)

@@ -5,9 +5,12 @@ from __future__ import annotations
 import json
 import re
 
+import pytest
+
 SMALL = ("--visitors", 60, "--replications", 4, "--agents", "thompson_beta,uniform", "--backend", "serial")
 
 
+@pytest.mark.slow
 def test_a_log_is_answered_with_a_table_and_words_and_its_run_has_a_report(bandits, tmp_path):
     rows = "".join(f"{'ab'[i % 2]},{int(i % 20 == 0)}\n" for i in range(400))
     (tmp_path / "clicks.csv").write_text("article,click\n" + rows)

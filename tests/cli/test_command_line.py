@@ -15,6 +15,7 @@ SMALL = ("--horizon", 80, "--replications", 12, "--backend", "serial")
 LIST = ["list", "environments"]
 
 
+@pytest.mark.slow
 def test_run_show_plot_report_verify_and_resume_work_on_one_run(bandits, tmp_path):
     ran = bandits("run", "quickstart", *SMALL, "--out", "r", "--json")
     assert ran.code == 0, ran.err
@@ -74,6 +75,7 @@ def test_the_log_is_read_with_pandas_and_duckdb_as_the_readme_says(bandits, tmp_
     assert dict(means.iter_rows()) == pytest.approx(shown, rel=1e-12)
 
 
+@pytest.mark.slow
 def test_resume_continues_to_more_replications(bandits, tmp_path):
     bandits("run", "quickstart", *SMALL, "--out", "r", "--agents", "ucb1")
     before = sorted(path.name for path in tmp_path.glob("r/log/*/*.parquet"))
@@ -112,6 +114,7 @@ def test_bench_prints_the_ratio_to_its_floor(bandits):
     assert row["ratio"] == pytest.approx(row["ns_per_run_step"] / row["floor_ns"], rel=0.01, abs=0.001)  # rounded
 
 
+@pytest.mark.slow
 def test_bench_shows_how_the_time_of_a_round_grows_with_the_arms(bandits):
     rows = bandits("bench", "--many-arms", "--agents", "ucb1", "--repeats", 1, "--json").json
     assert [(row["agent"], row["arms"]) for row in rows] == [("ucb1", 250), ("ucb1", 1000), ("ucb1", 4000)]
@@ -124,6 +127,7 @@ def test_doctor_finds_this_installation_sound(bandits):
     assert all(check["ok"] for check in checks.json if check["required"])
 
 
+@pytest.mark.slow
 def test_an_experiment_file_runs_by_its_path_and_as_a_script(bandits, plugin):
     path = plugin(
         "from bandits import Experiment, agent, environment, run_as_script\n"
@@ -149,6 +153,7 @@ def test_importing_bandits_is_fast_and_loads_nothing_heavy():
     assert done.stdout.strip() == ""
 
 
+@pytest.mark.slow
 def test_a_run_goes_on_in_other_processes_without_the_file_that_it_was_declared_with(bandits, plugin):
     """Workers load mine.py afresh, and the matrix that it names is gone."""
     Path("noise.csv").write_text("1,0.5\n,1\n")
@@ -169,6 +174,7 @@ EXPERIMENT = Experiment(
     assert "6 replications, every bit" in bandits("verify", "r", "--sample", 6).out
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform == "win32", reason="pipes end otherwise there")
 @pytest.mark.parametrize("arguments", [LIST, [*LIST, "--json"], ["--help"], ["list", "nothing"]])
 def test_a_reader_that_has_gone_ends_a_command_quietly(arguments):
@@ -184,6 +190,7 @@ def test_a_reader_that_has_gone_ends_a_command_quietly(arguments):
     assert ended.stderr.decode().startswith("error: cannot list") if wrong else ended.stderr == b""
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="no full disk to write to")
 @pytest.mark.parametrize("arguments", [LIST, [*LIST, "--json"]])
 def test_a_full_disk_behind_the_output_is_one_line(arguments):
@@ -202,6 +209,7 @@ def test_nobody_has_to_listen():
     assert ended.returncode == 0
 
 
+@pytest.mark.slow
 def test_the_home_folder_is_found_where_the_shell_left_its_sign(bandits, tmp_path, monkeypatch):
     """As bash does in --out=~/run; a folder called ~ is a trap for whoever removes it."""
     monkeypatch.setenv("HOME", str(tmp_path / "home"))

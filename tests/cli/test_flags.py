@@ -55,6 +55,7 @@ def test_trials_are_chosen_by_their_parameters_too():
         choose_trials(study, ["attention_regression(methods=gpt2)"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("old", "new"),
     [
@@ -68,6 +69,7 @@ def test_older_flags_play_the_same_cells(bandits, old, new):
     assert before["cells"] == bandits("run", "quickstart", *shlex.split(new), *SMALL, "--out", "new").json["cells"]
 
 
+@pytest.mark.slow
 def test_clicks_are_counted_in_batches_by_either_spelling(bandits):
     choose = ("choose", "--arms", 2, "--rates", "10%,90%", "--visitors", 40, "--agents", "ucb1", *SMALL[2:])
     old, new, at_once = (

@@ -40,6 +40,7 @@ def test_titles_cost_each_declaration_two_labels(monkeypatch):
     assert len(built) <= 2 * 200
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "unneeded"),
     [(["list"], ONLY_RUNS_NEED), (["--help"], {"numpy", "rich.console"}), (["show", "nowhere"], {"numba", "torch"})],

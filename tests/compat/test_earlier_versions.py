@@ -57,6 +57,7 @@ def serve(policy: Policy, visitors: int) -> list[int]:
     return shown
 
 
+@pytest.mark.slow
 def test_every_saved_policy_goes_on(archive):
     folder = archive("policies")
     expected = json.loads((folder / "expected.json").read_text())
@@ -84,6 +85,7 @@ def test_policies_that_learn_the_noise_today_go_on_with_what_they_took_for_it(ar
         assert serve(Policy.load(folder / "again.npz"), 12) == arms, name
 
 
+@pytest.mark.slow
 def test_runs_are_read_verified_and_continued(archive, bandits):
     folder, own = archive("runs"), ("--plugin", HERE / "my_agent.py")
     for name, regrets in json.loads((HERE / "runs.json").read_text()).items():
@@ -95,6 +97,7 @@ def test_runs_are_read_verified_and_continued(archive, bandits):
     assert set(load(folder / "plugin").summary()["replications"]) == {6}
 
 
+@pytest.mark.slow
 def test_cells_of_former_versions_of_agents_are_verified_and_continued(archive, bandits):
     """The regrets are those of four replications of 0.1.0; the run has two."""
     folder = archive("former_versions")

@@ -26,6 +26,7 @@ def test_arguments_and_result_are_documented(name):
     assert inspect.isclass(thing) or "Returns" in sections[0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", docstrings.exported())
 def test_the_example_prints_what_it_shows(name, tmp_path, monkeypatch):
     if name.startswith("to_"):  # an export to the package of that name, which is optional

@@ -18,7 +18,12 @@ import stand_in_t5
 from bandits.registry import entries
 
 every_document = pytest.mark.parametrize(
-    "document", snippets.DOCUMENTS, ids=lambda path: str(path.relative_to(snippets.ROOT))
+    "document",
+    [
+        pytest.param(path, marks=() if path == snippets.ROOT / "README.md" else pytest.mark.slow)
+        for path in snippets.DOCUMENTS
+    ],
+    ids=lambda path: str(path.relative_to(snippets.ROOT)),
 )
 
 SMALLER = {  # what these pages do in minutes, in seconds

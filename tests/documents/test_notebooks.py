@@ -9,6 +9,8 @@ import make_notebooks
 import pytest
 import snippets
 
+pytestmark = pytest.mark.slow
+
 every_notebook = pytest.mark.parametrize("path", make_notebooks.NOTEBOOKS, ids=lambda path: path.stem)
 
 

@@ -247,6 +247,7 @@ def test_identifiers_are_features_only_in_stored_runs_of_their_time(name, roles)
     assert features(new) == features(environment(name, data="./data", features=["x"], **roles))
 
 
+@pytest.mark.slow
 def test_rare_categories_of_a_log_stay_sparse():
     log = saved("".join(f"{1 + i % 2}:{-(i % 2)}:0.5 | w{i // 2}=x{i % 2}\n" for i in range(400)))
     assert read_log_table(log, None, None, None).frame.shape == (400, 3 + 50)

@@ -40,6 +40,7 @@ def table(tmp_path, monkeypatch):
 FLOWERS = {"data": "flowers.csv", "label": "kind"}
 
 
+@pytest.mark.slow
 def test_built_in_sets_have_their_shapes():
     """Rows, features that vary, and classes: digits has three pixels that are always white."""
     for data, shape, n_classes in [
@@ -98,6 +99,7 @@ def test_parquet_and_csv_are_the_same_data(table):
     assert (a.labels == b.labels).all()
 
 
+@pytest.mark.slow
 def test_linear_agents_learn_from_real_data():
     """A linear rule makes 3 % errors on breast cancer; ignoring the features, 37 %."""
     env = environment("classification", data="breast_cancer")

@@ -25,6 +25,7 @@ def visitors(rng, n):
     return words | {"number": rng.exponential(size=n)}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("n_arms", [2, 10, 80])
 def test_no_fair_log_of_a_hundred_is_refused(n_arms):
     """With words that one in 300 visitors has, and arms that one in 800 saw."""
@@ -58,6 +59,7 @@ def test_an_arm_that_came_late_is_noticed():
     assert refused(shown, np.full(3000, 0.1), {}, 10)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("chances", [(1 / 3, 1 / 3, 1 / 3), (0.6, 0.3, 0.1), (0.9, 0.05, 0.05)])
 def test_bets_against_a_fair_log_win_nothing_on_average(chances):
     """All 729 logs of six visitors, each with its probability. So 1 in 1,000 reaches 1,000, by Markov's inequality."""

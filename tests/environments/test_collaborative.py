@@ -81,6 +81,7 @@ def played(where: str, spec_label: str) -> dict[int, tuple[float, float]]:
     return {t: (float(of_t.mean()), float(of_t.sem())) for t, of_t in values}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("where", "spec", "t", "mean", "error"), REFERENCE, ids=lambda x: str(getattr(x, "label", x)))
 def test_regret_is_the_reference_s_within_4_combined_standard_errors(where, spec, t, mean, error):
     measured, own = regret(where, spec.label, t)
@@ -100,6 +101,7 @@ def test_the_more_is_shared_the_less_is_lost():
     assert few < some < many
 
 
+@pytest.mark.slow
 def test_sharing_all_within_a_bandit_has_the_reference_s_regret_and_less_than_gossip():
     """At T = 8000 already: learners that play in turn take 24 times as long."""
     log = simulate(ENVIRONMENTS["24 on 4"][1], CENTRAL, horizon=8000, replications=8, checkpoints=[8000])
@@ -397,6 +399,7 @@ def test_a_prior_that_does_not_fit_is_refused(more, says):
 # --- many learners
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["gossip", "consensus_ucb", "clustered_thompson", "chawla_context_aware"])
 def test_the_memory_for_a_ring_follows_its_edges(name):
     ring = environment("collaborative", n_learners=4, n_bandits=1, n_arms=2, network="ring", away=[[0, 1, 5]])

@@ -181,6 +181,7 @@ def test_reward_and_regret_are_finite_float64_of_shape_B(spec: Spec, size: int):
         assert (np.isnan(shown) | ((low <= shown) & (shown <= high))).all()
 
 
+@pytest.mark.slow
 @where(lambda spec: spec in KNOWN and not has_plan(spec))
 def test_one_arm_of_every_round_has_regret_0_and_the_oracle_s_is_among_them(spec: Spec):
     env = build(spec)
@@ -196,6 +197,7 @@ def test_one_arm_of_every_round_has_regret_0_and_the_oracle_s_is_among_them(spec
             assert (env.step(t, best).regret == 0).all()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("t", [1, HORIZON])
 @where(lambda spec: spec in KNOWN and pays_its_mean(spec))
 def test_expected_reward_plus_regret_is_the_same_for_every_arm(spec: Spec, t: int):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pickle
 
 import numpy as np
+import pytest
 from environment_examples import (
     HORIZON,
     SEED,
@@ -51,6 +52,7 @@ def test_replications_are_not_copies_of_each_other(spec: Spec):
     assert len({column.tobytes() for column in reward.T.copy()}) == SIZE
 
 
+@pytest.mark.slow
 @every_example
 def test_a_job_does_not_depend_on_its_batches(spec: Spec):
     problem = build(spec).problem

@@ -276,6 +276,7 @@ def test_a_draw_is_never_drawn_anew():
     assert env.sigma[0].tolist() == [1.0, INF, INF, INF, INF, 0.9809673102064758, INF, INF, 0.5626473612211262, INF]
 
 
+@pytest.mark.slow
 def test_the_family_has_the_law_that_it_declares():
     """4,000 instances of 10 arms: means uniform on [0, 1], levels on [0.5, 2], three pairs of ten; all 4.5 sd wide."""
     built = [

@@ -71,6 +71,7 @@ def test_an_episode_is_that_of_gymnasium_by_hand_and_then_stays_in_the_last_stat
         assert state == 16
 
 
+@pytest.mark.slow
 def test_reward_plus_regret_of_frozen_lake_is_the_optimum_that_gymnasium_states():
     """Its registration says "optimum = 0.74". The sum of an episode has a standard deviation below 0.5."""
     lake = environment("gymnasium", id="FrozenLake-v1")

@@ -22,6 +22,7 @@ def test_the_spring_reaches_as_far_as_an_ordinary_solver_says():
         assert label == pytest.approx(solution.y[0].max(), abs=1e-4)
 
 
+@pytest.mark.slow
 def test_labels_that_are_spread_by_leverage_teach_most():
     """With 54 labels, the errors of another program were 0.35, 0.030 and 0.0072."""
     ways = [{"draw": "independent", "scores": "equal"}, {"draw": "independent"}, {}]

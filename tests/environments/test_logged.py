@@ -58,6 +58,7 @@ def policy():
     return register
 
 
+@pytest.mark.slow
 def test_an_agent_gets_the_rewards_of_the_visitors_to_whom_the_log_shows_what_it_wants(log, policy):
     """The arm is right where the feature is positive, and the agent knows: whatever the log showed, it always wins."""
     rng = np.random.default_rng(1)
@@ -86,6 +87,7 @@ def test_agents_that_are_asked_again_play_the_same_in_any_batch(name):
     assert SimulationJob(cell, 2).run(0, 8).combine_chunks().equals(SimulationJob(cell, 8).run(0, 8).combine_chunks())
 
 
+@pytest.mark.slow
 def test_policies_gain_nothing_by_learning_from_noise(monkeypatch):
     """No replay may show a visitor again whose click it has learnt: that would invent 17 % more clicks."""
     rng, gain = np.random.default_rng(0), []

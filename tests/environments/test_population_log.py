@@ -205,6 +205,7 @@ def test_each_honest_learner_has_a_curve_in_the_colour_of_its_bandit():
     assert panel.get_ylim() == other.get_ylim()
 
 
+@pytest.mark.slow
 def test_the_worst_learner_stands_beside_the_group_in_tables_and_reports(bandits, tmp_path):
     team = ("--environment", "collaborative(n_learners=4, n_bandits=2, n_arms=8)", "--agents", "isolated_ucb")
     options = ("--horizon", 50, "--replications", 3, "--per-learner", "--report", "--backend", "serial")

@@ -108,6 +108,7 @@ def test_agents_meet_the_same_systems():
     assert (plays[0]["reward"] + plays[0]["regret"] == plays[1]["reward"] + plays[1]["regret"]).all()
 
 
+@pytest.mark.slow
 def test_play_by_the_context_is_between_the_best_fixed_omega_and_hindsight():
     """Mean regret; 1.8 is the best of the five at high variance."""
     regret = {

@@ -152,6 +152,7 @@ def test_scores_and_logs_of_texts():
     assert mean_reward(environment("logged", data=log, encoder="hashing"), HASHED, 200) > 0.9
 
 
+@pytest.mark.slow
 def test_replay_gives_each_event_its_own_pool(tmp_path):
     """Every article is new. One of 2 or 4 has the reader's topic, so uniform play earns (1/2 + 1/4) / 2."""
     random = np.random.default_rng(0)

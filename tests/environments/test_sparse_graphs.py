@@ -105,6 +105,7 @@ def test_a_sparse_round_has_the_numbers_of_a_draw_for_all_arms(name):
     assert feedback.revealed(cycle.problem, played).arms[:, 0].tolist() == [0, 1, 40]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("late", [{}, {"delay": 3, "missing": 0.3}, {"batch_every": 4}])
 @pytest.mark.parametrize("n_arms", [6, 30])
 def test_tables_lists_and_dicts_of_observations_say_the_same(greedy, late, n_arms):
@@ -114,6 +115,7 @@ def test_tables_lists_and_dicts_of_observations_say_the_same(greedy, late, n_arm
     assert table["regret"].nunique() > 1
 
 
+@pytest.mark.slow
 def test_memory_follows_the_edges():
     built(graph="barabasi_albert", n_arms=400).bound()  # imports are not to count
     tracemalloc.start()

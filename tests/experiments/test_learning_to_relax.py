@@ -50,6 +50,7 @@ def test_a_small_run_is_logged_and_drawn(tmp_path, monkeypatch, name, comparator
     assert "cost" in kinds_for(log)
 
 
+@pytest.mark.slow
 def test_costs_are_drawn_where_some_are_logged_only(bandits):
     play("quickstart", "ucb1", horizon=50)
     ran = bandits("plot", "RUN", "--kind", "cost")

@@ -21,6 +21,8 @@ from bandits.experiments.stochastic.sutton_barto import (
 )
 from bandits.runs.in_process import play_here
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def log():

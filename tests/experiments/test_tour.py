@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import pytest
+
 from bandits import load
 from bandits.experiments.tour import EXPERIMENT
 from bandits.runs import start
 from bandits.scheduler.settings import Settings
 
 
+@pytest.mark.slow
 def test_the_tour_prints_three_tables_and_writes_its_figure_and_a_report_that_defines_its_terms(bandits, tmp_path):
     reply = bandits("run", "tour", "--smoke", "--report", "--backend", "serial", "--out", tmp_path / "tour")
     assert (reply.code, "left out" in reply.err.lower()) == (0, False)
@@ -19,12 +22,14 @@ def test_the_tour_prints_three_tables_and_writes_its_figure_and_a_report_that_de
         assert words in page
 
 
+@pytest.mark.slow
 def test_one_setting_can_be_chosen_and_an_added_agent_plays_it(bandits, tmp_path):
     options = ("--smoke", "--environment", "wheel", "--agents", "+uniform", "--backend", "serial", "--quiet")
     assert bandits("run", "tour", *options, "--out", tmp_path / "tour").code == 0
     assert [cell.agent_name for cell in load(tmp_path / "tour").cells] == ["linucb_auto", "linucb_disjoint", "uniform"]
 
 
+@pytest.mark.slow
 def test_the_recommended_agents_beat_their_controls(tmp_path):
     start(EXPERIMENT.replace(horizon=3_000, replications=16), tmp_path / "tour", Settings(backend="serial"))
     winners = [pair.agent for pair in load(tmp_path / "tour").comparisons()]

@@ -236,6 +236,7 @@ def test_windows_are_as_many_as_the_series_have(name):
             trial("constrained_series", series=name, split=split, samples=10**6).build()
 
 
+@pytest.mark.slow
 def test_digits_have_as_many_samples_as_the_trial_says():
     suite = digit_tasks.conflicting(noise(*range(3)))
     assert suite.train.labels.shape[2] == 1200

@@ -15,6 +15,8 @@ from neural_models import DIGITS, SERIES, TRIALS, named
 from bandits.neural.experiment import TrialCell
 from bandits.neural.trials.job import TrialJob
 
+pytestmark = pytest.mark.slow
+
 SIZES, REPLICATIONS = (3, 2), 3  # all together, or two and one alone
 ALLOWED = 1e-5  # the contract; what float64 leaves of it:
 OF_TENSORS, OF_ROWS = 1e-9, 1e-6

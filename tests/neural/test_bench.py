@@ -23,6 +23,7 @@ from bandits.scheduler.jobs import Output
 from bandits.text.installing import install_command
 
 
+@pytest.mark.slow
 def test_it_states_the_ratio_of_its_two_speeds_and_that_both_log_the_same(bandits):
     measured = bandits("bench", "--neural", "--device", "cpu", "--replications", 12, "--repeats", 1, "--json").json
     assert measured["ratio"] == pytest.approx(measured["seeds_per_s"] / measured["alone_seeds_per_s"], rel=0.01)

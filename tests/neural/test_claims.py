@@ -110,6 +110,7 @@ def test_a_run_ends_with_its_answer(bandits, folder):
     ]
 
 
+@pytest.mark.slow
 def test_the_report_is_verdict_claim_quality_pictures_and_then_folded_tables(bandits, folder):
     assert bandits("report", folder).code == 0
     page = (folder / "report.html").read_text()

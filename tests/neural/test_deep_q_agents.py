@@ -112,6 +112,7 @@ def test_the_replay_buffer_holds_what_happened():
     assert stored["step"][:, 0].tolist() == [0, 1, 2, 3, 0, 1, 2, 3, 0, 1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("cls", "parameters"), [(DQN, {"epsilon": 1.0}), (ProjectionEnsemble, {"beta_episodes": 30})])
 def test_values_approach_those_of_backward_induction(cls, parameters):
     """Action 0 pays and stays. Action 1 leads to a state that pays nothing, so its value is 0 in either round."""
@@ -144,6 +145,7 @@ def test_priors_stay_and_a_member_learns_only_from_its_own_transitions():
     assert not moved["prior.of_state.weight"].any()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cls", [DQN, BootstrappedDQN, ProjectionEnsemble])
 def test_each_trains_on_a_gpu_with_deterministic_kernels(cls, gpu):
     torch.use_deterministic_algorithms(True)
@@ -185,6 +187,7 @@ def test_unbounded_rewards_need_a_range_of_returns():
         ProjectionEnsemble(problem, Streams(0, 2))
 
 
+@pytest.mark.slow
 def test_the_experiment_draws_its_figure_and_resumes_to_the_bit(bandits, tmp_path):
     options = ("--smoke", "--batch", 2, "--backend", "serial", "--quiet")
     whole, halves = tmp_path / "whole", tmp_path / "halves"
@@ -228,6 +231,7 @@ def test_on_cart_pole_a_replication_is_a_plain_dqn_that_skips_the_rounds_after_t
     torch.testing.assert_close(it.target[1, 0].state_dict(), target.state_dict(), atol=1e-4, rtol=1e-4)
 
 
+@pytest.mark.slow
 def test_the_ensembles_play_cart_pole_and_the_log_has_rewards_but_no_regret():
     pytest.importorskip("gymnasium")
     pole = environment("gymnasium", id="CartPole-v1", episode=20)

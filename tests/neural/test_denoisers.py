@@ -116,6 +116,7 @@ def test_a_pipeline_on_pixels_samples_as_the_library_does(prediction):
     assert np.mean((theirs > 0) & (theirs < 1)) > 0.5, "else little is compared"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("flat", [False, True])
 def test_an_image_is_restored_on_pixels_by_every_method(bandits, tmp_path, flat):
     model, run = tmp_path / "model", tmp_path / "run"

@@ -12,6 +12,8 @@ from bandits import NeuralExperiment, load, load_plugin, trial
 from bandits.runs import start
 from bandits.scheduler.settings import Settings
 
+pytestmark = pytest.mark.slow
+
 PAGE = snippets.ROOT / "docs/neural.md"
 REFERENCE = snippets.ROOT / "docs/reference/neural-trials.md"
 

@@ -40,6 +40,7 @@ def test_a_batch_stands_for_those_of_all_tasks_and_loading_counts_once(monkeypat
     assert predicted.core_seconds == pytest.approx(100 + 3 * 5 * (10 + 30), abs=5)
 
 
+@pytest.mark.slow
 def test_only_the_models_of_measured_trials_are_trained_and_the_others_cost_as_much():
     small = {"steps": 40, "width": 32}
 

@@ -79,6 +79,7 @@ def test_sampling_is_the_librarys_to_the_bit():
     assert not torch.allclose(ours, z, atol=0.1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("dtype", [torch.float32, torch.float16, torch.bfloat16])
 def test_a_network_is_told_the_times_that_the_library_tells_it(dtype):
     pipeline = tiny().to(dtype)
@@ -112,6 +113,7 @@ def test_codec_is_the_shifted_and_scaled_vae():
     assert torch.equal(flux.decode(z), flux.vae.decode(z / 0.3 + 0.1).sample)
 
 
+@pytest.mark.slow
 def test_photographs_are_edited_by_a_pipeline(bandits, folder, tmp_path, unmeasured):
     options = ("--model", folder, "--set", "*.size=64", "--backend", "serial", "--device", "cpu")
     ran = bandits("run", "rf_inversion", *options, "--replications", 1, "--out", tmp_path / "run", "--report")

@@ -17,6 +17,8 @@ from bandits.io.tables.encoders import load
 from bandits.neural.agents.placement import Placement, placed
 from bandits.simulation.pairing import build_player
 
+pytestmark = pytest.mark.slow
+
 pytest.importorskip("sentence_transformers")
 
 FILLERS = ["red", "green", "blue", "small", "large", "old", "new", "round", "flat", "soft", "hard", "wet"]

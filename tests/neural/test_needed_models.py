@@ -63,6 +63,7 @@ def experiment(plugin):
     return NeuralExperiment(name="trained", trials=trials, replications=5)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("backend", ["serial", "pool"])
 def test_trials_have_their_models_trained_before(experiment, tmp_path, backend):
     run = start(experiment, tmp_path / "run", Settings(backend, workers=2))
@@ -131,6 +132,7 @@ register_experiment(NeuralExperiment(name="wrong", trials=[trial("reconstruct")]
     assert not (tmp_path / "run").exists()
 
 
+@pytest.mark.slow
 def test_a_need_is_checked_without_torch(plugin):
     path = plugin(TRAINED.replace('Training("ae16"', 'Training("ae61"'))
     code = f"""

@@ -123,18 +123,21 @@ def run_on_gpu(name, parameters):
     assert output.rows["value"].null_count == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", PIPELINE)
 def test_trials_of_pipelines_run_on_a_gpu(name, from_scratch, pipeline, gpu):
     for parameters in PIPELINE[name]:
         run_on_gpu(name, {**parameters, "model": str(pipeline)})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", TRIALS)
 def test_trials_run_on_a_gpu(name, from_scratch, gpu):
     for parameters in TRIALS[name]:
         run_on_gpu(name, parameters)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", RECIPES)
 def test_recipes_train_on_a_gpu(name, from_scratch, gpu):
     changes = {"steps": 3} | ({"codec_steps": 2} if "codec_steps" in RECIPES[name].settings else {})

@@ -267,6 +267,7 @@ def draw_rounds(n):
         yield t, rng.normal(size=(4, SIZE)), rng.normal(size=SIZE)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("case", CASES)
 def test_a_replication_equals_its_plain_twin(case):
     """From round 4 on, a reward is lost in one replication after the other."""
@@ -299,6 +300,7 @@ def serve(policy, contexts):
         policy.update(t, context[arm])
 
 
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:Mine plays")
 @pytest.mark.parametrize(("case", "served"), [*((case, 2) for case in SAVED), ("NAdam", 0), ("dampened momentum", 0)])
 def test_a_saved_policy_is_a_complete_state_dict_and_goes_on_to_the_bit(case, served, tmp_path):

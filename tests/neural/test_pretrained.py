@@ -44,6 +44,7 @@ def values(path, metric="psnr"):
 # --- from the command line to the report ---
 
 
+@pytest.mark.slow
 def test_psld_restores_photographs_with_a_pipeline(bandits, pipeline, own_images, tmp_path, unmeasured):
     options = ("--report", "--device", "cpu", "--backend", "serial", "--out", tmp_path / "run")
     ran = bandits("run", "psld", "--model", pipeline, "--images", own_images, *options)
@@ -75,6 +76,7 @@ def test_psld_restores_photographs_with_a_pipeline(bandits, pipeline, own_images
     assert verified.out.count("every bit") == 10
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "trials"), [("stsl", 21), ("inverse_problems", 35)])
 def test_the_other_experiments_run_on_a_pipeline_too(pipeline, tmp_path, name, trials, unmeasured):
     """All trials are checked; every method runs, and every operator, but not every pair of them."""
@@ -93,6 +95,7 @@ def test_the_other_experiments_run_on_a_pipeline_too(pipeline, tmp_path, name, t
     assert np.isfinite(list(psnr.values())).all()
 
 
+@pytest.mark.slow
 def test_a_longer_run_and_a_lost_part_end_at_the_numbers_of_one_run(bandits, pipeline, alone, tmp_path, unmeasured):
     options = ("run", alone, "--model", pipeline, "--backend", "serial")
     assert bandits(*options, "--replications", 4, "--out", tmp_path / "whole").code == 0
@@ -110,6 +113,7 @@ def test_a_longer_run_and_a_lost_part_end_at_the_numbers_of_one_run(bandits, pip
         np.testing.assert_array_equal(whole[name], part[name])
 
 
+@pytest.mark.slow
 def test_a_run_goes_on_with_a_copy_elsewhere_and_not_with_another_model(bandits, pipeline, alone, tmp_path):
     path, away = shutil.copytree(pipeline, tmp_path / "here"), tmp_path / "away"
     run = tmp_path / "run"

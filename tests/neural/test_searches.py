@@ -135,6 +135,7 @@ def steps_run():
     return Path("steps").stat().st_size
 
 
+@pytest.mark.slow
 def test_asha_finds_what_a_full_search_finds_in_half_the_steps_and_every_command_knows_the_stopped(search, bandits):
     found = search("--json", "--report", budget=16).json
     rates = [trial["settings"]["lr"] for trial in found["trials"]]
@@ -170,6 +171,7 @@ def test_asha_finds_what_a_full_search_finds_in_half_the_steps_and_every_command
     assert bandits("verify", "run").out.count("every bit") == 16
 
 
+@pytest.mark.slow
 def test_an_interrupted_search_goes_on_and_repeats_only_the_leg_that_was_running(search, bandits, monkeypatch):
     pytest.importorskip("optuna", reason="optuna is not installed")
     whole = search("--json", by="asha(sampler=tpe)", budget=16, out="whole").json
@@ -183,6 +185,7 @@ def test_an_interrupted_search_goes_on_and_repeats_only_the_leg_that_was_running
     assert steps_run() - 2 * spent < 16
 
 
+@pytest.mark.slow
 def test_two_workers_give_the_search_of_one_and_so_does_the_code_in_the_report(search):
     one = search("--json", budget=8).json
     two = search("--json", "--backend", "pool", "--workers", 2, budget=8, out="two").json
@@ -311,6 +314,7 @@ def test_a_model_without_a_digest_cannot_be_moved(uneven, bandits):
     assert "only by the name 'org/name'" in bandits("verify", "run", "--model", "other").err
 
 
+@pytest.mark.slow
 def test_halving_over_seeds_opens_with_the_winner_and_its_figures_fit(search):
     rates = [round(0.01 + 0.003 * n, 3) for n in range(14)]
     printed = search(sweep=f"bowl.lr={rates}", by=None, budget=112, metric="accuracy").out

@@ -139,6 +139,7 @@ def test_the_whole_method_does_what_the_released_code_does(folder):
     torch.testing.assert_close(drawn[0], expected, rtol=0, atol=1e-3)
 
 
+@pytest.mark.slow
 def test_a_prompt_is_drawn_in_the_style_of_photographs(bandits, folder, tmp_path, unmeasured):
     options = ("--model", folder, "--set", "*.size=128", "--backend", "serial", "--device", "cpu")
     ran = bandits("run", "rb_modulation", *options, "--replications", 1, "--out", tmp_path / "run")

@@ -22,6 +22,8 @@ from bandits.neural.noise import Noise
 from bandits.neural.pipelines.schedule import tweedie
 from bandits.neural.pipelines.stable_diffusion import StableDiffusion
 
+pytestmark = pytest.mark.slow
+
 REAL = os.environ.get("BANDITS_STABLE_DIFFUSION")
 
 

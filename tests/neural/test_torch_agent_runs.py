@@ -54,6 +54,7 @@ def study(monkeypatch):
     return Experiment(name="study", environments=[LINEAR], agents=[agent("batch_matters")], horizon=4, replications=10)
 
 
+@pytest.mark.slow
 def test_an_interrupted_run_goes_on_to_the_same_bits(study, tmp_path):
     start(study, tmp_path / "whole", SERIAL)
     start(study.replace(replications=4), tmp_path / "resumed", SERIAL)
@@ -64,6 +65,7 @@ def test_an_interrupted_run_goes_on_to_the_same_bits(study, tmp_path):
     assert not load(tmp_path / "other").to_pandas().equals(whole), "so this test can fail"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("block", [1, 3])
 def test_verify_plays_the_batches_that_the_run_played(study, tmp_path, block):
     """They are 0-4 and 5, then 6-7 and 8-11: not those of a new run, and not those of the blocks."""
@@ -74,6 +76,7 @@ def test_verify_plays_the_batches_that_the_run_played(study, tmp_path, block):
     assert (len(finding.replications), finding.tolerance) == (12 // block, 0)
 
 
+@pytest.mark.slow
 def test_a_part_that_merge_has_cut_can_be_verified(study, tmp_path):
     start(study.replace(replications=2), tmp_path / "short", SERIAL)
     start(study.replace(replications=4), tmp_path / "long", SERIAL)
@@ -82,6 +85,7 @@ def test_a_part_that_merge_has_cut_can_be_verified(study, tmp_path):
     assert (finding.ok, finding.replications) == (True, [0, 3])
 
 
+@pytest.mark.slow
 def test_a_difference_on_another_device_names_that_of_the_run(study, tmp_path, monkeypatch):
     start(study, tmp_path / "run", SERIAL)
     monkeypatch.setattr(BatchMatters, "choose", lambda self, t, context: self.noise(t, "other").integers(5))
@@ -137,6 +141,7 @@ def test_options_for_gpus_are_refused_unless_an_agent_asks_for_one(bandits, stan
     assert "torch agents that declare gpus" in refusal
 
 
+@pytest.mark.slow
 def test_the_command_line_gives_an_agent_another_share(bandits, stand_in, monkeypatch):
     monkeypatch.setattr(TorchJob, "built_in", True)
     register_agent("small")(Small)

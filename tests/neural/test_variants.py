@@ -93,6 +93,7 @@ def study(shared):
         return here.path / "run"
 
 
+@pytest.mark.slow
 def test_networks_are_pooled_and_items_are_what_was_sampled(study):
     log = load(study)
     assert (len(log.trials), len(log.variants())) == (24, 8)

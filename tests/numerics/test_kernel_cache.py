@@ -89,6 +89,7 @@ def test_an_edited_function_or_constant_of_another_file_is_noticed_at_any_depth(
     assert played(write()) == (1.0, 1)  # the first version is still there
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "damage",
     [

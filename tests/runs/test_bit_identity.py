@@ -54,6 +54,7 @@ def reference(tmp_path_factory):
     return place
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("batch", "replications"), [(1, 20), (7, 100), (256, 1000), (1000, 1000), (None, 100)])
 def test_any_batch_size_gives_the_same_bits_and_a_longer_run_begins_with_the_shorter_one(
     reference, tmp_path, batch, replications
@@ -117,6 +118,7 @@ class StopAfter(SilentProgress):
             raise KeyboardInterrupt
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("parts", [1, 4, 8])  # of nine
 def test_interrupted_after_some_parts_and_resumed_gives_the_same_bits(reference, tmp_path, parts):
     first = start(EXPERIMENT, tmp_path / "run", Settings("serial"), StopAfter(parts))
@@ -163,6 +165,7 @@ start(EXPERIMENT.replace(replications=10_000), {str(tmp_path / "run")!r}, Settin
     assert rows(tmp_path / "run", cell.key).equals(SimulationJob(cell).run(0, 10_000).combine_chunks())
 
 
+@pytest.mark.slow
 def test_a_fresh_process_gives_the_same_bytes(tmp_path, bandits):
     arguments = ["run", "quickstart", "--smoke", "--only", "ucb1", "--quiet", "--out"]
     assert bandits(*arguments, tmp_path / "a").code == 0

@@ -203,6 +203,7 @@ def in_a_new_process(code: str, stdin: bytes = b"") -> str:
     return done.stdout.decode().strip()
 
 
+@pytest.mark.slow
 def test_a_plug_in_reaches_a_worker_without_our_disk_and_with_all_that_it_imports(study):
     load_plugin(study)
     packed = pickle.dumps(user_code())
@@ -257,6 +258,7 @@ print(run.failures[0])
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("source", ["notebook", "script"])
 def test_agents_of_a_notebook_or_a_script_play_in_workers_or_say_why_not(tmp_path, source):
     """A notebook's cells come from no file, like lines from a pipe; a worker runs a script but for its main part."""

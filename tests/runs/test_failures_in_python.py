@@ -43,6 +43,7 @@ def failed(tmp_path):
     return tmp_path / "r"
 
 
+@pytest.mark.slow
 def test_load_warns_and_the_summary_says_which_row_is_empty_and_why(failed, monkeypatch):
     load(failed)  # says nothing: `start` has said it, and warnings are errors here
     monkeypatch.setattr(run_folder, "_warned", set())  # as in another process
@@ -57,6 +58,7 @@ def test_load_warns_and_the_summary_says_which_row_is_empty_and_why(failed, monk
     assert "failure" not in log.select(["uniform"]).summary()
 
 
+@pytest.mark.slow
 def test_commands_print_no_warning(failed, bandits):
     shown = bandits("show", failed)
     assert shown.code == 0

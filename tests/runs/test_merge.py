@@ -115,6 +115,7 @@ def test_seeds_are_pooled_only_if_nothing_is_missing(tmp_path):
     assert not (tmp_path / "out").exists()
 
 
+@pytest.mark.slow
 def test_seeds_with_different_instances_have_no_bound_together(tmp_path):
     @register_environment("of_the_seed")
     class OfTheSeed(Bernoulli):

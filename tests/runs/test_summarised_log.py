@@ -89,6 +89,7 @@ def test_figures_are_drawn_or_say_what_is_missing(runs):
             log.plot(kind, band=band)
 
 
+@pytest.mark.slow
 def test_no_split_changes_a_bit(runs, tmp_path):
     study = STUDY.summarised()
     parts = [

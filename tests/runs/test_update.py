@@ -92,6 +92,7 @@ def test_a_study_that_grows_keeps_its_files(changes, said, capsys):
     assert is_as_a_new_run("out", STUDY.replace(**changes))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("changes", "said"),
     [
@@ -253,6 +254,7 @@ def test_a_run_without_a_record_keeps_its_built_in_agents_only(bandits, study):
     assert "kept 1 cell; 1 stale (no record of the code of mine)" in reply.err
 
 
+@pytest.mark.slow
 def test_a_class_in_a_notebook_is_stale_when_a_global_changes(capsys):
     notebook = {"__name__": "__main__", "ARM": 0}
     exec(MINE.replace("from choice import ARM", ""), notebook)
@@ -313,6 +315,7 @@ def test_a_built_in_agent_is_stale_when_the_users_estimator_in_it_changes(bandit
     assert "1 stale (mine.py changed)" in bandits(*options).err
 
 
+@pytest.mark.slow
 def test_a_module_that_differs_from_its_file_is_named(study, monkeypatch, capsys):
     monkeypatch.syspath_prepend(study.parent)
     exec(MINE.replace("from choice import ARM", "import choice").replace("ARM", "choice.ARM"), {"__name__": "__main__"})

@@ -22,6 +22,8 @@ from bandits.scheduler.progress import SilentProgress
 from bandits.scheduler.settings import Settings
 from bandits.version import __version__
 
+pytestmark = pytest.mark.slow
+
 ROWS = pd.DataFrame({"age": range(20, 60), "plan": ["a"] * 25 + ["b"] * 15, "wish": [f"w{'x' * i}" for i in range(40)]})
 STUDY = """
 import pandas as pd

@@ -5,10 +5,13 @@ from __future__ import annotations
 import os
 import subprocess
 
+import pytest
 import snippets
 import yaml
 
 from bandits import load
+
+pytestmark = pytest.mark.slow
 
 FILES = {block.file: block.text for block in snippets.blocks(snippets.ROOT / "docs/distributed.md")}
 

@@ -137,6 +137,7 @@ EXPERIMENT = Experiment(name="slow", environments=[environment("bernoulli", mean
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("backend", "number"), [("serial", signal.SIGTERM), ("pool", signal.SIGINT)])
 def test_a_signal_stops_the_run_cleanly_and_names_the_resume_command(plugin, tmp_path, backend, number):
     path = plugin(SLOW)
@@ -156,6 +157,7 @@ def test_a_signal_stops_the_run_cleanly_and_names_the_resume_command(plugin, tmp
     assert children.stdout.strip() == ""
 
 
+@pytest.mark.slow
 def test_memory_is_bounded_by_the_tasks_in_flight(tmp_path):
     """30,000 replications x 200 checkpoints are 6 million log rows, 170 MB: the process grows by much less."""
     code = f"""
@@ -175,6 +177,7 @@ print(peak[1] - peak[0])
     assert float(done.stdout) < 120, "MiB more for ten times the log"
 
 
+@pytest.mark.slow
 def test_entry_points_of_installed_packages_are_loaded(tmp_path):
     """A package that declares an entry point in the group bandits.plugins."""
     (tmp_path / "their_package.py").write_text(

@@ -111,11 +111,13 @@ print(run.failures)
 """
 
 
+@pytest.mark.slow
 def test_an_agent_that_no_other_process_can_have_plays_in_this_one(tmp_path):
     done = subprocess.run([sys.executable], input=LOCKED, capture_output=True, text=True, cwd=tmp_path, check=True)
     assert done.stdout.strip() == "[]"
 
 
+@pytest.mark.slow
 def test_a_script_without_the_line_that_keeps_workers_out_is_told_so(tmp_path):
     (tmp_path / "script.py").write_text(LOCKED.replace("threading.Lock()", "None"))
     done = subprocess.run([sys.executable, "script.py"], capture_output=True, text=True, cwd=tmp_path)
@@ -130,6 +132,7 @@ def command_of(process: psutil.Process) -> str:
     return ""
 
 
+@pytest.mark.slow
 def test_ctrl_c_while_processes_start_is_no_traceback(tmp_path):
     """A terminal sends it to all processes."""
     command = [sys.executable, "-m", "bandits", "run", "quickstart", "--backend", "pool", "--out", "r"]
@@ -145,6 +148,7 @@ def test_ctrl_c_while_processes_start_is_no_traceback(tmp_path):
     assert "bandits resume r" in err
 
 
+@pytest.mark.slow
 def test_workers_run_nothing_from_the_working_directory(tmp_path):
     """By default the server that they are forked from looks for modules there first."""
     (tmp_path / "numpy.py").write_text("import pathlib; pathlib.Path('was_run').touch()")

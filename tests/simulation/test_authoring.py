@@ -61,6 +61,7 @@ def test_the_comparison_sees_another_constant():
     assert not log_of(agent("ucb1", c=1.99), ENVIRONMENTS[0]).equals(log_of(agent("ucb1"), ENVIRONMENTS[0]))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("batch", [1, 2, 7, 70])
 def test_a_scalar_agent_does_not_depend_on_the_batch(batch):
     register_agent("scalar_ucb1")(ScalarUCB1)
@@ -114,6 +115,7 @@ class NumPyDice:
         self.b[action, self.lane] += 1.0 - feedback.reward
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("env", ENVIRONMENTS[:2], ids=lambda spec: spec.label)
 def test_a_scalar_agent_draws_the_same_bits_as_a_numpy_one(env):
     register_agent("scalar_dice")(ScalarDice)

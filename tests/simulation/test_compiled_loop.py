@@ -25,6 +25,7 @@ NOISY = environment("gaussian", prior="normal", n_arms=4, sd=[1.0, 0.5, 2.0, 1.0
 CHECKPOINTS = (1, 7, 8, 33, 1500)  # stretches begin in odd and even rounds, and one outgrows the table of UCB1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("player", "arms"),
     [

@@ -48,6 +48,7 @@ def test_a_foreign_ucb1_plays_as_ours_does(theirs, c):
     assert log_of(agent("their_ucb1", c=c), env).equals(log_of(agent("ucb1", c=c), env))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("batch", [1, 7, 70])
 def test_a_external_agent_does_not_depend_on_the_batch(theirs, batch):
     env = ENVIRONMENTS[1]
@@ -149,6 +150,7 @@ class Perceptron:
             self.weights[:, action, self.lane] += step
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("late", [{}, {"delay": 3}], ids=["at once", "late"])
 @pytest.mark.parametrize(
     "env",

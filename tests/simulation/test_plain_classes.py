@@ -285,6 +285,7 @@ class Testbed:
         return self.means[action] + self.sd * np.random.randn(), self.means.max() - self.means[action]
 
 
+@pytest.mark.slow
 def test_global_generators_are_private_to_a_replication_and_the_callers_stay_as_they_were():
     external_agent("mine", EpsilonGreedy)
     external_environment("testbed", Testbed)
@@ -392,6 +393,7 @@ class LinUCB:
         self.sums += reward * chosen_features
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("late", [{}, {"delay": 3}], ids=["at once", "late"])
 def test_a_linear_agent_gets_a_row_for_each_arm(late):
     chance = simulate(LINEAR, agent("uniform"), horizon=200, replications=4).summary()["regret"][0]

@@ -238,6 +238,7 @@ class ReturnsFromUpdate(Sound):
         return "done"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "cls",
     [ReturnsList, ReturnsShortIntegers, ChangesItsArrayAfterwards, CountsInTheAction, ChangesReward, ReturnsFromUpdate],

@@ -63,6 +63,7 @@ def nasty(bandits, plugin):
     return path, ran
 
 
+@pytest.mark.slow
 def test_no_command_lets_a_run_steer_the_terminal_or_fake_a_line(bandits, nasty):
     path, ran = nasty
     answers = {"run": ran, "list": bandits("list", "agents", "--plugin", path)}
@@ -75,6 +76,7 @@ def test_no_command_lets_a_run_steer_the_terminal_or_fake_a_line(bandits, nasty)
             assert max(map(len, (answer.out + answer.err).splitlines())) < 5_000, name
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform == "win32", reason="no pseudo-terminals there")
 def test_on_a_terminal_colours_are_ours_alone(nasty):
     main, side = pty.openpty()

@@ -25,6 +25,7 @@ def instances(draw):
 quickly = settings(max_examples=60, deadline=None)
 
 
+@pytest.mark.slow
 @quickly
 @given(instances(), st.floats(-100, 100), st.floats(1e-3, 1e3), st.sampled_from(["lp", "graves_lai"]))
 def test_shift_scale_and_permutation(instance, shift, factor, kind):

@@ -62,6 +62,7 @@ def by_highs(means, sigma):
     return linprog(np.ones(columns.size), A_ub=-scaled, b_ub=-b / unit, method="highs", options=tight).fun * unit
 
 
+@pytest.mark.slow
 def test_three_hundred_random_instances_agree_with_highs():
     rng = np.random.default_rng(20)
     worst = 0.0

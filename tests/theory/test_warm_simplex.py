@@ -25,6 +25,7 @@ def drifting(rng, sigma, means, size, rounds):
         yield estimate
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("n", "kind"), [(2, "lp"), (5, "lp"), (10, "lp"), (20, "lp"), (30, "lp"), (5, "graves_lai")])
 def test_re_solving_along_drifting_estimates_equals_solving_afresh(n, kind):
     rng = np.random.default_rng(n)
@@ -49,6 +50,7 @@ def test_re_solving_along_drifting_estimates_equals_solving_afresh(n, kind):
     assert warm.restarts <= warm.solves // 50
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("n", [4, 10, 25])
 def test_a_lane_does_not_depend_on_the_batch(n):
     rng = np.random.default_rng(n)

@@ -66,6 +66,7 @@ NARROW, MIDDLE, WIDE = (f"gaussian(best=1, gap={gap}, n_arms=3)" for gap in GAPS
 # Distribution
 
 
+@pytest.mark.slow
 def test_rows_of_the_distribution_are_quantiles_mean_and_interval_the_best_on_top(log):
     (axes,) = draw(log, "distribution", environments=[WIDE]).axes
     rows = [text.get_text() for text in axes.get_yticklabels()]
@@ -362,6 +363,7 @@ def test_a_publication_has_its_width_its_caption_and_no_title(log):
     assert sizes == {STYLES["publication"].sizes["legend"]}
 
 
+@pytest.mark.slow
 def test_text_fits_into_a_column(log):
     """Nothing in the figure for one column sticks out of it, nor do two panels of two columns overlap."""
     for width, kinds in (

@@ -48,6 +48,7 @@ def interval(values) -> tuple[float, float]:
     return stats.t.interval(0.95, len(values) - 1, np.mean(values), stats.sem(values))
 
 
+@pytest.mark.slow
 def test_the_ratio_is_mean_regret_over_c_log_t_from_round_10_on(place, log):
     cell = log.cells[0]
     ratio = log.ratio(cell)

@@ -92,6 +92,7 @@ def two_panels():
     return simulate(coins, [agent("ucb1", c=0.1), agent("ucb1", c=0.2), agent("uniform")], horizon=2000, replications=4)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("own_axes", [False, True])
 def test_savefig_of_a_publication_figure_writes_no_type_3_fonts(log, own_axes):
     file = io.BytesIO()

@@ -36,6 +36,7 @@ def run(bandits, plugin):
     return call
 
 
+@pytest.mark.slow
 def test_each_kind_goes_into_its_own_file(bandits, run, tmp_path):
     run()
     one = ("--environment", "R")
@@ -55,6 +56,7 @@ def test_agents_and_environments_are_chosen_by_the_beginning_of_their_label(band
     assert "star" not in text
 
 
+@pytest.mark.slow
 def test_a_title_reaches_tables_figures_and_report_and_survives_resume(bandits, run, tmp_path):
     ran = run()
     assert "star <b>& $hub$" in ran.out
@@ -158,6 +160,7 @@ def test_the_experiment_plays_the_worked_instances():
     assert len({constant for name, constant in found.items() if name.startswith("random")}) == 20
 
 
+@pytest.mark.slow
 def test_the_quick_experiment_runs_and_every_kind_of_figure_is_drawn(bandits, tmp_path):
     ran = bandits(
         "run",

@@ -31,6 +31,7 @@ def place(tmp_path_factory):
     return folder
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "suffix", "style"),
     [
@@ -73,6 +74,7 @@ def test_a_sweep_is_drawn_against_its_parameter_into_a_file_of_its_name(bandits,
     assert text.code == 0, text.err
 
 
+@pytest.mark.slow
 def test_choices_go_to_the_kinds_that_take_them(bandits, place, tmp_path):
     every = bandits("plot", place, "--kind", "all", "--reference", "ucb1", "--band", "none", "--out", tmp_path / "all")
     assert every.code == 0, every.err
@@ -99,6 +101,7 @@ def test_no_curve_has_more_points_than_can_be_seen():
     assert drawn == pytest.approx(curve.mean[np.searchsorted(curve.t, t)])
 
 
+@pytest.mark.slow
 def test_bands_of_a_big_run_are_pictures_in_vector_files():
     names = [f"E{i}" for i in range(4)]
     experiment = Experiment(

@@ -161,6 +161,7 @@ def page(driver, place):
     assert [entry["message"] for entry in driver.get_log("browser")] == []
 
 
+@pytest.mark.slow
 def test_every_curve_is_drawn(page):
     assert len(page.plots) == 4  # regret and ratio on two environments
     for plot in range(4):
@@ -318,6 +319,7 @@ def test_a_run_without_a_replication_has_a_page(bandits, plugin, tmp_path):
     assert "<h2>Failures</h2>" in (tmp_path / "r/report.html").read_text()
 
 
+@pytest.mark.slow
 def test_the_page_says_how_to_run_it_again_and_it_does(bandits, tmp_path, monkeypatch):
     bandits("run", "quickstart", "--horizon", 50, "--replications", 4, "--out", "r", "--quiet", "--backend", "serial")
     bandits("report", "r")
@@ -344,6 +346,7 @@ def test_curves_keep_at_most_200_points_with_both_ends():
         assert (np.diff(kept) > 0).all()
 
 
+@pytest.mark.slow
 def test_of_many_agents_the_best_are_shown(tmp_path):
     """Every agent has its row; curves and comparisons are of those that matter."""
     many = [agent("ucb1", c=0.1 * k) for k in range(1, 66)]
@@ -366,6 +369,7 @@ def test_data_cannot_leave_its_script_element():
     assert json.loads(text) == {"a": "</script><!--", "b": 1.5}
 
 
+@pytest.mark.slow
 def test_agents_that_look_for_the_best_arm_are_shown_with_their_samples_first(tmp_path):
     """The same numbers as in `Log.answers`; and no bound on a regret that ends with the answer."""
     easy = environment("bernoulli", means=[0.9, 0.1]).named("easy")

@@ -33,6 +33,7 @@ class Breaks:
 """
 
 
+@pytest.mark.slow
 def test_a_truncated_part_is_named_and_skipped_only_on_request(place, bandits):
     part = sorted(place.glob("log/*/*000059.parquet"))[0]
     part.write_bytes(part.read_bytes()[:-300])

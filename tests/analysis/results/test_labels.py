@@ -57,6 +57,7 @@ def test_names_between_commas_keep_their_brackets():
     assert split("lin_ts(ridge=1, sd=0.5), ucb1") == ["lin_ts(ridge=1, sd=0.5)", "ucb1"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "experiment", BOTH_SIZES, ids=lambda experiment: f"{experiment.name}-{experiment.replications}"
 )

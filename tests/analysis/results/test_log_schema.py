@@ -66,6 +66,7 @@ def schemas():
     return found | {(stops.name, ()): SimulationJob(cell).run(0, 2).schema}
 
 
+@pytest.mark.slow
 def test_every_log_column_stands_there_with_its_type_and_no_other(schemas):
     written = {(field.name, str(field.type)) for schema in schemas.values() for field in schema}
     documented = {(name, cells[0]) for name, cells in rows_of(section("Log rows"), "column").items()}
@@ -91,6 +92,7 @@ def test_columns_are_present_where_the_page_says(schemas):
             assert {environment for environment, _ in having} == set(re.findall(r"`(\w+)`", present)), name
 
 
+@pytest.mark.slow
 def test_every_column_of_cells_parquet_stands_there_with_its_type_and_no_other(full_runs):
     for run in full_runs:
         written = {(field.name, str(field.type)) for field in pq.read_schema(run / "cells.parquet")}

@@ -101,6 +101,7 @@ def test_each_environment_leads_its_table_with_its_own_metric():
     assert (row["regret"], row["simple_regret"]) == pytest.approx((last["regret"].mean(), last["simple_regret"].mean()))
 
 
+@pytest.mark.slow
 def test_a_run_without_the_column_optimal_verifies_resumes_and_merges(tmp_path, monkeypatch):
     old, new, whole = (tmp_path / name for name in ("old", "new", "whole"))
     with monkeypatch.context() as earlier:

@@ -25,6 +25,7 @@ def log_of(n: int, seed: int) -> ClickLog:
     return ClickLog("a log", None, action, reward, SHOWN[action], ("a", "b"))
 
 
+@pytest.mark.slow
 def test_intervals_contain_the_truth_as_often_as_they_say(monkeypatch):
     """Of 60 logs 95 %, and no less than 87 %, 3 standard errors below. Those of a mean over replications do not."""
     cell = Cell(environment("logged", data="news_like"), agent("thompson_beta"), 0, (120,), 60)

@@ -70,6 +70,7 @@ def test_many_instances_become_rows_in_latex():
     assert text.count(r"\begin{tabular}") == 1 and " & a & b" in text
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("pdflatex"), reason="needs pdflatex")
 @pytest.mark.parametrize("size", ["10pt", "11pt", "12pt"])
 def test_latex_fits_the_class_article(tmp_path, size):

@@ -82,6 +82,7 @@ def test_one_report_covers_several_runs_and_leaves_their_own_alone(place, other_
     assert str(other_seed) in rest
 
 
+@pytest.mark.slow
 def test_parts_are_reported_as_complete_once_all_are_there(bandits):
     for k in (1, 2, 3):
         small = ("--only", "ucb1", "--horizon", 20, "--replications", 12, "--backend", "serial")
@@ -97,6 +98,7 @@ def test_runs_with_other_rounds_have_no_report_together(place, tmp_path):
         write_report([place, tmp_path / "short"])
 
 
+@pytest.mark.slow
 def test_a_run_of_pooled_seeds_is_read_beside_one_of_its_seeds_without_counting_it_twice(bandits):
     small = ("run", "quickstart", "--agents", "ucb1,moss", "--horizon", 20, "--replications", 5, "--quiet")
     for seed in (1, 2):

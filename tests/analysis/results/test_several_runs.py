@@ -221,6 +221,7 @@ def test_compare_prints_every_pair_and_json_holds_the_same(study, bandits):
     assert "Holm" in printed.out
 
 
+@pytest.mark.slow
 def test_results_of_an_agent_before_and_after_an_edit_are_not_mixed(tmp_path):
     for arm in (0, 1):
 

@@ -173,6 +173,7 @@ def test_agents_whose_titles_have_commas_can_be_chosen(bandits, tmp_path):
     assert "uniform" not in latex
 
 
+@pytest.mark.slow
 def test_a_log_shows_its_table_and_in_a_notebook_its_curves(log):
     assert "uniform" in repr(log)
     page = log._repr_html_()
@@ -210,6 +211,7 @@ def test_the_title_has_the_bound_also_where_the_best_agent_has_none(log):
     assert summary_tables(summary)[0].title.endswith("B: 7.500")
 
 
+@pytest.mark.slow
 def test_show_needs_no_pandas(study):
     code = "import atexit, sys, bandits.cli; atexit.register(lambda: print(*sys.modules)); bandits.cli.main()"
     done = subprocess.run([sys.executable, "-c", code, "show", study], capture_output=True, text=True, check=True)

@@ -232,6 +232,7 @@ def test_holm_on_a_worked_example():
     assert holm(np.array([])).size == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("means", [(0, 0, 0, 0), (0, 0, 0, 0.5)])
 def test_compare_separates_equal_agents_in_at_most_alpha_of_experiments(rng, means):
     """Agents share noise, their own is skewed; 1000 experiments, tested one-sidedly at three standard errors."""

@@ -29,6 +29,7 @@ def coverage(studies, **effects):
     return np.mean([one.low <= 0 <= one.high for one in found]), found
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("network", [0.0, 0.1, 1.0])
 def test_intervals_cover_what_they_say_however_much_networks_differ(network):
     """500 studies: the standard error of the share is one percent."""

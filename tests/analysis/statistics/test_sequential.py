@@ -33,6 +33,7 @@ def draw(rng, law, means):
     return shared + own + np.asarray(means)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("law", ["normal", "one skewed"])
 @pytest.mark.parametrize(
     ("means", "margin"),

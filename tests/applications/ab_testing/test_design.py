@@ -31,6 +31,7 @@ def drawn(design, seed=1):
     return table(CALIBRATION[design](np.random.default_rng(seed)))
 
 
+@pytest.mark.slow
 def test_equal_variants_get_a_winner_in_5_percent_at_most():
     """Within sampling error, of each design and of all together; the script plays more tests of each."""
     winners = {design.__name__: CALIBRATION["play"](design, 12)["winner"] for design in CALIBRATION["DESIGNS"]}

@@ -48,6 +48,7 @@ def power(first, second, visitors):
     return float(stats.norm.cdf((shift - bar) / spread) + stats.norm.cdf((-shift - bar) / spread))
 
 
+@pytest.mark.slow
 def test_power_is_that_of_the_closed_form():
     plan = Plan((0.03, 0.036), visitors=2000, days=14)
     (test, *_) = compare_methods(plan, 4000)

@@ -23,6 +23,7 @@ def cache(tmp_path, monkeypatch):
     monkeypatch.setenv("BANDITS_CACHE", str(tmp_path / "cache"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("policy", "floor"), [("thompson", 0.001), ("thompson", 0.0), ("softmax", 0.0), ("greedy", 0.01)]
 )
@@ -35,6 +36,7 @@ def test_equal_arms_rarely_get_a_winner_and_intervals_cover(policy, floor):
     assert 200 * np.mean(covered) >= stats.binom.ppf(0.01, 200, 0.95)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("worth", [1.0, 40.0])
 def test_the_intervals_of_a_starved_arm_cover(worth):
     rng, rates = np.random.default_rng(0), np.array([0.03, 0.08])

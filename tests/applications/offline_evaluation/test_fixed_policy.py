@@ -57,6 +57,7 @@ def test_without_weights_the_interval_is_that_of_clopper_and_pearson(clicks, n):
     assert found[1:] == pytest.approx(exact, abs=0.01 * (exact.high - exact.low))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["uniform logging", "skewed amounts", "a bandit's, no floor"])
 def test_intervals_cover_the_true_value(kind):
     script = runpy.run_path(str(Path(__file__).parents[3] / "benchmarks/calibration/off_policy.py"))

@@ -129,6 +129,7 @@ def test_a_rule_says_who_should_see_what(likes, facts):
     assert 1000 * result.log["rule"]["mean"] == pytest.approx(300, abs=4000 * result.log["rule"]["error"])
 
 
+@pytest.mark.slow
 def test_a_log_without_a_pattern_has_no_rule():
     """At most one log in forty has one by chance."""
     logs = (visits(np.random.default_rng(seed), 600, lambda table: "A") for seed in range(40))

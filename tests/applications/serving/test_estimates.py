@@ -45,6 +45,7 @@ def policy_in(name, low, high):
     return None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ESTIMATING)
 def test_estimates_are_near_the_means_in_the_units_of_the_rewards(name):
     policy = policy_in(name, 100.0, 120.0) or policy_in(name, 0.0, 1.0)
@@ -70,6 +71,7 @@ def test_the_estimate_of_pareto_rewards_is_no_logarithm(name):
     assert policy.estimates() == pytest.approx([2.0 * 4 / 3, np.inf, np.nan], nan_ok=True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "spec",
     [

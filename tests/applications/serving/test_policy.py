@@ -52,6 +52,7 @@ def shape_of(problem: Problem) -> tuple[int, ...]:
     return (d, problem.n_arms) if problem.context.per_arm else (d,)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("entry", AGENTS, ids=lambda entry: entry.name)
 def test_saved_and_loaded_it_chooses_and_learns_as_if_nothing_had_happened(entry, tmp_path, knowledge_of):
     """Also where rewards are late, and somebody asks for probabilities in between."""

@@ -32,6 +32,7 @@ def test_nothing_is_shown_that_cannot_be_paid_for(tmp_path):
     assert Policy.load(tmp_path / "ads.npz").left.tolist() == [0.5]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["thompson_lp", "ucb_bwk", "primal_dual_bwk"])
 def test_the_next_day_begins_with_what_was_learnt_and_new_money(name, tmp_path):
     policy = Policy(agent(name), ADS, horizon=300)

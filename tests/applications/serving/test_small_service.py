@@ -6,6 +6,7 @@ import subprocess
 import sys
 
 import numpy as np
+import pytest
 
 from bandits import Policy, agent, environment
 
@@ -42,6 +43,7 @@ LEFT_OUT = {
 }
 
 
+@pytest.mark.slow
 def test_a_policy_goes_live_with_three_libraries(tmp_path):
     arms = environment("bernoulli", means=[0.1, 0.2, 0.3])
     linear = environment("linear", n_arms=3, n_features=2)
@@ -55,6 +57,7 @@ def test_a_policy_goes_live_with_three_libraries(tmp_path):
     assert [Policy.load(file).t for file in files] == [2] * len(files)
 
 
+@pytest.mark.slow
 def test_a_row_is_prepared_with_three_libraries(tmp_path):
     (tmp_path / "plans.csv").write_text("age,plan\n20,basic\n70,family\n")
     plans = environment("classification", data=str(tmp_path / "plans.csv"), label="plan")

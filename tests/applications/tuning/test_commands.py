@@ -169,6 +169,7 @@ def test_a_function_has_a_time_limit_too(bandits, tmp_path, seconds, limit, said
     assert said in bandits("tune", f"{file}:loss", *how).out
 
 
+@pytest.mark.slow
 @posix
 @pytest.mark.parametrize("name", ["SIGTERM", "SIGKILL"])
 def test_children_end_with_the_search(tmp_path, name):

@@ -43,6 +43,7 @@ def _quick(monkeypatch):
     let_trials(run, monkeypatch)
 
 
+@pytest.mark.slow
 def test_sequential_halving_spends_its_budget_on_the_better_half(tmp_path):
     tuned = tune(STUDY, "energy_distance", 48, out=tmp_path / "tuned", settings=HERE)
     assert tuned.best == STUDY.cells()[1]
@@ -66,6 +67,7 @@ def test_a_finished_search_goes_on_with_a_larger_budget(tmp_path):
     assert longer.spent == tune(STUDY, "energy_distance", 48, out=tmp_path / "whole", settings=HERE).spent
 
 
+@pytest.mark.slow
 def test_a_search_that_is_repeated_runs_nothing_again(tmp_path, monkeypatch):
     """The agent sees again what it saw the first time, though there is more in the log. Here, noise is larger later."""
 
@@ -106,6 +108,7 @@ def test_a_trial_that_fails_or_diverges_is_the_worst(player, tmp_path, monkeypat
     assert load(tmp_path / "tuned").folder.facts()["status"] == "failed"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("player", ["sequential_halving", "thompson_gaussian"])
 @pytest.mark.parametrize("from_replication", [0, 13])
 def test_a_trial_that_diverges_now_and_then_is_never_the_best(player, from_replication, tmp_path, monkeypatch):
@@ -141,6 +144,7 @@ def test_what_comes_out_is_said_of_the_metric_that_was_asked_for(tmp_path, monke
     assert "zero_fill" in said.about
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("metric", "declared", "best"), [("loss", (), 0), ("auc", (), 3), ("psnr", ("psnr",), 0)])
 def test_the_direction_is_the_declared_one_or_else_that_of_the_name(metric, declared, best, tmp_path, monkeypatch):
     let_trials(lambda it, batch: batch.log(1, metric, METHODS.index(it.method)), monkeypatch)

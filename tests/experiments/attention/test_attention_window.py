@@ -15,6 +15,8 @@ from bandits.neural.methods.attention.window_theory import best_kappa, exponent,
 from bandits.neural.noise import Noise
 from bandits.neural.trials.job import TrialJob
 
+pytestmark = pytest.mark.slow
+
 F64 = torch.float64
 
 

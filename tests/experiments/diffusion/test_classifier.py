@@ -13,6 +13,8 @@ from bandits.neural.methods.diffusion.inverse.image_metrics import classifier_ag
 from bandits.neural.methods.diffusion.models.data import load_digits
 from bandits.neural.training.trained import trained
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def classifier(tmp_path_factory):

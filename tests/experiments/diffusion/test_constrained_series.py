@@ -12,6 +12,8 @@ from bandits.neural.methods.diffusion.constrained.study import METHODS, constrai
 from bandits.neural.methods.diffusion.models.series import SERIES, load_series
 from bandits.neural.noise import Noise
 
+pytestmark = pytest.mark.slow
+
 CPU = torch.device("cpu")
 
 

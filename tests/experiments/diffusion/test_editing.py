@@ -15,6 +15,8 @@ from bandits.neural.methods.diffusion.models.data import load_images
 from bandits.neural.methods.diffusion.styles.steered import features_cost
 from bandits.neural.trials.model_cache import ModelCache
 
+pytestmark = pytest.mark.slow
+
 MODELS = ModelCache(2**28)  # loading a network encodes its data again, to see that they are the same
 
 

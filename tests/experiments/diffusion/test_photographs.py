@@ -51,6 +51,7 @@ def restored(trial_, replications):
     return runs[0].x
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("method", LATENT)
 def test_what_is_restored_does_not_depend_on_the_batch(pipeline, method):
     """STSL starts from noise: its inversion through a random network takes rounding to about 2e-5."""
@@ -63,6 +64,7 @@ def test_what_is_restored_does_not_depend_on_the_batch(pipeline, method):
     assert float((three[1] - alone[0]).abs().max()) < 1e-5 * max(1.0, float(alone.abs().max()))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("method", ["psld", "stsl"])
 def test_in_float64_the_batch_does_not_matter_wherever_a_method_starts(pipeline, method):
     one = RestorePhotographs(model=str(pipeline), method=method, operator="motion_blur", steps=2, dtype="float64")
@@ -101,6 +103,7 @@ def test_as_many_steps_as_indices_start_at_the_last_one(pipeline):
     assert (times[0], times[-1]) == ((999, 998), (0, -1))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("changes", [{"dtype": "bfloat16"}, {"dtype": "float64"}, {"checkpointing": True}])
 def test_number_format_and_checkpointing_change_little(pipeline, changes):
     parameters = {"model": str(pipeline), "operator": "box", "steps": 3}
@@ -111,6 +114,7 @@ def test_number_format_and_checkpointing_change_little(pipeline, changes):
     assert ("dtype" in changes) is not torch.equal(plain, other)
 
 
+@pytest.mark.slow
 def test_a_batch_that_does_not_fit_is_halved(pipeline, monkeypatch):
     def tight(method, operator, y, *rest, restore=restoration.restore, **parameters):
         if len(y) > 1:

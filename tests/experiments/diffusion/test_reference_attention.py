@@ -13,6 +13,8 @@ from bandits.neural.methods.diffusion.models.recipes import RECIPES
 from bandits.neural.methods.diffusion.styles.aggregation import aggregate, together
 from bandits.neural.training.recipe import Draws
 
+pytestmark = pytest.mark.slow
+
 SHAPE, SIZE = (4, 4, 4), 70
 
 

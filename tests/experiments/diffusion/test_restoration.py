@@ -182,6 +182,7 @@ def test_chains_of_a_replication_draw_their_own_and_do_not_see_the_batch():
     assert both.permutation(5).sort(1).values.tolist() == [[0, 1, 2, 3, 4]] * 8
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("method", METHODS)
 def test_rows_of_the_mixture_do_not_depend_on_the_batch(method):
     trial = RestoreMixture(method=method, operator="motion_blur", steps=5, chains=3)
@@ -197,6 +198,7 @@ def test_rows_of_the_mixture_do_not_depend_on_the_batch(method):
 # --- digits ---
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("method", ["zero_fill", "codec_ceiling", "dps", "psld", "stsl"])
 def test_digits_are_restored_with_trained_networks(method, monkeypatch, tmp_path_factory):
     monkeypatch.setenv("BANDITS_CACHE", str(tmp_path_factory.getbasetemp() / "digits"))
@@ -298,6 +300,7 @@ def test_trials_refuse_what_they_cannot_do(trial, parameters, message):
         trial(**parameters)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("experiment", [ALL_METHODS, PSLD, STSL, TUNING], ids=lambda experiment: experiment.name)
 def test_experiments_hold_in_both_sizes(experiment):
     full, small = experiment.cells(), experiment.smoked().cells()
@@ -355,6 +358,7 @@ def test_studies_compare_with_one_arm_of_each_task_in_both_sizes(experiment):
     assert seeds == {0, 1, 2}
 
 
+@pytest.mark.slow
 def test_methods_of_one_curve_call_the_network_about_equally_often(monkeypatch, tmp_path_factory):
     monkeypatch.setenv("BANDITS_CACHE", str(tmp_path_factory.getbasetemp() / "digits"))
     for title in CURVE:

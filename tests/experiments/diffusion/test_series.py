@@ -22,6 +22,8 @@ from bandits.neural.methods.diffusion.constrained.projection import Constraints
 from bandits.neural.methods.diffusion.models.series import SERIES, load_series
 from bandits.text.installing import install_command
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize("name", SERIES)
 @pytest.mark.usefixtures("days_of_power")

@@ -25,6 +25,8 @@ from bandits.neural.noise import Noise
 from bandits.neural.trials.job import TrialJob
 from bandits.registry import lookup
 
+pytestmark = pytest.mark.slow
+
 COMMON, RARE = (1, 0, 0), (0, 1, 1)
 LANGUAGE = Language({COMMON: 0.9, RARE: 0.1})
 

@@ -21,6 +21,8 @@ from bandits.neural.methods.peft.dialogues import read_questions, speakers
 from bandits.neural.methods.peft.personas import identify
 from bandits.neural.methods.peft.readers import Readers
 
+pytestmark = pytest.mark.slow
+
 
 def dialogue(persona, turns, partner=(), wrong=("no", "never ever")):
     lines = [f"your persona: {line}" for line in persona] + [f"partner's persona: {line}" for line in partner]

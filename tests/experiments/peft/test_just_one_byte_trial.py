@@ -22,6 +22,8 @@ from bandits.neural.methods.language.labelled_texts import split_examples, texts
 from bandits.neural.methods.peft.just_one_byte import Workers
 from bandits.neural.methods.peft.label_similarity import LabelSimilarity, encode
 
+pytestmark = pytest.mark.slow
+
 WORDS = {"fruit": ["apple", "pear", "plum", "fig"], "hand_tool": ["saw", "file", "drill", "axe"]}
 TOKENS = torch.tensor([[1, 2, 3, 4], [5, 6, PADDING, PADDING], [7, 8, 9, PADDING]])
 NAMES = torch.tensor([[3, PADDING], [4, 5]])

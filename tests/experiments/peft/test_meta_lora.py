@@ -12,6 +12,8 @@ from bandits.neural.experiment import TrialCell
 from bandits.neural.methods.peft import digit_retraining
 from bandits.neural.trials.job import TrialJob
 
+pytestmark = pytest.mark.slow
+
 SMALL = """
 from bandits import NeuralExperiment, register_experiment, trial
 

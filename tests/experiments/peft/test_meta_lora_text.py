@@ -19,6 +19,8 @@ from bandits.neural.methods.peft.dialogues import draw_speakers, questions, spea
 from bandits.neural.methods.peft.reader_tasks import draw_readers
 from bandits.neural.methods.peft.readers import Readers
 
+pytestmark = pytest.mark.slow
+
 TOKENS, LENGTH = 12, 4
 
 

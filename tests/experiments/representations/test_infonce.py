@@ -15,6 +15,8 @@ from bandits.neural.methods.representations.exact_infonce import exact_loss, min
 from bandits.neural.methods.representations.infonce import info_nce
 from bandits.neural.trials.job import TrialJob
 
+pytestmark = pytest.mark.slow
+
 PAIRS = [(0, 1), (2, 3), (4, 5), (6, 7)]  # a line of eight points in two clusters: samples with two augmentations each
 CHAINED = [(0, 1), (1, 2), (2, 3), (4, 5), (5, 6), (6, 7)]
 LN2 = math.log(2)

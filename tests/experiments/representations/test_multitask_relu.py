@@ -13,6 +13,8 @@ from bandits.neural.methods.representations.multitask_relu import PENALTIES, ali
 from bandits.neural.noise import Noise
 from bandits.neural.trials.job import TrialJob
 
+pytestmark = pytest.mark.slow
+
 F64 = torch.float64
 
 

@@ -24,6 +24,8 @@ pytest.importorskip("peft", reason="peft is not installed: the extra neural has 
 
 from bandits.neural.methods.language.encoders import with_lora, word_tokenizer
 
+pytestmark = pytest.mark.slow
+
 TOKENS, LENGTH, MASK = 100, 8, 99
 
 

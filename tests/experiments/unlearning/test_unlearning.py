@@ -23,6 +23,8 @@ from bandits.neural.noise import Noise
 from bandits.neural.training.networks import Networks
 from bandits.neural.trials.job import TrialJob
 
+pytestmark = pytest.mark.slow
+
 F64 = torch.float64
 
 

@@ -33,6 +33,7 @@ def file(tmp_path):
     return tmp_path / "graph.txt"
 
 
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:.*took the first row", "ignore:.*has no self-loops")
 @pytest.mark.parametrize("weights", ["ignore", "sigma"])
 @pytest.mark.parametrize("kind", FILES)

@@ -42,6 +42,7 @@ def python(folder, *arguments):
     return done
 
 
+@pytest.mark.slow
 def test_the_users_agent_plays_in_workers_and_in_the_stored_run(plugin, tmp_path):
     study = plugin(SECOND_ARM.format(name="ucb1") + STUDY)
     for command in (("run", study, "--out", "r"), ("resume", "r", "--replications", 8)):
@@ -57,6 +58,7 @@ def test_a_run_of_the_built_in_agent_is_not_continued_by_the_users(bandits, plug
     assert load("r").summary()["replications"].tolist() == [4]
 
 
+@pytest.mark.slow
 def test_an_installed_plugin_wins_although_the_built_in_agents_were_imported_first(plugin, tmp_path):
     plugin(SECOND_ARM.format(name="ucb1"))
     (facts := tmp_path / "mine-1.dist-info").mkdir()
@@ -66,6 +68,7 @@ def test_an_installed_plugin_wins_although_the_built_in_agents_were_imported_fir
     assert (done.stdout.strip(), done.stderr.count(WARNING)) == ("False", 1)
 
 
+@pytest.mark.slow
 def test_built_in_experiments_load_whichever_names_are_replaced(tmp_path):
     code = """
 from bandits import registry

@@ -136,6 +136,7 @@ COMMANDS = [
 ]
 
 
+@pytest.mark.slow
 def test_reading_a_hostile_folder_from_inside_runs_nothing_of_it(bandits, tmp_path):
     """Every name that Python may look for lies there as a module, and one as an installed plug-in."""
     folder, harmless = tmp_path / "stranger", tmp_path / "harmless"

@@ -74,6 +74,7 @@ def check(function, *arguments):
         assert Path(place.filename).parent == Path(files.__file__).parent and place.line.startswith("raise"), error
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", TEXTS)
 def test_a_mutated_file_gives_data_or_one_short_error(tmp_path, kind):
     read, text = TEXTS[kind]

@@ -52,6 +52,7 @@ def test_a_number_is_read_in_its_locale():
         assert number.unclear or value_of(number, ",") == value_of(number, "."), cell
 
 
+@pytest.mark.slow
 def test_delimited_text_is_read_as_written(tmp_path):
     rng, ends = random.Random(1), Counter()
     for _ in range(N):
@@ -77,6 +78,7 @@ def test_delimited_text_is_read_as_written(tmp_path):
     assert ends["read"] > 10 * ends["refused"]
 
 
+@pytest.mark.slow
 def test_times_are_read_as_written_or_are_a_question():
     rng, asked = random.Random(2), 0
     for _ in range(N):

@@ -88,6 +88,7 @@ def test_weights_grow_as_noise_vanishes():
     assert gamma_weights("final_only", SCHEDULE, times) == [0.0] * (T - 1) + [math.inf]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("eta_d", "variance"), [(0.0, 0.992645), (1.0, 0.980845)])
 @pytest.mark.parametrize("gamma", ["exp", "linear_k", "hard"])
 def test_with_an_isotropic_prior_cps_conditions_but_for_the_steps(gamma, eta_d, variance):
@@ -144,6 +145,7 @@ def recursion(gamma: str, eta_d: float) -> tuple[float, float]:
     return mean[1], covariance[1, 1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("eta_d", [0.0, 1.0])
 def test_draws_of_the_sampler_follow_the_recursion_within_four_standard_errors(eta_d):
     size = 1500
@@ -184,6 +186,7 @@ def pdm_recursion() -> tuple[float, float]:
     return mean[1], covariance[1, 1]
 
 
+@pytest.mark.slow
 def test_guidance_without_weight_is_plain_sampling_and_with_weight_nears_the_constraint():
     plain = law(unconstrained, gaussian(), FIRST_IS)
     torch.testing.assert_close(law(diff_time, gaussian(), FIRST_IS, rho=0.0, known=False), plain)

@@ -106,6 +106,7 @@ def test_mnist_is_read_from_inside_its_package():
     assert sum(torch.cat([digits.train_labels, digits.validation_labels, digits.test_labels]) == 7) == 500
 
 
+@pytest.mark.slow
 def test_a_flow_is_learnt_and_told_the_class():
     """Two points, one of each class: the flow leads noise to the point that is asked for."""
     recipe, points = RECIPES["mnist_flow"], torch.stack([torch.full((1, 4, 4), -1.0), torch.full((1, 4, 4), 1.0)])

@@ -158,6 +158,7 @@ def test_degenerate_polyhedra_are_solved(seed):
     torch.testing.assert_close(nearest, ConvexProgram(constraints).solve(x), atol=2e-5, rtol=0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(4))
 def test_projecting_tells_what_is_feasible_as_a_linear_program_does(seed):
     generator = torch.Generator().manual_seed(seed)
@@ -226,6 +227,7 @@ def test_no_constraint_leaves_samples_as_they_are():
     assert constraints.largest_violation(x).tolist() == [0, 0]
 
 
+@pytest.mark.slow
 def test_what_cannot_hold_together_is_named_and_nothing_else():
     value = torch.tensor([0.2, 2.0, 0.1])
     members = [sets.ordered(BARS, 0, 1), sets.mean(BARS, value, 0), sets.box(BARS, -1, 1), sets.mean(BARS, 0.0, 2)]

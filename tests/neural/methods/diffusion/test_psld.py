@@ -58,6 +58,7 @@ def test_direction_is_recovered_in_one_step_where_the_weights_say_so():
     assert float(apart) == pytest.approx(float(start * (1 - math.sqrt(a))), abs=1e-12)  # what is left is z - zhat0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("steps", "offset", "omega", "gamma", "expected", "error"),
     [
@@ -77,6 +78,7 @@ def test_full_run(steps, offset, omega, gamma, expected, error):
     assert (run.forward, run.backward) == (steps, steps)
 
 
+@pytest.mark.slow
 def test_what_the_measurement_does_not_see_is_left_to_the_prior():
     one = Matrix(ROWS[:1])
     run = restore(0.5, 0.1, operator=one, y=one.A(CODEC.decode(TRUTH)))
@@ -85,6 +87,7 @@ def test_what_the_measurement_does_not_see_is_left_to_the_prior():
     assert float((apart[0] - apart[1]) / math.sqrt(2)) == pytest.approx(-0.707613, abs=1e-6)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("loss", ["sq", "norm"])
 def test_gml_dps_is_latent_dps_where_the_codec_is_perfect(loss):
     parameters = {"omega": 0.3, "loss": loss, "steps": 100, "init": INIT}

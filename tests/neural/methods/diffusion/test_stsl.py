@@ -188,6 +188,7 @@ def test_first_order_control_takes_one_inner_step_without_trace():
     assert (run.forward, run.backward, run.flags["trace_mode"]) == (2, 1, "none")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("trace_mode", ["paper", "small_delta"])
 @pytest.mark.parametrize("trace_weight", ["const", "kappa"])
 def test_trace_does_nothing_on_a_gaussian(trace_mode, trace_weight):
@@ -215,6 +216,7 @@ def test_evaluations_are_counted_as_made_beside_the_papers_count():
     assert (run.forward, run.backward) == (10 + 10 * (5 + 1), 10 * 5), "the start costs one evaluation per step"
 
 
+@pytest.mark.slow
 def test_start_from_the_measurement_returns_to_it_when_nothing_is_asked():
     """Inversion and sampling undo each other up to the discretisation, so that omega = eta = 0 gives E(A^T y) back."""
     back = [
@@ -236,6 +238,7 @@ def test_inversion_takes_every_step():
     torch.testing.assert_close(diffusion.invert(z), scale * z)
 
 
+@pytest.mark.slow
 def test_stsl_recovers_the_latents_of_a_noiseless_measurement():
     run = stsl(standard_normal(), CODEC, THREE, Y, noise(), SD, omega=0.5, loss="sq", steps=50, inner=5)
     assert torch.allclose(run.z, TRUTH, atol=0.05)

@@ -104,6 +104,7 @@ def trained(samples, which, base=None):
 METHODS = ["lora_ml", "standard", "last_layer", "reptile"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("which", METHODS)
 def test_a_replication_does_not_depend_on_its_batch(which):
     def play(samples):
@@ -150,6 +151,7 @@ def test_reptile_moves_towards_the_mean_of_the_tasks_copies():
         assert torch.allclose(step, 1e-3 * (mean - start)[far].sign(), rtol=1e-2)
 
 
+@pytest.mark.slow
 def test_lora_ml_fits_contradicting_tasks_where_one_network_cannot():
     """Two tasks with opposite labels: one network cannot beat chance on both, log 2; with adapters both are learnt."""
     tasks = short(conflicting(noise("tasks"), tasks=1))

@@ -35,6 +35,7 @@ def setting(samples=range(3), *, d=10, k=1, tasks=3, n_train=5000):
     return truth, data, new
 
 
+@pytest.mark.slow
 def test_three_tasks_recover_the_base_and_beat_standard_retraining():
     """Published constants, but a third of the steps: later ones change nothing.
 
@@ -54,6 +55,7 @@ def test_three_tasks_recover_the_base_and_beat_standard_retraining():
         assert expected / 2 < value.median() < 2 * expected
 
 
+@pytest.mark.slow
 def test_after_two_tasks_rank_3k_is_needed_and_standard_retraining_is_as_good():
     seeds = range(5)
     truth, data, new = setting(seeds, tasks=2)
@@ -119,6 +121,7 @@ def test_standard_retraining_is_least_squares_over_all_samples():
     assert torch.allclose(standard_retraining(data), expected)
 
 
+@pytest.mark.slow
 def test_identical_tasks_leave_standard_retraining_optimal_and_ours_no_worse_than_noise():
     truth, _, new = setting(range(3), d=6)
     same = truth.targets[:, -1:].expand(-1, 3, -1, -1)

@@ -40,6 +40,7 @@ def played(samples, *, k=1, epochs=200):
     return data, net, low_rank, path
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("k", [1, None])
 def test_a_replication_does_not_depend_on_its_batch(k):
     def one(samples):
@@ -69,6 +70,7 @@ def test_retraining_is_a_plain_loop_over_one_replications_tasks():
         assert torch.allclose(retrained.c[b], c, atol=1e-9)
 
 
+@pytest.mark.slow
 def test_own_adapters_fit_the_tasks_better_than_one_network():
     """The loss that retraining ends with, measured by fitting the old tasks anew from either base."""
     errors = {}
