@@ -80,9 +80,9 @@ def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
     assignment = parameters.get("assignment")
     if n is None and isinstance(assignment, Sized):
         n = len(assignment)
-    if n is not None and not (isinstance(n, Real) and -(2**63) < n < 2**63 and n == int(float(n))):
+    if n is not None and not _is_whole(n):
         return plain  # the check of types refuses it
-    learners = Nodes("network", "learner", MAX_LEARNERS, None if n is None else int(float(n)))
+    learners = Nodes("network", "learner", MAX_LEARNERS, None if n is None else int(n))
     names = given_names(parameters.get("learner_names"), learners)
     keyed = by_name(assignment, "assignment")
     if keyed is not None and not all(isinstance(bandit, Real) for bandit in keyed.values()):
@@ -245,3 +245,7 @@ def _in_proportion(weights: FloatArray) -> FloatArray:
     total = weights.sum(axis=1, keepdims=True)
     shares: FloatArray = np.divide(weights, total, out=np.zeros_like(weights), where=total > 0)
     return shares
+
+
+def _is_whole(value: Any) -> bool:
+    return isinstance(value, int) or (isinstance(value, Real) and float(value).is_integer())
