@@ -25,7 +25,7 @@ import bandits
 from bandits.cli.catalogue import by_setting
 from bandits.cli.help import COMMAND_GROUPS
 from bandits.neural.experiment import NeuralExperiment
-from bandits.registry import Entry, entries
+from bandits.registry import Entry, listed_entries
 from bandits.simulation.specs import Spec
 
 REFERENCE = Path(__file__).resolve().parent / "reference"
@@ -163,7 +163,7 @@ def registered_page(kind: Any, title: str) -> str:
 
 def built_in(kind: Any) -> list[Entry]:
     """What is registered by the package itself."""
-    return [entry for entry in entries(kind) if entry.origin.startswith("bandits.")]
+    return [entry for entry in listed_entries(kind) if entry.origin.startswith("bandits.")]
 
 
 def contents(headings: Iterable[str]) -> str:

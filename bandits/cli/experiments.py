@@ -176,7 +176,7 @@ def find_experiment(name: str) -> Experiment | NeuralExperiment:
         experiment: Experiment | NeuralExperiment = lookup("experiment", name).target
         return experiment
     module = load_plugin(name)
-    own = [entry.target for entry in registered() if entry.origin == module.__name__]
+    own = [entry.target for entry in registered() if entry.origin == module.__name__ and not entry.renamed_to]
     declared = {id(v): v for v in [*vars(module).values(), *own] if isinstance(v, Experiment | NeuralExperiment)}
     if len(declared) != 1:
         names = ", ".join(sorted(e.name for e in declared.values())) or "none"

@@ -35,12 +35,12 @@ def list_(
 
     Example: bandits list agents knapsack
     """
-    from ..registry import Kind, describe, entries, find
+    from ..registry import Kind, describe, entries, find, listed_entries
     from .catalogue import by_setting, matching, print_overview
 
     kinds = {f"{kind}s": kind for kind in get_args(Kind) if kind != "listener"}
     if what is None and not as_json:
-        print_overview({group: entries(kind) for group, kind in kinds.items()})
+        print_overview({group: listed_entries(kind) for group, kind in kinds.items()})
         return
     what = what or "all"
     if what != "all" and what not in kinds:
@@ -49,7 +49,8 @@ def list_(
     if name is not None and what != "all" and (entry := find(kinds[what], name)):
         _explain(entry, as_json)
         return
-    groups = {group: entries(kind) for group, kind in kinds.items() if what in (group, "all")}
+    list_kind = entries if as_json else listed_entries  # programs may look for a former name
+    groups = {group: list_kind(kind) for group, kind in kinds.items() if what in (group, "all")}
     if name is not None:
         nearest = suggest(name, describe(entry for listed in groups.values() for entry in listed))
         groups = {group: found for group, listed in groups.items() if (found := matching(listed, name))}

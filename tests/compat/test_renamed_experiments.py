@@ -1,4 +1,4 @@
-"""An experiment that got a plainer name runs under its old one, which no list shows."""
+"""An experiment that got a plainer name runs under its old one, which no list for people shows."""
 
 from __future__ import annotations
 
@@ -10,9 +10,11 @@ from bandits.registry import entries, lookup
 
 
 @pytest.mark.parametrize(("old", "new"), [("asking", "preference_queries"), ("jumping", "random_change_points")])
-def test_the_old_name_gives_the_same_cells_and_is_not_listed(old, new):
+def test_the_old_name_gives_the_same_cells_and_is_listed_only_for_programs(old, new, bandits):
     former = lookup("experiment", old).target
     current = lookup("experiment", new).target
     assert former == current.replace(name=old)
-    assert old not in {entry.name for entry in entries("experiment")}
+    assert old in {entry.name for entry in entries("experiment")}
+    assert old in {record["name"] for record in bandits("list", "experiments", "--json").json["experiments"]}
+    assert old not in bandits("list", "experiments").out.split()
     assert import_module(f"bandits.experiments.{old}").EXPERIMENT is current
