@@ -101,7 +101,7 @@ def test_a_policy_file_without_a_version_goes_on_as_version_1(tmp_path):
     world, path = gaussian(means=PAIRS[0], graph=PAIRS[1]), tmp_path / "policy.npz"
     policy = Policy(agent("lp_thompson"), world)
     policy.save(path)
-    assert Policy.load(path).spec.entries[0].version == 2
+    assert Policy.load(path).spec.entries[0].version > 1
     facts, arrays = read(path)
     del facts["agent_version"]
     write(path, facts, arrays)

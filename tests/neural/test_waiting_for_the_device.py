@@ -83,6 +83,8 @@ def test_methods_do_not_wait_for_the_device_in_their_steps(waits, method, operat
     elif method not in ("stsl_biased", "ddrm"):
         more["eta_d"] = 0.5
     noise = Noise(1, range(2), GPU, F64)
+    restore(method, chosen, y, noise, linear(), steps=2, **models, **more)  # copies constants, once for a process
+    waits.clear()
     run = restore(method, chosen, y, noise, linear(), steps=2, **models, **more)
     assert run.x.device == GPU
     assert waits == [{}, {}]
