@@ -42,6 +42,8 @@ F64 = torch.float64
 def waits(stand_in, monkeypatch):
     """For each step of a sampler, the lines at which the host has waited in it, and how often."""
     by_step = []
+    # The first call of a process copies the network's frequencies to the device.
+    restore_plainly(on_gpu(EpsMLP(4, 8, 1)), Noise(1, range(2), GPU, F64), steps=1)
 
     class Counting(faults.Watch):
         def __init__(self, *args, **kwargs):
