@@ -144,8 +144,12 @@ def typeset_formulas(text: str) -> str:
 
     def typeset(found: re.Match[str]) -> str:
         if found["block"]:
-            return f"<div>{convert(found['block'], display='block')}</div>"
-        return convert(found["inline"]) if found["inline"] else found[0]
+            html = f"<div>{convert(found['block'], display='block')}</div>"
+        elif found["inline"]:  # without the span, a formula at the start of a line would begin a block of HTML
+            html = f"<span>{convert(found['inline'])}</span>"
+        else:
+            return found[0]
+        return html.replace("<mi>ln</mi>", '<mo lspace="0.1em" rspace="0.17em">ln</mo>')  # else ln T reads lnT
 
     return CODE_OR_FORMULA.sub(typeset, text)
 

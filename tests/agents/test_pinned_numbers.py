@@ -1,7 +1,8 @@
 """Every version of every built-in agent gives the rewards and regrets that are stored in pinned/, bit for bit.
 
 An entry changes only with the agent's ``version``. Run this file as a script to add the entries of a new agent or
-version: it never rewrites one that is there.
+version: it never rewrites one that is there. Agents of torch and of other packages' optimisers are left out, because
+their bits depend on the version of that package.
 """
 
 from __future__ import annotations

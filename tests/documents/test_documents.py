@@ -136,7 +136,7 @@ def test_the_site_has_the_full_reference_with_pages_that_show_the_code():
 
 
 def test_formulas_are_typeset_and_code_and_prices_are_not():
-    assert make_site.typeset_formulas("a gap $d_i$").startswith("a gap <math ")
+    assert make_site.typeset_formulas("a gap $d_i$").startswith("a gap <span><math ")
     assert 'display="block"><mrow><msub>' in make_site.typeset_formulas("$$\nd_i\n$$\n")
     for text in ("`$a$`", "```sh\necho $a$b\n```", "from $5 to $10", "$5 or 10 $"):
         assert make_site.typeset_formulas(text) == text
