@@ -12,6 +12,7 @@ from numpy.typing import ArrayLike
 
 from .errors import UnsupportedProblem
 from .numerics.arrays import FloatArray, IntArray
+from .numerics.capture import launch
 from .numerics.kernels import kernel, unsigned
 from .text.wording import file_size
 
@@ -191,8 +192,7 @@ class Revealed(NamedTuple):
     def of_table(cls, graph: FeedbackGraph, action: IntArray, observations: FloatArray) -> Revealed:
         """Pick the entries of a table of observations (K, B) that the arms played (B,) reveal."""
         revealed = cls.nothing(graph.max_degree, action.size)
-        rows = action + graph.stride * np.arange(action.size) if graph.stride else action
-        _gather(graph.start, graph.seen, graph.sd, rows, observations, *revealed)
+        launch(_gather, graph.start, graph.seen, graph.sd, graph.stride, action, observations, *revealed)
         return revealed
 
     def table(self, n_arms: int) -> FloatArray:
@@ -209,12 +209,13 @@ class Revealed(NamedTuple):
 
 @kernel
 def _gather(
-    start: IntArray, seen: IntArray, edge_sd: FloatArray, rows: IntArray, table: FloatArray,
+    start: IntArray, seen: IntArray, edge_sd: FloatArray, stride: int, action: IntArray, table: FloatArray,
     count: IntArray, arms: IntArray, values: FloatArray, sd: FloatArray,
 ) -> None:  # fmt: skip  # the graph and the round, then the fields of `Revealed`
-    for b in range(rows.size):
-        first = start[unsigned(rows[b])]
-        count[b] = start[unsigned(rows[b] + 1)] - first
+    for b in range(action.size):
+        row = b * stride + action[b]
+        first = start[unsigned(row)]
+        count[b] = start[unsigned(row + 1)] - first
         for n in range(count[b]):
             edge = unsigned(first + n)
             arms[n, b] = seen[edge]

@@ -44,11 +44,13 @@ References:
 from __future__ import annotations
 
 import math
+from functools import partial
 from typing import Any, cast
 
 import numpy as np
 
 from bandits import checks
+from bandits.numerics.capture import launch, recapture_if
 from bandits.numerics.kernels import inline, kernel
 from bandits.numerics.sparse_rows import ENTRY, SHARED, Entries
 from bandits.numerics.streams import Streams
@@ -91,6 +93,8 @@ def list_nonzeros(dense: FloatArray, per_arm: bool, context: Entries) -> None:
                 context[n, b]["index"] = j
                 context[n, b]["value"] = dense[j, a, b]
                 n += dense[j, a, b] != 0.0
+        if n < len(context):
+            context[n, b]["value"] = 0.0  # ends the list
 
 
 @inline
@@ -285,8 +289,8 @@ class HashedUCB:
     def act(self, t: int, context: Any = None) -> IntArray:
         self._context = self._as_sparse(context)
         absent = self._nobody_absent if self._problem.absent is None else self._problem.absent(t)
-        choose(
-            self._state(), self._context, absent, self._stream.uniform(t),
+        launch(
+            choose, self._state(), self._context, absent, self._stream.uniform(t),
             self._probabilities, self._leader, self._runner_up, self._action,
         )  # fmt: skip  # as in the kernel
         return self._action
@@ -307,7 +311,7 @@ class HashedUCB:
             return cast(Entries, context)
         size = context.shape[-1]
         entries = np.zeros((math.prod(context.shape[:-1]), size), ENTRY)
-        list_nonzeros(context.reshape(len(context), -1, size), self._setting.per_arm, entries)
+        launch(list_nonzeros, context.reshape(len(context), -1, size), self._setting.per_arm, entries)
         return entries
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
@@ -316,8 +320,15 @@ class HashedUCB:
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         """Learn where ``seen`` (B,) is true."""
         ranking = (self._leader, self._runner_up)
-        while needed := learn_where(self._state(), seen, self._context, *ranking, action, feedback.reward):
+        outcome = (seen, self._context, *ranking, action, feedback.reward)
+        recapture_if(partial(learn_where, self._state(), *outcome), partial(self._grow_and_learn, outcome))
+
+    def _grow_and_learn(self, outcome: tuple[Any, ...]) -> None:
+        while needed := learn_where(self._state(), *outcome):
             self.weights.grow(needed)
+
+    def is_capturable(self) -> bool:
+        return True
 
 
 @former_version(1)

@@ -30,24 +30,26 @@ References:
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any, ClassVar, NamedTuple
 
 import numpy as np
 
 from bandits import checks
 from bandits.numerics.arrays import empty, full, zeros
-from bandits.numerics.kernels import HUGE, exp, inner_products, kernel
+from bandits.numerics.capture import launch, launch_each, recapture_if
+from bandits.numerics.kernels import HUGE, any_true, exp, inner_products, kernel
 from bandits.numerics.streams import Streams
-from bandits.protocol import FloatArray, IntArray, Problem
+from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._estimates import where_observed
 from .._policy import leave_out
 from ._linear import features_of_arms
 from ._regression.packed import take
-from ._stacked.experts import Experts
+from ._stacked.experts import Experts, Lane, is_due, learn, predict, remember
 from ._stacked.forest import MOST_NODES, TREES
-from ._stacked.sparse_process import LANDMARKS
+from ._stacked.sparse_process import LANDMARKS, add_deviations
 from ._stacked.stack import mean_squared_error, restack
 from .linear_auto import Rule, SelfTuningUCB, lacks_rewards
 
@@ -65,6 +67,42 @@ class Counts(NamedTuple):
     n_rewards: FloatArray
     n_varying: FloatArray
     squares: FloatArray
+
+
+class Played(NamedTuple):
+    """A round as the linear expert has learnt it, in all lanes.
+
+    Attributes:
+        x: The features of the played arm, (d, 1, B).
+        linear: The prediction of each of its M models from before, (M, B).
+        action, reward, weight: The arm, its reward less the first one, and 0 if none has come, (B,).
+        count, low, high: The number of rewards with this one, and their extremes, (B,).
+    """
+
+    x: FloatArray
+    linear: FloatArray
+    action: IntArray
+    reward: FloatArray
+    weight: FloatArray
+    count: FloatArray
+    low: FloatArray
+    high: FloatArray
+
+
+@kernel
+def predict_in_lane(fields: tuple[Any, ...], b: int, x: FloatArray, means: FloatArray) -> None:
+    """Write the means (B, 3, K) of the experts of `Lane` b at the features x (d, 1 or K, B), once they are fitted."""
+    lane = Lane(*fields)
+    if lane.span > 0.0:
+        predict(lane, x[:, :, b].T, means[b])
+
+
+@kernel
+def widen_in_lane(fields: tuple[Any, ...], b: int, rest: FloatArray, scores: FloatArray) -> None:
+    """Add ``rest`` (B,) deviations of the process of `Lane` b to its scores (K, B), once it is fitted."""
+    lane = Lane(*fields)
+    if lane.span > 0.0:
+        add_deviations(lane.process, rest[b], scores[:, b])
 
 
 @kernel
@@ -97,6 +135,36 @@ def weigh(
         log_odds[b] += (errors[0] * errors[0] - stacked * stacked) / variances
         log_odds[b] = min(max(log_odds[b], LEAST_LOG_ODDS), MOST_LOG_ODDS)
     return stacked
+
+
+@kernel
+def learn_in_lane(
+    fields: tuple[Any, ...], b: int, outcome: tuple[Any, ...], stacking: tuple[Any, ...], due: BoolArray
+) -> None:
+    """Teach the experts of `Lane` b and their stack what was `Played`; ``stacking`` has the arrays of `weigh`.
+
+    It writes in ``due`` (2, B) whether the experts must be fitted, and whether their ring must grow.
+    """
+    lane = Lane(*fields)
+    played = Played(*outcome)
+    due[0, b] = False
+    due[1, b] = False
+    if played.weight[b] == 0.0:
+        return
+    x = played.x[:, :, b].T
+    model = played.action[b] % len(played.linear)
+    reward = played.reward[b]
+    error = 0.0
+    if lane.span > 0.0:
+        predicted = np.empty(N_EXPERTS)
+        predicted[0] = played.linear[model, b]
+        learn(lane, x, model, reward, predicted[1:])
+        scored, products, stack, log_odds = stacking
+        error = weigh(predicted, reward, scored, products, stack, log_odds, b)
+    count = int(played.count[b])
+    remember(lane, count, x[0], model, reward, abs(error))
+    due[0, b] = is_due(lane, count, played.high[b] - played.low[b])
+    due[1, b] = count == lane.grows_at
 
 
 @kernel
@@ -183,6 +251,7 @@ class StackedUCB(SelfTuningUCB):
         self._played = empty((d, 1, size))
         self._encoded = np.ones((d + 1, 1, size))
         self._linear = empty((n_models, size))
+        self._due = zeros((2, size), np.bool_)
 
     @classmethod
     def state_size(cls, problem: Problem) -> int:
@@ -197,19 +266,18 @@ class StackedUCB(SelfTuningUCB):
     def score(self, t: int, u: FloatArray, out: FloatArray) -> None:
         """Write the score of every arm; of an arm that cannot win, without the deviation of the process."""
         super().score(t, u, out)
-        self._mix_experts(self._x, out)
+        lanes = self._lanes()
+        self._mix_experts(lanes, self._x, out)
         leave_out(self._problem, t, out)
-        for b, experts in enumerate(self.experts):
-            if experts.is_fitted:
-                experts.process.add_deviations(self._rest[b], out[:, b])
+        launch_each(widen_in_lane, lanes, self._rest, out)
 
-    def _mix_experts(self, x: FloatArray, linear: FloatArray) -> None:
+    def _lanes(self) -> list[tuple[Any, ...]]:
+        return [experts.fields() for experts in self.experts]
+
+    def _mix_experts(self, lanes: list[tuple[Any, ...]], x: FloatArray, linear: FloatArray) -> None:
         """Mix the other experts' means at the features x into the linear expert's numbers, (K, B)."""
-        by_lane = np.ascontiguousarray(x.T)
-        for b, experts in enumerate(self.experts):
-            if experts.is_fitted:
-                experts.predict(by_lane[b], self._means[b])
-        mix(self.stack, self.log_odds, self._means, linear, self._rest)
+        launch_each(predict_in_lane, lanes, x, self._means)
+        launch(mix, self.stack, self.log_odds, self._means, linear, self._rest)
 
     def estimate_rewards(self, context: Any) -> FloatArray:
         """Return the stack's mean reward of every arm, (K, B)."""
@@ -218,7 +286,7 @@ class StackedUCB(SelfTuningUCB):
         means = np.empty(self._scores.shape)
         inner_products(self._u, self.models.theta, means)
         stacked = means.copy()
-        self._mix_experts(x, stacked)
+        self._mix_experts(self._lanes(), x, stacked)
         for b, experts in enumerate(self.experts):
             if experts.is_fitted:
                 means[:, b] = stacked[:, b]
@@ -235,27 +303,30 @@ class StackedUCB(SelfTuningUCB):
             pulls=self.pulls, n_rewards=self.scales.count, n_varying=self.scales.n_varying, squares=self.squares
         )
         drawn = self._stream.integers(t, self.n_arms)
-        explore(drawn, self._scores, self._squares, counts, self.rule, action, self._probabilities)
+        launch(explore, drawn, self._scores, self._squares, counts, self.rule, action, self._probabilities)
         if self._epsilon:
-            mix_in_uniform(self._epsilon, self._stream.uniform(t), self._scores, action, self._probabilities)
+            launch(mix_in_uniform, self._epsilon, self._stream.uniform(t), self._scores, action, self._probabilities)
         return action
 
     def _learn(self, t: int, action: IntArray, reward: FloatArray, weight: FloatArray) -> None:
-        take(self._x, action, self._played[:, 0])
+        count = self.scales.count
+        for b, experts in enumerate(self.experts):
+            experts.make_room(int(count[b]))
+        launch(take, self._x, action, self._played[:, 0])
         self.scales.encode(self._played, self._encoded)
-        inner_products(self._encoded, self.models.theta, self._linear)
+        launch(inner_products, self._encoded, self.models.theta, self._linear)
         super()._learn(t, action, reward, weight)
-        x = np.ascontiguousarray(self._played.T)
-        models = (action % len(self.pulls)).tolist()
-        rewards = self._reward.tolist()  # less the first one, as the linear expert has them
-        spans = (self.high - self.low).tolist()
-        for b in np.flatnonzero(weight[: len(self.experts)]).tolist():
-            experts = self.experts[b]
-            error = 0.0
-            if experts.is_fitted:
-                predicted = np.array([self._linear[models[b], b], *experts.learn(x[b], models[b], rewards[b])])
-                error = weigh(predicted, rewards[b], self.scored, self.products, self.stack, self.log_odds, b)
-            experts.remember(x[b], models[b], rewards[b], abs(error))
-            if experts.is_due(spans[b]):
-                prior = self.prior.centre[0, b] / self.prior.anchor[-1, 0, b]  # without its fading
-                experts.fit(spans[b], prior, self.stack[2:, b], self._stream.key, b)
+        played = (self._played, self._linear, action, self._reward, weight, count, self.low, self.high)
+        stacking = (self.scored, self.products, self.stack, self.log_odds)
+        launch_each(learn_in_lane, self._lanes(), played, stacking, self._due)
+        recapture_if(partial(any_true, self._due.reshape(-1)), self._fit_experts)
+
+    def _fit_experts(self) -> None:
+        """Fit those that are due. A ring that is full grows at the start of the next update, or of its capture."""
+        for b in np.flatnonzero(self._due[0]).tolist():
+            span = float(self.high[b] - self.low[b])
+            prior = self.prior.centre[0, b] / self.prior.anchor[-1, 0, b]  # without its fading
+            self.experts[b].fit(int(self.scales.count[b]), span, prior, self.stack[2:, b], self._stream.key, b)
+
+    def is_capturable(self) -> bool:
+        return True

@@ -21,6 +21,7 @@ import numpy as np
 
 from bandits.feedback_graph import Revealed
 from bandits.numerics.arrays import full, zeros
+from bandits.numerics.capture import ROUND, launch
 from bandits.numerics.kernels import HUGE, inline, inverse_root, kernel, lean_kernel, unsigned
 from bandits.numerics.streams import Streams
 from bandits.problem import SparseFeedback
@@ -229,7 +230,7 @@ class PooledPolicy(ScorePolicy):
         raise TypeError(f"{type(self).__name__} does not define choose(t)")
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        plays = self._opening_plays(t)
+        plays = None if t is ROUND else self._opening_plays(t)  # a round is captured only after the opening
         self._opening_goes_on = plays is not None
         if plays is None:
             return self.choose(t)
@@ -254,16 +255,16 @@ class PooledPolicy(ScorePolicy):
         state = self.information, self.mean, self.width
         problem = self._problem
         if not problem.has_side_observations:
-            absorb_own(self._own_weights, action, feedback.reward, *state)
+            launch(absorb_own, self._own_weights, action, feedback.reward, *state)
         elif problem.graph_at is not None:
             absorb_by_precision(feedback.revealed(problem, action), *state)
         elif self._weights is None or isinstance(feedback, SparseFeedback):
             revealed = feedback.revealed(problem, action)
-            absorb_revealed(self._weighted_graph, Estimates(*state), revealed, t, action, feedback.reward, None)
+            launch(absorb_revealed, self._weighted_graph, Estimates(*state), revealed, t, action, feedback.reward, None)
         elif feedback.observations is None:
-            absorb_own(self._own_weights, action, feedback.reward, *state)
+            launch(absorb_own, self._own_weights, action, feedback.reward, *state)
         else:
-            absorb_seen(self._weights, self.side.visible, action, feedback.observations, *state)
+            launch(absorb_seen, self._weights, self.side.visible, action, feedback.observations, *state)
 
     def estimate_rewards(self, context: Any = None) -> FloatArray:
         """Return the weighted means of all observations, (K, B)."""

@@ -5,7 +5,8 @@ from __future__ import annotations
 import numpy as np
 
 from bandits import checks
-from bandits.numerics.kernels import HUGE, count_pulls
+from bandits.numerics.capture import launch
+from bandits.numerics.kernels import HUGE, count_pulls, kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.theory.covering import power_of_2
@@ -16,6 +17,18 @@ from ._side_information import warn_of_dense_cost
 from ._sparse_program import SparseSolver
 
 __all__ = ["BoolArray", "ProgramPolicy"]
+
+
+@kernel
+def write_estimates(mean: FloatArray, visible: BoolArray, unit: float, out: FloatArray) -> None:
+    """Write the means (K, B) in the LP's unit. It needs a number for every arm: an unobservable one is the worst."""
+    for b in range(mean.shape[1]):
+        worst = np.inf
+        for k in range(len(mean)):
+            if visible[k]:
+                worst = min(worst, mean[k, b])
+        for k in range(len(mean)):
+            out[k, b] = (mean[k, b] if visible[k] or worst == np.inf else worst) / unit
 
 
 class ProgramPolicy(PooledPolicy):
@@ -62,21 +75,15 @@ class ProgramPolicy(PooledPolicy):
         return WarmSimplex(precision, self._action.size, gap_floor=gap_floor, kind=self.program)
 
     def solve(self, lanes: IntArray) -> None:
-        """Bring the allocation of the listed lanes up to date, except for those in their opening."""
+        """Bring the allocation of the listed lanes up to date, except for -1 and those in their opening."""
         if self._opening_goes_on:
             lanes = lanes[~self._in_opening[lanes]]
-        estimates = self._estimates()
-        if self._unit != 1.0:
-            estimates = estimates / self._unit
+        estimates = self.mean
+        if self._some_unseen or self._unit != 1.0:
+            estimates = np.empty(self.mean.shape)
+            launch(write_estimates, self.mean, self.side.visible, self._unit, estimates)
         self.solver.solve(estimates, lanes, self.allocation)
 
-    def _estimates(self) -> FloatArray:
-        """Return the means for the LP, which needs a number for every arm: an unobservable one counts as the worst."""
-        if not self._some_unseen:
-            return self.mean
-        visible = self.side.visible
-        return np.where(visible[:, None], self.mean, self.mean[visible].min(axis=0))
-
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        count_pulls(action, self.pulls)
+        launch(count_pulls, action, self.pulls)
         super().update(t, action, feedback)

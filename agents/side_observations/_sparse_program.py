@@ -46,6 +46,7 @@ class SparseSolver:
 
     def solve(self, means: FloatArray, lanes: IntArray, allocation: FloatArray) -> None:
         """Write plays per ln T (K, B) at these means (K, B), for those of the listed lanes that are due."""
+        lanes = lanes[lanes >= 0]
         rounds = self._pulls.sum(axis=0)
         for lane in lanes[rounds[lanes] >= self.due[lanes]]:
             self.due[lane] = _GROWTH * rounds[lane] + 1.0

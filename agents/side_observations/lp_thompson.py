@@ -37,10 +37,12 @@ References:
 from __future__ import annotations
 
 import math
+from functools import partial
 from typing import Any, NamedTuple
 
 import numpy as np
 
+from bandits.numerics.capture import launch, launch_if
 from bandits.numerics.kernels import argmax, inline, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
@@ -94,18 +96,27 @@ class Knowledge(NamedTuple):
 
 
 @kernel
-def resolve_doubts(
-    known: Knowledge, limited: bool, t: int, lanes: IntArray, leader: IntArray, action: IntArray
-) -> None:
+def list_doubts(leader: IntArray, sampled: IntArray, lanes: IntArray) -> bool:
+    """Write the number of each lane whose sampled arm is not the leader, else -1, (B,); return whether there is one."""
+    found = False
+    for b in range(lanes.size):
+        lanes[b] = b if sampled[b] != leader[b] else -1
+        found |= sampled[b] != leader[b]
+    return found
+
+
+@kernel
+def resolve_doubts(known: Knowledge, limited: bool, t: int, leader: IntArray, action: IntArray) -> None:
     """Replace the sampled arm in ``action`` by the play that shows the doubtful arm.
 
     If ``limited``, the leader takes the place of an observer that `is_overpaid`.
     """
     observers, blind, best_observer, priority, mean, width, pulls, allocation = known
     needed = 2.0 * log(t) / t
-    for s in range(lanes.size):
-        b = lanes[s]
+    for b in range(action.size):
         lead, sampled = leader[b], action[b]
+        if sampled == lead:
+            continue
         doubt = sampled
         if blind[lead] and width[lead, b] > width[sampled, b]:  # a leader that does not see itself may be less known
             doubt = lead
@@ -135,6 +146,7 @@ class LPThompson(ProgramPolicy):
         self._key = streams.agent.key
         self._normals = np.empty((2, streams.size))
         self._leader = np.empty(streams.size, dtype=np.int64)
+        self._doubting = np.full(streams.size, -1)
 
     def _knowledge(self) -> Knowledge:
         return Knowledge(
@@ -155,14 +167,18 @@ class LPThompson(ProgramPolicy):
 
     def choose(self, t: int) -> IntArray:
         action = self._action
-        leader = self._leader
-        argmax(self.mean, leader, self._best)
-        thompson_gaussian.choose(self._key, self.mean, self.width, self._normals, self._best, t, action)
-        lanes = np.flatnonzero(action != leader)
-        if lanes.size:
-            self.solve(lanes)
-            resolve_doubts(self._knowledge(), self._version > 1, t, lanes, leader, action)
+        launch(argmax, self.mean, self._leader, self._best)
+        launch(thompson_gaussian.choose, self._key, self.mean, self.width, self._normals, self._best, t, action)
+        launch_if(partial(list_doubts, self._leader, action, self._doubting), partial(self._explore, t))
         return action
+
+    def _explore(self, t: int) -> None:
+        self.solve(self._doubting)
+        launch(resolve_doubts, self._knowledge(), self._version > 1, t, self._leader, self._action)
+
+    def is_capturable(self) -> bool:
+        """After the opening, and not where HiGHS solves the programs."""
+        return not self._opening_goes_on and isinstance(self.solver, WarmSimplex)
 
 
 @former_version(2)

@@ -2,13 +2,19 @@
 
 A kernel that calls another by name gets a copy of its code, which LLVM optimises again. For the thirty kernels of a
 contextual round that takes twelve seconds, for each pair of agent and environment. A call by address copies nothing.
-`address_code` has the machine code of `run_at` and `holds_at`.
+`address_code` has the machine code of `run_at`, `holds_at` and `number_at`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Hashable, Sequence
 from typing import Any
+
+import numpy as np
+
+Address = tuple[int, Callable[..., Any]]  # of machine code, with the function below that can call it
+
+_known: dict[Hashable, Address] = {}
 
 
 def run_at(address: int, arguments: tuple[Any, ...]) -> None:
@@ -21,18 +27,44 @@ def holds_at(address: int, arguments: tuple[Any, ...]) -> bool:
     raise TypeError("only a compiled kernel can call an address")
 
 
-def address_of(function: Any, arguments: Sequence[Any], *, is_condition: bool) -> int:
+def number_at(address: int, arguments: tuple[Any, ...]) -> int:
+    """Like `run_at`, for a kernel that returns an integer."""
+    raise TypeError("only a compiled kernel can call an address")
+
+
+def address_of(function: Any, arguments: Sequence[Any], *, is_condition: bool) -> Address:
     """Compile a kernel for the types of these arguments, and return the address of that code.
 
     Raises:
-        TypeError: It returns something else than `holds_at` expects of a condition, or `run_at` of the others.
+        TypeError: A condition returns neither a truth value nor an integer, or another kernel returns anything.
     """
+    key = (function.machine_code, _kind_of(tuple(arguments)), is_condition)
+    if key not in _known:
+        _known[key] = _find_address(function, arguments, is_condition)
+    return _known[key]
+
+
+def _kind_of(value: Any) -> Hashable:
+    """Return what decides numba's type of an argument. numba's own ``typeof`` takes fifty times as long."""
+    if isinstance(value, np.ndarray):
+        return value.dtype, value.ndim, value.flags.num
+    if isinstance(value, tuple):
+        return type(value), *map(_kind_of, value)
+    if isinstance(value, int):
+        return type(value), value.bit_length() >= 64
+    return getattr(value, "_numba_type_", type(value))
+
+
+def _find_address(function: Any, arguments: Sequence[Any], is_condition: bool) -> Address:
     from numba import typeof, types
 
     signature = tuple(map(typeof, arguments))
     function.machine_code.compile(signature)
     compiled = function.machine_code.overloads[signature]
-    expected = types.boolean if is_condition else types.none
-    if compiled.signature.return_type != expected:
-        raise TypeError(f"{function.__name__} must return {expected}, got {compiled.signature.return_type}")
-    return int(compiled.library.get_pointer_to_function(compiled.fndesc.llvm_func_name))
+    callers: dict[Any, Callable[..., Any]] = {types.none: run_at}
+    if is_condition:
+        callers = {types.boolean: holds_at, types.int64: number_at}
+    result = compiled.signature.return_type
+    if result not in callers:
+        raise TypeError(f"{function.__name__} must return {' or '.join(map(str, callers))}, got {result}")
+    return int(compiled.library.get_pointer_to_function(compiled.fndesc.llvm_func_name)), callers[result]

@@ -14,6 +14,7 @@ A method that is captured runs once, with `ROUND` in place of t. Therefore:
 - It writes arrays only through `launch`, unless it writes the same numbers in every round. An array that it creates
   is kept for all rounds.
 - It branches on the contents of arrays only through `launch_if` and `interpret_if`.
+- It replaces an array, or changes a number that it passes to a kernel, only through `recapture_if`.
 - It does nothing with t but pass it on. `ROUND` is no number, so arithmetic on it raises.
 """
 
@@ -26,12 +27,14 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from .addresses import address_of, holds_at, run_at
+from .addresses import address_of, holds_at, number_at, run_at
 from .arrays import BoolArray, IntArray
 from .kernels import any_true, inline, kernel
 from .numba_internals import optional
 
 ROUND: Any = object()  # stands for t in a capture
+
+Condition = partial[bool] | partial[int]  # a kernel with all its arguments; it holds unless it returns False or 0
 
 
 class _Launch(NamedTuple):
@@ -41,6 +44,7 @@ class _Launch(NamedTuple):
     arguments: tuple[Any, ...]
     body: Sequence[_Launch] = ()
     in_python: Callable[[], object] | None = None
+    outdates: bool = False  # whether ``in_python`` replaces arguments of launches
 
     def arguments_in(self, t: int) -> list[Any]:
         """Return the arguments of round t."""
@@ -59,8 +63,23 @@ def launch(function: Callable[..., object], *arguments: Any) -> None:
         launches.append(_Launch(function, arguments))
 
 
-def launch_if(condition: partial[bool], function: Callable[[], object]) -> None:
-    """Call a function that only launches kernels, if ``condition``, a kernel with all its arguments, returns true."""
+def launch_each(function: Callable[..., object], items: Sequence[Any], *shared: Any) -> None:
+    """Launch ``function(item, position, *shared)`` for one or more items of one type; ``shared`` cannot include t.
+
+    Unlike with a loop of launches, the time to compile the fused kernel does not grow with their number.
+    """
+    if _recording.get() is None:
+        for position, item in enumerate(items):
+            function(item, position, *shared)
+        return
+    from .typed_lists import run_for_each, typed_list
+
+    address, _ = address_of(function, (items[0], 0, *shared), is_condition=False)
+    launch(run_for_each, address, typed_list(items), shared)
+
+
+def launch_if(condition: Condition, function: Callable[[], object]) -> None:
+    """Call a function that only launches kernels, if the condition holds."""
     launches = _recording.get()
     if launches is not None:
         with Capture() as body:
@@ -70,7 +89,7 @@ def launch_if(condition: partial[bool], function: Callable[[], object]) -> None:
         function()
 
 
-def interpret_if(condition: partial[bool], function: Callable[[], object]) -> None:
+def interpret_if(condition: Condition, function: Callable[[], object]) -> None:
     """Like `launch_if` for any function, in rare rounds: a fused kernel stops there, and leaves the rest to Python."""
     launches = _recording.get()
     if launches is not None:
@@ -79,11 +98,29 @@ def interpret_if(condition: partial[bool], function: Callable[[], object]) -> No
         function()
 
 
+def recapture_if(condition: Condition, function: Callable[[], object]) -> None:
+    """Like `interpret_if` for a function that replaces arguments of launches, such as a table that is full.
+
+    It must be the last launch of a round. The next round is captured anew, which takes a few milliseconds.
+    """
+    launches = _recording.get()
+    if launches is not None:
+        launches.append(_Launch(condition.func, condition.args, in_python=function, outdates=True))
+    elif condition():
+        function()
+
+
 class Capture:
-    """Records the launches of this thread inside a ``with`` block, and runs none of them."""
+    """Records the launches of this thread inside a ``with`` block, and runs none of them.
+
+    Attributes:
+        is_outdated: Whether `resume` has called the function of a `recapture_if`.
+    """
 
     def __init__(self) -> None:
         self.launches: list[_Launch] = []
+        self.is_outdated = False
+        self._stops: list[Sequence[_Launch]] = []
 
     def __enter__(self) -> Capture:
         self._token = _recording.set(self.launches)
@@ -101,23 +138,28 @@ class Capture:
         """
         source = _Source(later)
         body = [f"    {line}" for line in source.write_lines(self.launches)]
+        self._stops = source.stops
         parameters = ", ".join(["stop", "addresses", *source.bound, *source.later])
         fused = _compile("\n".join([f"def fused({parameters}):", *body, "    return"]))
         return partial(fused, stop, np.array(source.addresses, dtype=np.int64), *source.bound.values())
 
     def resume(self, stop: int, t: int) -> None:
-        """Run in Python what the fused kernel has left undone in round t."""
-        _run(self.launches[stop - 1 :], t)
+        """Run in Python what the fused kernel has left undone in round t. No condition is tested a second time."""
+        stopped, *rest = self._stops[stop - 1]
+        self._follow(stopped, t)
+        self._run(rest, t)
 
+    def _run(self, launches: Sequence[_Launch], t: int) -> None:
+        for one in launches:
+            if one.function(*one.arguments_in(t)):
+                self._follow(one, t)
 
-def _run(launches: Sequence[_Launch], t: int) -> None:
-    """Run recorded launches one by one."""
-    for one in launches:
-        holds = one.function(*one.arguments_in(t))
-        if holds and one.in_python is not None:
-            one.in_python()
-        elif holds:
-            _run(one.body, t)
+    def _follow(self, condition: _Launch, t: int) -> None:
+        """Do what follows a condition that holds."""
+        self.is_outdated |= condition.outdates
+        if condition.in_python is not None:
+            condition.in_python()
+        self._run(condition.body, t)
 
 
 class _Source:
@@ -127,31 +169,35 @@ class _Source:
         addresses: Of the kernels that it calls.
         bound: The arguments that are the same objects in every round, by their names.
         later: The names of the other arguments.
+        stops: For each place where it may stop, the condition there and all launches after it.
     """
 
     def __init__(self, later: Sequence[Any]) -> None:
         self.addresses: list[int] = []
         self.bound: dict[str, Any] = {}
         self.later = [f"later_{i}" for i in range(len(later))]
+        self.stops: list[Sequence[_Launch]] = []
         self._names = dict(zip(map(id, later), self.later, strict=True))
 
-    def write_lines(self, launches: Sequence[_Launch]) -> Iterator[str]:
-        """Yield the lines that make these launches."""
+    def write_lines(self, launches: Sequence[_Launch], after: Sequence[_Launch] = ()) -> Iterator[str]:
+        """Yield the lines that make these launches; those ``after`` them are outside their condition."""
         for number, one in enumerate(launches, start=1):
             call = self._write_call(one)
+            rest = [*launches[number:], *after]
+            assert not (one.outdates and rest), "these launches would get the arrays that were replaced"
             if one.in_python is not None:
-                yield from (f"if {call}:", f"    stop[0] = {number}", "    return")
+                self.stops.append([one, *rest])
+                yield from (f"if {call}:", f"    stop[0] = {len(self.stops)}", "    return")
             elif one.body:
-                assert not any(inner.in_python for inner in one.body), "only the outermost launches can be resumed"
                 yield f"if {call}:"
-                yield from (f"    {line}" for line in self.write_lines(one.body))
+                yield from (f"    {line}" for line in self.write_lines(one.body, rest))
             else:
                 yield call
 
     def _write_call(self, one: _Launch) -> str:
         is_condition = bool(one.body or one.in_python)
-        caller = holds_at if is_condition else run_at
-        self.addresses.append(address_of(one.function, one.arguments_in(1), is_condition=is_condition))
+        address, caller = address_of(one.function, one.arguments_in(1), is_condition=is_condition)
+        self.addresses.append(address)
         names = ", ".join(map(self._name, one.arguments))
         return f"{caller.__name__}(addresses[{len(self.addresses) - 1}], ({names},))"
 
@@ -169,7 +215,7 @@ class _Source:
 @cache
 def _compile(text: str) -> Any:
     """Make a kernel of the text of `Capture.fuse`, which has only names of its own making."""
-    scope: dict[str, Any] = {"__name__": __name__, "run_at": run_at, "holds_at": holds_at}
+    scope: dict[str, Any] = {"__name__": __name__, "run_at": run_at, "holds_at": holds_at, "number_at": number_at}
     exec(text, scope)
     return inline(scope["fused"])
 
@@ -184,5 +230,6 @@ def can_call_addresses() -> bool:
     """Try a call by address, which needs private names of numba."""
     with optional("calling kernels by their address"):
         flags = np.ones(1, dtype=np.bool_)
-        return _holds_for(address_of(any_true, [flags], is_condition=True), flags)
+        address, _ = address_of(any_true, [flags], is_condition=True)
+        return _holds_for(address, flags)
     return False

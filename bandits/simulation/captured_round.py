@@ -1,13 +1,17 @@
-"""Round kernels by capture: contextual agents and environments join the compiled loop with their own methods."""
+"""Round kernels by capture: agents and environments join the compiled loop with their own methods."""
 
 from __future__ import annotations
 
 from abc import abstractmethod
+from collections.abc import MutableSequence
 from functools import partial
 from typing import Any, Protocol
 
 import numpy as np
 
+from ..errors import PlayError, with_location
+from ..interfaces import supports
+from ..numerics.arrays import IntArray
 from ..numerics.capture import ROUND, Capture
 from ..protocol import Agent, Environment, RoundKernels
 
@@ -17,45 +21,71 @@ class SupportsCapture(Protocol):
 
     @abstractmethod
     def is_capturable(self) -> bool:
-        """Whether they do so with its parameters. A subclass that overrides any other method does not inherit this."""
+        """Whether they do so from now on. A subclass that overrides any other method does not inherit this."""
 
 
 class CapturedRound:
     """The four calls of a round as three kernels. It stands for both agent and environment in the compiled loop.
 
+    A round is captured as soon as the agent allows it, and again after each `recapture_if` that has held.
+
     Attributes:
         feedback: The arrays into which the environment's kernel writes reward and regret.
-        stop: Shape (1,); not 0 once a kernel has stopped for Python.
+        has_lists: Whether a kernel has a typed list of `launch_each` among its arguments.
+        stops: Shape (2,); not 0 once the kernel of ``act``, or that of ``update``, has stopped for Python.
     """
 
     def __init__(self, environment: Environment, agent: Agent) -> None:
-        with Capture() as acting:
-            action = agent.act(ROUND, environment.observe(ROUND))
-        with Capture() as stepping:
-            self.feedback = environment.step(ROUND, action)
-        with Capture() as self._learning:
-            agent.update(ROUND, action, self.feedback)
-        assert not any(one.in_python for one in stepping.launches), "the loop cannot stop inside a step"
-        reward = self.feedback.reward
-        self.stop = np.zeros(1, dtype=np.int64)
-        self._step = stepping.fuse(self.stop, ROUND, action, reward, self.feedback.regret)
-        self._kernels = RoundKernels(
-            act=acting.fuse(self.stop, ROUND, action),
-            learn=self._learning.fuse(self.stop, ROUND, action, reward, None),
-            action=action,
-        )
+        assert supports(agent, SupportsCapture)
+        self.stops = np.zeros(2, dtype=np.int64)
+        self.has_lists = False
+        self._environment = environment
+        self._agent = agent
+        self._is_capturable = agent.is_capturable
+        self._kernels: RoundKernels | None = None
 
-    def round_kernels(self, last: int) -> RoundKernels:
-        """Return ``observe`` and ``act`` as one kernel, and ``update`` as another."""
+    def round_kernels(self, last: int) -> RoundKernels | None:
+        """Return ``observe`` and ``act`` as one kernel, and ``update`` as another; None if they cannot be captured."""
+        if self._kernels is None and self._is_capturable():
+            self._kernels = self._capture()
         return self._kernels
 
     def round_kernel(self) -> partial[Any]:
         """Return ``step`` as a kernel."""
         return self._step
 
+    def _capture(self) -> RoundKernels:
+        with Capture() as self._acting:
+            action = self._agent.act(ROUND, self._environment.observe(ROUND))
+        with Capture() as stepping:
+            self.feedback = self._environment.step(ROUND, action)
+        with Capture() as self._learning:
+            self._agent.update(ROUND, action, self.feedback)
+        assert not any(one.in_python for one in stepping.launches), "the loop cannot stop inside a step"
+        reward = self.feedback.reward
+        self._step = stepping.fuse(self.stops[1:], ROUND, action, reward, self.feedback.regret)
+        act = self._acting.fuse(self.stops[:1], ROUND, action)
+        learn = self._learning.fuse(self.stops[1:], ROUND, action, reward, None)
+        self.has_lists = any(isinstance(one, MutableSequence) for one in (*act.args, *self._step.args, *learn.args))
+        return RoundKernels(act, learn, action)
+
+    def finish_act(self, t: int) -> bool:
+        """Finish the choice of round t in Python, if its kernel has stopped; return whether it had."""
+        return self._finish(self._acting, self.stops[:1], t)
+
     def finish_update(self, t: int) -> None:
         """Finish the update of round t in Python, if its kernel has stopped."""
-        stop = int(self.stop[0])
-        if stop:
-            self.stop[0] = 0
-            self._learning.resume(stop, t)
+        if self._finish(self._learning, self.stops[1:], t) and self._learning.is_outdated:
+            self._kernels = None
+
+    @staticmethod
+    def _finish(capture: Capture, stop: IntArray, t: int) -> bool:
+        where = int(stop[0])
+        if not where:
+            return False
+        stop[0] = 0
+        try:
+            capture.resume(where, t)
+        except Exception as error:  # the loop in Python does not know the round
+            raise PlayError(with_location(error), t=t) from error
+        return True

@@ -4,7 +4,7 @@ A round costs Python five microseconds, however few replications play it. Here t
 into one loop. It calls the same kernels in the same order, so the bits are the same. It also records the
 checkpoints that it passes: returning to Python for one takes as long as a hundred rounds of a small batch.
 
-Where a round is many kernels, as with contexts, a `CapturedRound` fuses those that the four methods launch.
+Where a round is many kernels, as with contexts or an LP, a `CapturedRound` fuses those that the four methods launch.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from __future__ import annotations
 from abc import abstractmethod
 from bisect import bisect_left, bisect_right
 from functools import cache, partial
-from typing import Any, NamedTuple, Protocol
+from typing import Any, NamedTuple, Protocol, TypeGuard
 
 import numpy as np
 
@@ -20,14 +20,14 @@ from ..feedback_graph import Revealed
 from ..interfaces import SupportsRecommendation, SupportsRejection, SupportsRoundKernel, SupportsRoundKernels, supports
 from ..numerics.arrays import FloatArray, IntArray, empty
 from ..numerics.capture import can_call_addresses
-from ..numerics.kernels import count_pulls, inline
+from ..numerics.kernels import count_pulls, inline, kernel
 from ..protocol import Agent, Environment, Feedback, RoundKernels, method
 from .captured_round import CapturedRound, SupportsCapture
 from .record import Record, Rows, add_round
 from .validation import RoundValidator, first_invalid
 
 _WORK_OF_A_CALL = 2**23  # rounds times arms times lanes: some milliseconds, after which Ctrl-C is heard
-_NO_STOP = np.zeros(1, dtype=np.int64)  # for kernels that never stop for Python
+_NO_STOPS = np.zeros(2, dtype=np.int64)  # for kernels that never stop for Python
 _NO_ROWS = Rows(empty((0, 0)), empty((0, 0)), empty((0, 0)))
 
 
@@ -85,8 +85,7 @@ class CompiledLoop:
         self._validator = validator
         self._record = record
         self._captured = agent if isinstance(agent, CapturedRound) else None
-        latest = Feedback(empty(size), empty(size)) if self._captured is None else self._captured.feedback
-        self._outcome = _Outcome(latest.reward, latest.regret, *record.totals)
+        self._latest = Feedback(empty(size), empty(size))
         self._most_rounds = max(1, _WORK_OF_A_CALL // (n_arms * size))
 
     @staticmethod
@@ -99,7 +98,7 @@ class CompiledLoop:
             return None
         if supports(environment, SupportsRejection) or supports(agent, SupportsRecommendation):
             return None
-        if _is_capturable(environment) and _is_capturable(agent) and can_call_addresses():
+        if _has_capture(agent) and _has_capture(environment) and environment.is_capturable() and can_call_addresses():
             captured = CapturedRound(environment, agent)
             return CompiledLoop(captured, captured, problem.n_arms, size, record, validator)
         if problem.context:  # the kernels below never call `observe`
@@ -126,17 +125,23 @@ class CompiledLoop:
         if agent is None or (step := self._step_for(agent)) is None:
             return t
         passed = np.array(recorded[bisect_right(recorded, t) : bisect_left(recorded, last)], dtype=np.int64)
-        loop = _compose(agent.act.func, step.func, agent.learn.func)
+        captured = self._captured
+        loop = _compose(agent.act.func, step.func, agent.learn.func, captured is not None and captured.has_lists)
         states = (agent.act.args, step.args, agent.learn.args)
         rows = self._record.unwritten or _NO_ROWS
-        stop = _NO_STOP if self._captured is None else self._captured.stop
-        reached: int = loop(*states, t, last, self._n_arms, agent.action, self._outcome, passed, rows, stop)
+        latest, stops = (self._latest, _NO_STOPS) if captured is None else (captured.feedback, captured.stops)
+        outcome = _Outcome(latest.reward, latest.regret, *self._record.totals)
+        has_acted = captured is not None and captured.finish_act(t + 1)
+        reached: int = loop(*states, t, last, has_acted, self._n_arms, agent.action, outcome, passed, rows, stops)
+        if reached == t and stops[0]:  # Python must not play that round from its start
+            return self.play(t, checkpoint, recorded)
         if reached < last:
-            self._validator.action(agent.action)  # if that was the reason, raises with the arm and the replication
             passed = passed[passed < reached]
-        if self._captured is not None:
-            self._captured.finish_update(reached)
-        self._record.latest = self._outcome.regret
+            if not stops.any():
+                self._validator.action(agent.action)  # raises with the arm and the replication
+        if captured is not None:
+            captured.finish_update(reached)
+        self._record.latest = latest.regret
         self._record.skip(len(passed))
         return reached
 
@@ -149,11 +154,11 @@ class CompiledLoop:
         return None
 
 
-def _is_capturable(holder: object) -> bool:
-    """Return whether a round may be captured. A user's subclass could compute a parameter anew in a property."""
+def _has_capture(holder: object) -> TypeGuard[SupportsCapture]:
+    """Return whether its ``is_capturable`` counts. A user's subclass could compute a parameter anew in a property."""
     if not type(holder).__module__.startswith("bandits."):
         return False
-    return supports(holder, SupportsCapture) and not _is_outdated(holder, "is_capturable") and holder.is_capturable()
+    return supports(holder, SupportsCapture) and not _is_outdated(holder, "is_capturable")
 
 
 def _is_outdated(holder: Any, name: str) -> bool:
@@ -167,24 +172,23 @@ def _is_outdated(holder: Any, name: str) -> bool:
 
 
 @cache
-def _compose(act: Any, step: Any, learn: Any) -> Any:
+def _compose(act: Any, step: Any, learn: Any, has_lists: bool) -> Any:
     """The loop around three kernels. It returns the last round that it has played.
 
-    It ends before a round whose action is no arm, or whose ``act`` sets ``stop``: Python plays that round from its
-    start. It ends after a round whose ``learn`` sets ``stop``, and leaves that set.
+    It ends before a round whose action is no arm, or whose ``act`` sets the first of the ``stops``; and after a round
+    whose ``learn`` sets the second. If the agent ``has_acted``, the action of the first round is there already.
     """
 
-    @inline  # saves numba's reference counting of the arrays
     def play_rounds(
-        of_act: Any, of_step: Any, of_learn: Any, before: int, last: int, n_arms: int, action: IntArray,
-        outcome: _Outcome, checkpoints: IntArray, rows: Rows, stop: IntArray,
+        of_act: Any, of_step: Any, of_learn: Any, before: int, last: int, has_acted: bool, n_arms: int,
+        action: IntArray, outcome: _Outcome, checkpoints: IntArray, rows: Rows, stops: IntArray,
     ) -> int:  # fmt: skip  # arguments in rows that belong together
         reward, regret, total_reward, total_regret, pulls = outcome
         row = 0
         for t in range(before + 1, last + 1):
-            act(*of_act, t, action)
-            if stop[0] or first_invalid(action, n_arms, 0) >= 0:
-                stop[0] = 0
+            if t > before + 1 or not has_acted:
+                act(*of_act, t, action)
+            if stops[0] or first_invalid(action, n_arms, 0) >= 0:
                 return t - 1
             step(*of_step, t, action, reward, regret)
             add_round(reward, regret, total_reward, total_regret)
@@ -197,8 +201,9 @@ def _compose(act: Any, step: Any, learn: Any) -> Any:
                     rows.regret[row, b] = total_regret[b]
                     rows.gap[row, b] = regret[b]
                 row += 1
-            if stop[0]:
+            if stops[1]:
                 return t
         return last
 
-    return play_rounds
+    # Counting references to the arrays takes a quarter of a short round, but numba cannot be given a list without it.
+    return kernel(play_rounds) if has_lists else inline(play_rounds)

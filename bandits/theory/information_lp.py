@@ -31,6 +31,7 @@ import math
 import warnings
 from collections.abc import Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, Literal, NamedTuple
 
 import numpy as np
@@ -38,6 +39,7 @@ from numpy.typing import ArrayLike
 
 from ..feedback_graph import FeedbackGraph
 from ..numerics.arrays import BoolArray, FloatArray, IntArray
+from ..numerics.capture import interpret_if
 from . import simplex, simplex_batch
 from .covering import balance, power_of_2, solve_highs, solve_rationally, solve_simplex, solve_sparse
 from .small_basis import new_bases, solve_by_bases
@@ -209,7 +211,7 @@ class WarmSimplex:
         kind: What to solve where the leader does not see itself: "lp", or "graves_lai" (some 60 programs).
 
     Attributes:
-        solves: Lanes solved so far.
+        solves: Lanes solved so far, but not those inside the compiled loop.
         restarts: How many of these were certified only after a fresh start.
         rescued: How many of them needed HiGHS or exact arithmetic.
     """
@@ -256,7 +258,7 @@ class WarmSimplex:
 
         Args:
             means: Estimates, finite, shape (K, B).
-            lanes: Which lanes to solve, shape (n,), each at most once.
+            lanes: Which lanes to solve, shape (n,), each at most once. An entry of -1 stands for none.
             allocation: Written to, shape (K, B).
 
         Raises:
@@ -265,25 +267,33 @@ class WarmSimplex:
         shape = (self._precision.shape[0], self._status.size)
         if means.shape != shape or allocation.shape != shape:
             raise ValueError(f"means and allocation have shapes {means.shape} and {allocation.shape}, expected {shape}")
-        self.solves += lanes.size
-        status = self._status[: lanes.size]
-        if self._sides is not None:
-            solver = self._program, self._sides, self._bases, self._room[1]
-            if solve_by_bases(*solver, means, lanes, allocation, status) == simplex.SOLVED:
-                return
-            self.restarts += int((status == simplex.RESTARTED).sum())
-            lanes = lanes[status == simplex.FAILED]
-            if not lanes.size:
-                return
-            status = self._status[: lanes.size]
-        worst = simplex_batch.solve_listed(self._program, self.state, self._room, means, lanes, allocation, status)
-        if worst == simplex.SOLVED:
+        self.solves += int(np.count_nonzero(lanes >= 0))
+        if self._sides is None:
+            self._solve_by_tableaus(means, lanes, allocation)
             return
-        if worst == simplex.INVALID:
-            lane = lanes[status == simplex.INVALID][0]
-            raise ValueError(f"the means of lane {lane} are not finite: {means[:, lane]}")
+        solver = self._program, self._sides, self._bases, self._room[1]
+        some_unsolved = partial(solve_by_bases, *solver, means, lanes, allocation, self._status[: lanes.size])
+        interpret_if(some_unsolved, lambda: self._solve_by_tableaus(means, self._failed(lanes), allocation))
+
+    def _failed(self, lanes: IntArray) -> IntArray:
+        """Count the restarts of the latest attempt at these lanes, and return those in which it has failed."""
+        status = self._status[: lanes.size]
         self.restarts += int((status == simplex.RESTARTED).sum())
-        for lane in lanes[status == simplex.FAILED]:
+        failed: IntArray = lanes[status == simplex.FAILED]
+        return failed
+
+    def _solve_by_tableaus(self, means: FloatArray, lanes: IntArray, allocation: FloatArray) -> None:
+        if not lanes.size:
+            return
+        solver = self._program, self.state, self._room
+        status = self._status[: lanes.size]
+        some_unsolved = partial(simplex_batch.solve_listed, *solver, means, lanes, allocation, status)
+        interpret_if(some_unsolved, partial(self._rescue_failed, means, lanes, allocation))
+
+    def _rescue_failed(self, means: FloatArray, lanes: IntArray, allocation: FloatArray) -> None:
+        for lane in lanes[self._status[: lanes.size] == simplex.INVALID][:1]:
+            raise ValueError(f"the means of lane {lane} are not finite: {means[:, lane]}")
+        for lane in self._failed(lanes):
             self.rescued += 1
             allocation[:, lane] = self._rescue(means[:, lane])
 

@@ -334,7 +334,7 @@ def solve_listed(
 
     Lanes of a block that stand together in the list are prepared and rechecked side by side; those whose basis has
     changed, or that are blind, follow one by one. Means and allocation have shape (K, B), status that of lanes (n,).
-    The worst status is returned.
+    A lane of -1 is skipped. The worst status is returned.
     """
     front, block = room
     k, width = block.mean.shape
@@ -345,6 +345,9 @@ def solve_listed(
     worst = SOLVED
     for n in range(lanes.size):
         lane = lanes[n]
+        status[n] = SOLVED
+        if lane < 0:
+            continue
         if not 0 <= prepared * width <= lane < (prepared + 1) * width:
             prepared = lane // width
             inside = min(width, means.shape[1] - prepared * width)
@@ -360,7 +363,6 @@ def solve_listed(
         s = unsigned(lane - prepared * width)
         leader = unsigned(block.leader[s])
         blind = program.exact and program.unseen[leader, leader] > 0.0
-        status[n] = SOLVED
         if block.proved[s] > 0.0 and not blind and block.floor[s] < np.inf and state.age[unsigned(lane), 0] >= 0:
             for i in range(k):
                 allocation[i, unsigned(lane)] = block.solution[i, s] * program.column_scale[i]

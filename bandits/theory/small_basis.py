@@ -300,7 +300,7 @@ def solve_by_bases(
     program: Program, matrix: FloatArray, bases: Bases, block: Block,
     means: FloatArray, lanes: IntArray, allocation: FloatArray, status: IntArray,
 ) -> int:  # fmt: skip  # arguments in rows that belong together
-    """Solve the listed lanes with the matrix of both sides (2, K, K); `simplex_batch` takes those that fail."""
+    """Solve the listed lanes with the matrix of both sides (2, K, K), as `simplex_batch.solve_listed` does."""
     n_arms = means.shape[0]
     worst = SOLVED
     value = np.empty((2, n_arms))
@@ -308,6 +308,9 @@ def solve_by_bases(
     scratch = np.empty((4, n_arms))
     for n in range(lanes.size):
         b = lanes[n]
+        status[n] = SOLVED
+        if b < 0:
+            continue
         finite = True
         for j in range(n_arms):
             block.mean[j, 0] = means[j, b]

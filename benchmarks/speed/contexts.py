@@ -1,7 +1,7 @@
 """Contextual agents beside the NumPy loop that a user would write, in CPU nanoseconds per replication and round.
 
-    python benchmarks/speed/contexts.py                  # all agents, two minutes
-    python benchmarks/speed/contexts.py linucb_auto      # only those named
+    python benchmarks/speed/contexts.py                  # all agents but stacked_ucb, three minutes
+    python benchmarks/speed/contexts.py stacked_ucb      # only those named; this one takes five
 
 Each workload has 20 replications of a linear bandit or of a table. The times are the least of three whole calls of
 `simulate`, of which the first compiles. The loop plays LinUCB, with all replications at once and rank-one updates.
@@ -22,7 +22,7 @@ from bandits.simulation.specs import Spec
 HORIZON = 10_000
 REPLICATIONS = 20
 TIMINGS = 3
-AGENTS = ("linucb_auto", "lin_ts_auto", "lin_ts", "epsilon_greedy_linear", "uniform")
+AGENTS = ("linucb_auto", "lin_ts_auto", "lin_ts", "epsilon_greedy_linear", "hashed_ucb", "uniform")
 
 Draw = Callable[[], tuple[FloatArray, FloatArray]]  # of a round: features (R, K or 1, d), and the arms' means (R, K)
 

@@ -82,7 +82,7 @@ def compare(title: str, world: Spec, means: FloatArray, sees: FloatArray) -> Non
     replications = len(means)
     loop = nanoseconds(partial(plain_loop, means, sees), replications)
     print(f"\n{title}\n  {'NumPy loop of pooled UCB':26} {loop:6,.0f} ns")
-    for name in ("own_pooled_ucb", "pooled_ucb", "pooled_thompson", "information_index"):
+    for name in ("own_pooled_ucb", "pooled_ucb", "pooled_thompson", "information_index", "lp_thompson"):
         ours = nanoseconds(
             partial(simulate, world, agent(name), horizon=HORIZON, replications=replications), replications
         )

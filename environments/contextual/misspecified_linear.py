@@ -100,6 +100,9 @@ class MisspecifiedLinear(Arms):
         """The features, the same in every round: (d, K, B)."""
         return self._context
 
+    def is_capturable(self) -> bool:
+        return True
+
     def bound(self) -> None:
         """No lower bound is known."""
 

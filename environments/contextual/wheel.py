@@ -20,6 +20,8 @@ import math
 
 import numpy as np
 
+from bandits.numerics.capture import launch
+from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
@@ -30,6 +32,31 @@ __all__ = ["Wheel"]
 
 MEANS = np.array([1.0, 1.0, 1.0, 1.0, 1.2])
 SAFE, LARGE = 4, 50.0
+
+
+@kernel
+def place_on_disc(normals: FloatArray, uniform: FloatArray, delta: float, context: FloatArray, best: IntArray) -> None:
+    """Write the point of each lane, from two normals (2, B) and a uniform (B,), and its best arm (B,)."""
+    for b in range(best.size):
+        x = normals[0, b]
+        y = normals[1, b]
+        radius = math.sqrt(uniform[b])
+        scale = radius / math.sqrt(x * x + y * y)
+        context[0, b] = x * scale
+        context[1, b] = y * scale
+        best[b] = 2 * (x <= 0) + (y <= 0) if radius >= delta else SAFE
+
+
+@kernel
+def write_rewards(
+    best: IntArray, sigma: float, noise: FloatArray, action: IntArray, reward: FloatArray, regret: FloatArray
+) -> None:
+    """Write the reward and regret of the arms played. All arrays are (B,)."""
+    for b in range(action.size):
+        largest = MEANS[SAFE] if best[b] == SAFE else LARGE
+        mean = largest if action[b] == best[b] else MEANS[action[b]]
+        reward[b] = mean + sigma * noise[b]
+        regret[b] = largest - mean
 
 
 @register_environment("wheel", source="Riquelme, Tucker and Snoek (2018)")
@@ -50,8 +77,8 @@ class Wheel(BaseEnvironment):
         if not 0 < sigma < math.inf:
             raise ValueError(f"sigma must be positive and finite, got {sigma:g}")
         self._streams = streams
-        self._delta = delta
-        self._sigma = sigma
+        self._delta = float(delta)
+        self._sigma = float(sigma)
         self._context = np.ones((2 + intercept, streams.size))
         self._best = np.full(streams.size, SAFE)
         rim = 1 - delta * delta
@@ -66,18 +93,18 @@ class Wheel(BaseEnvironment):
 
     def observe(self, t: int) -> FloatArray:
         """A point on the disc, and perhaps a 1: (d, B)."""
-        x, y = self._streams.context.normals(t, 2)
-        radius = np.sqrt(self._streams.context.uniform(t))
-        scale = radius / np.sqrt(x * x + y * y)
-        self._context[0] = x * scale
-        self._context[1] = y * scale
-        self._best = np.where(radius >= self._delta, 2 * (x <= 0) + (y <= 0), SAFE)
+        stream = self._streams.context
+        self._best = np.empty(stream.size, np.int64)
+        launch(place_on_disc, stream.normals(t, 2), stream.uniform(t), self._delta, self._context, self._best)
         return self._context
 
     def step(self, t: int, action: IntArray) -> Feedback:
-        best = np.where(self._best == SAFE, MEANS[SAFE], LARGE)
-        mean = np.where(action == self._best, best, MEANS[action])
-        return Feedback(mean + self._sigma * self._streams.reward.normal(t), best - mean)
+        out = Feedback(np.empty(action.size), np.empty(action.size))
+        launch(write_rewards, self._best, self._sigma, self._streams.reward.normal(t), action, out.reward, out.regret)
+        return out
+
+    def is_capturable(self) -> bool:
+        return True
 
     def best_action(self, t: int) -> IntArray:
         """For the oracle: the best arm for the context that was observed last, shape (B,)."""

@@ -12,6 +12,7 @@ import numpy as np
 from bandits import checks
 from bandits.feedback_graph import FeedbackGraph, Revealed
 from bandits.numerics.arrays import empty
+from bandits.numerics.capture import launch
 from bandits.numerics.kernels import inline, lean_kernel, unsigned
 from bandits.numerics.philox import Key, normal_pair, uniform_at
 from bandits.numerics.streams import Streams
@@ -238,11 +239,15 @@ class GraphBandit(BaseEnvironment):
         return self.graphs[(t - 1) % len(self.graphs)]
 
     def step(self, t: int, action: IntArray) -> Feedback:
-        edges = self._edges[(t - 1) % len(self._edges)]
+        edges = self._edges[(t - 1) % len(self._edges) if len(self._edges) > 1 else 0]
         out = self._sparse
         out.observations = None  # the table of the last round, if an agent has asked for one
-        draw_along_edges(self._key, self._law, edges, self._draws, self._lists, t, action, out.reward, out.regret)
+        state = (self._key, self._law, edges, self._draws, self._lists)
+        launch(draw_along_edges, *state, t, action, out.reward, out.regret)
         return out
+
+    def is_capturable(self) -> bool:
+        return len(self.graphs) == 1
 
     def round_kernel(self) -> partial[None]:
         """Return a round as a kernel, for agents that learn from rewards alone."""

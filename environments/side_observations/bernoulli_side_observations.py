@@ -31,6 +31,7 @@ import numpy as np
 
 from bandits.feedback_graph import FeedbackGraph
 from bandits.numerics.arrays import empty
+from bandits.numerics.capture import launch
 from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Bound, Feedback, FloatArray, IntArray
@@ -54,6 +55,16 @@ def reveal(
     for j in range(means.size):
         for b in range(action.size):
             observations[j, b] = seen_by[j, unsigned(action[b])] & (uniforms[j, b] < means[j])
+
+
+@kernel
+def pick_played(
+    observations: FloatArray, gaps: FloatArray, action: IntArray, reward: FloatArray, regret: FloatArray
+) -> None:
+    """Write the reward and regret (B,) of the arms played: observations are (K, B), gaps (K, 1)."""
+    for b in range(action.size):
+        reward[b] = observations[unsigned(action[b]), b]
+        regret[b] = gaps[unsigned(action[b]), 0]
 
 
 @register_environment("bernoulli_side_observations", source="Caron et al. (2012)")
@@ -147,11 +158,14 @@ class BernoulliSideObservations(GraphBandit):
         if not self.draws_all_arms:
             return super().step(t, action)
         seen = self._observations
-        reveal(self.means, self._seen_by, action, self._stream.uniforms(t, self.means.size), seen)
-        return Feedback(seen[action, self._lanes], self._law.gaps[:, 0][action], seen)
+        out = Feedback(np.empty(action.size), np.empty(action.size), seen)
+        launch(reveal, self.means, self._seen_by, action, self._stream.uniforms(t, self.means.size), seen)
+        launch(pick_played, seen, self._law.gaps, action, out.reward, out.regret)
+        return out
 
     # The compiled loop trusts only kernels of the class that defines `step`.
     round_kernel = GraphBandit.round_kernel
+    is_capturable = GraphBandit.is_capturable
 
     def _bound_of(self, means: FloatArray, graphs: Sequence[FeedbackGraph]) -> Bound | None:
         """Return the bound of one instance: the Gaussian one at the variances with ``2 variance / gap^2 = 1 / kl``."""

@@ -35,6 +35,7 @@ import numpy as np
 
 from bandits.feedback_graph import FeedbackGraph
 from bandits.numerics.arrays import empty
+from bandits.numerics.capture import launch
 from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.philox import Key, normal_pair
 from bandits.numerics.streams import Streams
@@ -226,11 +227,12 @@ class GaussianSideObservations(GraphBandit):
         if not self.draws_all_arms:
             return super().step(t, action)
         out = self._feedback
-        play_round(self._key, self._dense, t, action, out.reward, out.regret)
+        launch(play_round, self._key, self._dense, t, action, out.reward, out.regret)
         return out
 
     # The compiled loop trusts only kernels of the class that defines `step`.
     round_kernel = GraphBandit.round_kernel
+    is_capturable = GraphBandit.is_capturable
 
     def _bound_of(self, means: FloatArray, graphs: Sequence[FeedbackGraph]) -> Bound | None:
         """Return the Graves-Lai bound of one instance, at the true noise."""

@@ -9,9 +9,15 @@ from scipy.stats import rankdata
 
 from bandits import Streams
 from bandits.agents.contextual._stacked import forest as _forest
-from bandits.agents.contextual._stacked.experts import Experts, _landmarks_first
-from bandits.agents.contextual._stacked.forest import TREES, Draws, Forest
-from bandits.agents.contextual._stacked.sparse_process import LANDMARKS, SparseProcess
+from bandits.agents.contextual._stacked.experts import Experts, Lane, _landmarks_first, remember
+from bandits.agents.contextual._stacked.forest import TREES, Draws, Forest, add_to_leaves, predict_by_forest
+from bandits.agents.contextual._stacked.sparse_process import (
+    LANDMARKS,
+    SparseProcess,
+    add_deviations,
+    condition,
+    predict_by_process,
+)
 
 DRAWS = Draws(Streams(3, 2).agent.key, 1, 50, 0)
 METRIC = np.array([6.0, 4.0, 2.0])
@@ -43,13 +49,13 @@ def test_the_process_has_the_posterior_of_the_dense_formulas(fitted, n):
     process.fit(z[:fitted], model[:fitted], reward[:fitted], METRIC, low=0.0)
     means = np.empty(2)
     for i in range(fitted, n):
-        process.predict(z[i : i + 1], means)
-        assert process.learn(z[i], model[i], reward[i]) == pytest.approx(means[model[i]])
+        predict_by_process(process.fields(), z[i : i + 1], means)
+        assert condition(process.fields(), z[i], model[i], reward[i]) == pytest.approx(means[model[i]])
     assert process.sizes.tolist() == np.minimum(np.bincount(model[:n]), LANDMARKS).tolist()
 
-    process.predict(z[n:], means)
+    predict_by_process(process.fields(), z[n:], means)
     deviations = np.zeros(2)
-    process.add_deviations(1.0, deviations)
+    add_deviations(process.fields(), 1.0, deviations)
     for m in range(2):
         own = np.flatnonzero(model[:n] == m)
         k = projected(process, m, z[own], z[n:])[:, 0]
@@ -85,11 +91,11 @@ def test_deviations_that_are_left_out_change_no_choice():
     for i in range(20, 60):
         scores = np.empty(6)
         deviations = np.zeros(6)
-        process.predict(z[i : i + 1], scores)
-        process.add_deviations(2.0, deviations)
-        process.predict(z[i : i + 1], scores)
+        predict_by_process(process.fields(), z[i : i + 1], scores)
+        add_deviations(process.fields(), 2.0, deviations)
+        predict_by_process(process.fields(), z[i : i + 1], scores)
         whole = scores + deviations
-        process.add_deviations(2.0, scores)
+        add_deviations(process.fields(), 2.0, scores)
         assert scores.argmax() == whole.argmax()
         left_out += (scores < whole).sum()
     assert left_out > 0
@@ -119,10 +125,10 @@ def test_values_shrink_along_the_path_and_follow_later_rewards(rivals):
 
     means = np.empty(2)
     for i in range(100, 121):
-        forest.predict(z[i : i + 1], means)
+        predict_by_forest(forest.fields(), z[i : i + 1], means)
         if i % 10 == 0:
             assert means == pytest.approx(np.mean([value(root, z[:, 0] >= 0, 0.25, i, i) for root in forest.roots], 0))
-        assert forest.learn(z[i], model[i], reward[i]) == pytest.approx(means[model[i]])
+        assert add_to_leaves(forest.fields(), z[i], model[i], reward[i]) == pytest.approx(means[model[i]])
 
 
 def test_trees_differ_and_have_a_bounded_size(monkeypatch):
@@ -138,8 +144,9 @@ def test_features_become_mid_ranks():
     x = np.column_stack([random.lognormal(size=33), random.integers(2, size=33), np.ones(33)])
     experts = Experts(2, 2, 3)
     for i, row in enumerate(x):
-        experts.remember(row, i % 2, float(i), 0.0)
-    experts.fit(32.0, 0.0, np.ones(2), DRAWS.key, 0)
+        experts.make_room(i)
+        remember(Lane(*experts.fields()), i + 1, row, i % 2, float(i), 0.0)
+    experts.fit(33, 32.0, 0.0, np.ones(2), DRAWS.key, 0)
     ranks = (rankdata(x, axis=0) - 0.5) / 33
     assert experts.ranks(x) == pytest.approx(ranks)
     others = np.array([[-1e300, 0.5, 0.0], [1e300, 2.0, 2.0]])

@@ -72,7 +72,7 @@ def test_a_replication_has_the_same_bits_in_any_batch_while_rewards_go_missing()
     part, same = play("stacked_ucb", x[..., 1:], np.where(seen[:, None], rewards, 9.0)[..., 1:], 1, seen[:, 1:])
     assert np.array_equal(arms[:, 1:], same)
     assert np.array_equal(whole.products[..., 1:], part.products)
-    assert [experts.count for experts in whole.experts] == seen.sum(axis=0).tolist()
+    assert whole.scales.count.tolist() == seen.sum(axis=0).tolist()
 
 
 def test_it_keeps_the_latest_rows_and_refits_at_a_steady_pace(monkeypatch):
@@ -84,7 +84,7 @@ def test_it_keeps_the_latest_rows_and_refits_at_a_steady_pace(monkeypatch):
     assert np.array_equal(experts.x, x[160:, :, 0])
     assert 200 < experts.next_fit <= 220
     means = np.empty((3, 2))
-    experts.predict(np.zeros((1, 3)), means)
+    _experts.predict(_experts.Lane(*experts.fields()), np.zeros((1, 3)), means)
     assert means[0] + player.first[0] == pytest.approx([0.1, 0.1])
 
 

@@ -1,4 +1,4 @@
-"""Contextual rounds in the compiled loop: the bits of the Python loop, without its calls."""
+"""Captured rounds in the compiled loop: the bits of the Python loop, without its calls."""
 
 from __future__ import annotations
 
@@ -22,6 +22,9 @@ WIDE = environment("linear", n_arms=3, n_features=33, features="gaussian")
 TABLE = environment("classification", data="breast_cancer")
 SALES = TABLE.with_parameters(rewards=[[0, [0, 1], [0, 0, 3]], [0, [0, 2], [0, 5]]])  # nothing, or an amount
 SCORED = environment("scored", costs=[0.0, 0.02, 0.02, 0.1])
+WHEEL = environment("wheel", delta=0.5)
+MISSPECIFIED = environment("misspecified_linear", n_arms=6, n_features=3, epsilon=0.05)
+RARE_SALES = TABLE.with_parameters(rewards=[[0, [0] * 19 + [1]], [0, [0] * 29 + [2]]])  # lanes are fitted apart
 # Priors are renewed in the rounds 1, 8 and 1024 among others, and inverses are computed afresh in round 1000.
 CHECKPOINTS = (1, 7, 8, 33, 999, 1000, 1001, 1100)
 
@@ -33,8 +36,9 @@ def compiled_rounds(monkeypatch):
     play_on = CompiledLoop.play
 
     def count_rounds(self, t, *arguments):
+        before = len(rounds)
         last = play_on(self, t, *arguments)
-        rounds.append(last - t)
+        rounds[before:] = [last - t]  # in place of a call by itself
         return last
 
     monkeypatch.setattr(CompiledLoop, "play", count_rounds)
@@ -53,6 +57,22 @@ PAIRS = {
     "lin_ts": (agent("lin_ts"), PER_ARM),
     "epsilon": (agent("epsilon_greedy_linear"), TABLE),
     "uniform": (agent("uniform"), TABLE),
+    "wheel": (agent("linucb_auto"), WHEEL),
+    "misspecified": (agent("linucb"), MISSPECIFIED),
+    "a hash table that grows": (agent("hashed_ucb", epsilon=0.1), WIDE),
+    "sparse rows": (agent("hashed_ucb"), TABLE),
+    "experts of one model": (agent("stacked_ucb", epsilon=0.1), PER_ARM),
+    "experts that wait for a reward": (agent("stacked_ucb"), RARE_SALES),
+}
+
+BLIND = [[1.0, 1.0, 2.0, "inf"], ["inf", "inf", 1.0, "inf"], ["inf", 0.5, 1.0, "inf"], [1.0, "inf", "inf", "inf"]]
+GRAPHS = {
+    "dense": environment("gaussian_side_observations", n_arms=6, graph="cycle", sigma=0.25),
+    "a blind leader, an unseen arm": environment("gaussian_side_observations", means=[0.4, 0.6, 0.5, 0], sigma=BLIND),
+    "small bases": environment("gaussian_side_observations", n_arms=30, graph="cycle"),
+    "small bases that fail": environment("gaussian_side_observations", n_arms=21, graph="cycle", self_loops=False),
+    "dense with many arms": environment("gaussian_side_observations", n_arms=70, graph="random", density=0.3),
+    "bernoulli": environment("bernoulli_side_observations", n_arms=5, graph="star"),
 }
 
 
@@ -62,7 +82,19 @@ PAIRS = {
 def test_the_log_has_the_same_bits_without_the_rounds_in_python(player, world, extras, compiled_rounds):
     cell = Cell(world, player, 3, CHECKPOINTS, 20, extras)
     assert SimulationJob(cell, compiled=True).run(5, 9).equals(SimulationJob(cell, compiled=False).run(5, 9))
-    assert sum(compiled_rounds) == CHECKPOINTS[-1]
+    n_batches, rest = divmod(sum(compiled_rounds), CHECKPOINTS[-1])
+    assert n_batches > 0
+    assert rest == 0
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore:arm 3 is never observed")
+@pytest.mark.parametrize("world", GRAPHS.values(), ids=GRAPHS)
+@pytest.mark.parametrize("extras", [("pulls",), ()], ids=["stopping at checkpoints", "passing checkpoints"])
+def test_lp_thompson_has_the_same_bits_and_leaves_only_its_opening_to_python(world, extras, compiled_rounds):
+    cell = Cell(world, agent("lp_thompson"), 3, (1, 7, 33, 34, 300), 20, extras)
+    assert SimulationJob(cell, compiled=True).run(5, 9).equals(SimulationJob(cell, compiled=False).run(5, 9))
+    assert 270 < sum(compiled_rounds) < 300
 
 
 @pytest.mark.slow
@@ -93,12 +125,13 @@ def test_the_agent_ends_with_the_same_state(player, world):
         (agent("linucb"), PER_ARM.late(delay=3)),
         (agent("linucb"), environment("changing_linear", n_arms=3, n_features=2, starts=[1, 10])),
         (agent("uniform"), TABLE.with_parameters(replacement=False)),
+        (agent("lp_thompson"), GRAPHS["dense"].with_parameters(edge_probability=0.5)),
     ],
     ids=lambda spec: spec.label,
 )
 def test_a_round_that_needs_python_is_not_captured(player, world, compiled_rounds):
     SimulationJob(Cell(world, player, 3, (20,), 2), compiled=True).run(0, 2)
-    assert not compiled_rounds
+    assert not any(compiled_rounds)
 
 
 def test_a_method_that_was_replaced_is_called_in_every_round():
@@ -133,4 +166,4 @@ def test_a_score_that_is_nan_is_reported_with_its_round(compiled_rounds):
     with pytest.raises(PlayError, match="score is NaN") as raised:
         play(arms, player, size=4, checkpoints=[20, 50], at_checkpoint=spoil, compiled=True)
     assert raised.value.t == 21
-    assert compiled_rounds == [20, 0]
+    assert compiled_rounds == [20]

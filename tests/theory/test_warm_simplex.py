@@ -158,6 +158,7 @@ def test_a_lane_that_fails_is_rescued_by_highs_and_counted(monkeypatch, kind):
         real(program, state, room, means, lanes, allocation, status)
         allocation[:, lanes[1]] = -1.0
         status[1] = simplex.FAILED
+        return simplex.FAILED
 
     monkeypatch.setattr(simplex_batch, "solve_listed", failing)
     sigma, means, _, _, allocation, _ = WORKED["E11" if kind == "lp" else "E11 exact"]

@@ -8,21 +8,40 @@ time of a round.
 
 from __future__ import annotations
 
+from typing import Any, NamedTuple
+
 import numpy as np
 
-from bandits.numerics.kernels import kernel, log, unsigned
+from bandits.numerics.kernels import copy_vector, inline, kernel, log, unsigned
 from bandits.numerics.philox import Key, uniform_pair
 from bandits.protocol import FloatArray, IntArray
 
-from .forest import Draws, Forest
-from .sparse_process import SparseProcess
+from .forest import Draws, Forest, add_to_leaves, predict_by_forest
+from .sparse_process import SparseProcess, condition, predict_by_process
 
-__all__ = ["MEMORY", "Experts"]
+__all__ = ["MEMORY", "Experts", "Lane", "is_due", "learn", "predict", "remember"]
 
 MEMORY = 20_000  # rows
 FIRST_FIT = 20  # rows
 _QUANTILES = 33
 _DRAWS = 2**20  # pairs of random numbers that one expert may use in a fit
+
+
+class Lane(NamedTuple):
+    """`Experts` for kernels. Python passes the fields of this and of its parts as plain tuples, which is faster."""
+
+    span: float
+    next_fit: int
+    grows_at: int
+    knots: FloatArray
+    levels: FloatArray
+    process: tuple[Any, ...]
+    forest: tuple[Any, ...]
+    rivals: tuple[Any, ...]
+    x: FloatArray
+    model: IntArray
+    reward: FloatArray
+    error: FloatArray
 
 
 @kernel
@@ -44,6 +63,42 @@ def write_ranks(x: FloatArray, knots: FloatArray, levels: FloatArray, out: Float
 
 
 @kernel
+def predict(lane: Lane, x: FloatArray, out: FloatArray) -> None:
+    """Write each expert's mean reward of every arm, (3, K): x is (1, d) for K models, or (K, d) for one."""
+    z = np.empty(x.shape)
+    write_ranks(x, lane.knots, lane.levels, z)
+    predict_by_process(lane.process, z, out[0])
+    predict_by_forest(lane.forest, z, out[1])
+    predict_by_forest(lane.rivals, z, out[2])
+
+
+@kernel
+def learn(lane: Lane, x: FloatArray, model: int, reward: float, predicted: FloatArray) -> None:
+    """Learn one reward at x (1, d), and write each expert's prediction for it from before, (3,)."""
+    z = np.empty(x.shape)
+    write_ranks(x, lane.knots, lane.levels, z)
+    predicted[0] = condition(lane.process, z[0], model, reward)
+    predicted[1] = add_to_leaves(lane.forest, z[0], model, reward)
+    predicted[2] = add_to_leaves(lane.rivals, z[0], model, reward)
+
+
+@inline
+def remember(lane: Lane, count: int, x: FloatArray, model: int, reward: float, error: float) -> None:
+    """Keep the row of reward number ``count`` for later fits; in a ring that is full, in place of the oldest."""
+    at = (count - 1) % lane.reward.size
+    copy_vector(x, lane.x[at])
+    lane.model[at] = model
+    lane.reward[at] = reward
+    lane.error[at] = error
+
+
+@inline
+def is_due(lane: Lane, count: int, span: float) -> bool:
+    """Whether it is time to fit, now that there are so many rewards, of this range."""
+    return count >= FIRST_FIT and span > 0.0 and (count >= lane.next_fit or span > 2.0 * lane.span)
+
+
+@kernel
 def write_waiting_times(rates: FloatArray, draws: Draws, out: FloatArray) -> None:
     """Write exponential times: their order is a sample without replacement, in proportion to the rates (n,)."""
     for i in range(rates.size):
@@ -57,10 +112,9 @@ class Experts:
     Attributes:
         x, model, reward, error: The latest rows, as a ring, each with the size of the stack's error on it. The arrays
             grow up to `MEMORY`.
-        count: Number of rows so far.
         knots, levels: Quantiles of each feature and their mid-ranks, (d, Q).
         span: The range of rewards at the last fit; 0 before the first.
-        next_fit: The count at which the next fit is due.
+        next_fit: The number of rewards at which the next fit is due.
     """
 
     def __init__(self, n_arms: int, n_models: int, n_features: int) -> None:
@@ -71,7 +125,6 @@ class Experts:
         self.model = np.zeros(0, np.int64)
         self.reward = np.zeros(0)
         self.error = np.zeros(0)
-        self.count = 0
         self.knots = np.zeros((n_features, _QUANTILES))
         self.levels = np.zeros((n_features, _QUANTILES))
         self.span = 0.0
@@ -88,60 +141,50 @@ class Experts:
         write_ranks(x, self.knots, self.levels, z)
         return z
 
-    def predict(self, x: FloatArray, out: FloatArray) -> None:
-        """Write each expert's mean reward of every arm, (3, K): x is (1, d) for K models, or (K, d) for one."""
-        z = self.ranks(x)
-        self.process.predict(z, out[0])
-        self.forest.predict(z, out[1])
-        self.rivals.predict(z, out[2])
+    def fields(self) -> tuple[Any, ...]:
+        """Return those of a `Lane`, which hold until the next fit, or until the ring grows."""
+        experts = (self.process.fields(), self.forest.fields(), self.rivals.fields())
+        ring = (self.x, self.model, self.reward, self.error)
+        return self.span, self.next_fit, self._grows_at(), self.knots, self.levels, *experts, *ring
 
-    def learn(self, x: FloatArray, model: int, reward: float) -> list[float]:
-        """Learn one reward at x (1, d); return each expert's prediction for it from before."""
-        z = self.ranks(x)[0]
-        return [expert.learn(z, model, reward) for expert in (self.process, self.forest, self.rivals)]
+    def _grows_at(self) -> int:
+        """Return the number of rewards after which `make_room` enlarges the ring; -1 if it has its full size."""
+        return len(self.reward) if len(self.reward) < MEMORY else -1
 
-    def remember(self, x: FloatArray, model: int, reward: float, error: float) -> None:
-        """Keep a row for later fits, in place of the oldest one if there are `MEMORY`."""
-        at = self.count % MEMORY
-        if at == len(self.reward):
-            more = min(max(at, 32), MEMORY - at)
-            self.x = np.concatenate([self.x, np.zeros((more, self.x.shape[1]))])
-            self.model = np.concatenate([self.model, np.zeros(more, np.int64)])
-            self.reward = np.concatenate([self.reward, np.zeros(more)])
-            self.error = np.concatenate([self.error, np.zeros(more)])
-        self.x[at] = x
-        self.model[at] = model
-        self.reward[at] = reward
-        self.error[at] = error
-        self.count += 1
+    def make_room(self, count: int) -> None:
+        """Enlarge the ring, if it cannot `remember` another reward after so many."""
+        if count != self._grows_at():
+            return
+        more = min(max(count, 32), MEMORY - count)
+        self.x = np.concatenate([self.x, np.zeros((more, self.x.shape[1]))])
+        self.model = np.concatenate([self.model, np.zeros(more, np.int64)])
+        self.reward = np.concatenate([self.reward, np.zeros(more)])
+        self.error = np.concatenate([self.error, np.zeros(more)])
 
-    def is_due(self, span: float) -> bool:
-        """Whether it is time to `fit`, now that the rewards have this range."""
-        return self.count >= FIRST_FIT and span > 0.0 and (self.count >= self.next_fit or span > 2.0 * self.span)
-
-    def fit(self, span: float, prior: float, shares: FloatArray, key: Key, lane: int) -> None:
+    def fit(self, count: int, span: float, prior: float, shares: FloatArray, key: Key, lane: int) -> None:
         """Fit the ranks and the experts to the rows that are kept.
 
         Args:
-            span: The range of all rewards so far.
+            count: The number of rewards so far.
+            span: Their range.
             prior: The reward to expect of an arm that has none.
             shares: The stack's weights of the two forests.
             key: The key of the agent's stream. The number of rows takes the place of the round.
             lane: The lane in that stream.
         """
-        n = min(self.count, MEMORY)
+        n = min(count, MEMORY)
         model = self.model[:n]
         reward = self.reward[:n]
         self.span = span
-        self.next_fit = self.count + n // 2
+        self.next_fit = count + n // 2
         self._fit_ranks(self.x[:n])
         z = self.ranks(self.x[:n])
         importance = np.zeros(z.shape[1])
         for i, forest in enumerate((self.forest, self.rivals)):
-            gains = forest.fit(z, model, reward, prior, Draws(key, lane, self.count, i * _DRAWS))
+            gains = forest.fit(z, model, reward, prior, Draws(key, lane, count, i * _DRAWS))
             if gains.any():
                 importance += (shares[i] + 0.05) * (gains / gains.sum())
-        order = _landmarks_first(self.error[:n], Draws(key, lane, self.count, 2 * _DRAWS))
+        order = _landmarks_first(self.error[:n], Draws(key, lane, count, 2 * _DRAWS))
         self.process.fit(z[order], model[order], reward[order], _metric(z, importance), self.forest.low)
 
     def _fit_ranks(self, x: FloatArray) -> None:

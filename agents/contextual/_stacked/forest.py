@@ -17,16 +17,17 @@ References:
 
 from __future__ import annotations
 
-from typing import NamedTuple
+import math
+from typing import Any, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
-from bandits.numerics.kernels import inline, kernel, unsigned
+from bandits.numerics.kernels import inline, kernel, lean_kernel, unsigned
 from bandits.numerics.philox import Key, uniform_pair
 from bandits.protocol import FloatArray, IntArray
 
-__all__ = ["MOST_NODES", "TREES", "Draws", "Forest"]
+__all__ = ["MOST_NODES", "TREES", "Draws", "Forest", "add_to_leaves", "predict_by_forest"]
 
 TREES = 12
 MOST_NODES = 4096  # of a tree; it grows level by level, so that this limit prunes it evenly
@@ -66,13 +67,26 @@ class Growth(NamedTuple):
 
 
 class Nodes(NamedTuple):
-    """The nodes of one tree or of several, as `Forest` describes them."""
+    """The nodes of a tree that grows, as `Forest` describes them."""
 
     feature: IntArray
     cut: FloatArray
     link: IntArray
     value: FloatArray
     weight: FloatArray
+
+
+class Trees(NamedTuple):
+    """A `Forest` for kernels; a reward above ``bar`` counts as a ``low`` one for all other models."""
+
+    roots: IntArray
+    feature: IntArray
+    cut: FloatArray
+    link: IntArray
+    value: FloatArray
+    weight: FloatArray
+    bar: float
+    low: float
 
 
 @inline
@@ -236,12 +250,10 @@ def leaf_of(feature: IntArray, cut: FloatArray, link: IntArray, node: int, z: Fl
     return unsigned(link[unsigned(node)])
 
 
-@kernel
-def write_means(
-    roots: IntArray, feature: IntArray, cut: FloatArray, link: IntArray, value: FloatArray, z: FloatArray,
-    out: FloatArray,
-) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Write the mean value over the trees for V contexts (V, d) and M models: out is (V M,)."""
+@lean_kernel
+def predict_by_forest(fields: tuple[Any, ...], z: FloatArray, out: FloatArray) -> None:
+    """Write the mean value over the `Trees` for V contexts (V, d) and M models: out is (V M,)."""
+    roots, feature, cut, link, value, _, _, _ = Trees(*fields)
     n_models = value.shape[1]
     for a in range(out.size):
         out[a] = 0.0
@@ -254,18 +266,16 @@ def write_means(
         out[a] /= roots.size
 
 
-@kernel
-def add_to_leaves(
-    roots: IntArray, trees: Nodes, z: FloatArray, model: int, reward: float, beats_rivals: bool, low: float
-) -> float:
-    """Add one reward to the leaves of z (d,); return the mean value that they had."""
-    feature, cut, link, value, weight = trees
+@lean_kernel
+def add_to_leaves(fields: tuple[Any, ...], z: FloatArray, model: int, reward: float) -> float:
+    """Add one reward to the leaves of z (d,) in the `Trees`; return the mean value that they had."""
+    roots, feature, cut, link, value, weight, bar, low = Trees(*fields)
     predicted = 0.0
     for root in roots:
         leaf = leaf_of(feature, cut, link, root, z)
         predicted += value[leaf, model]
         for m in range(value.shape[1]):
-            if m == model or beats_rivals:
+            if m == model or reward > bar:
                 target = reward if m == model else low
                 weight[leaf, m] += 1.0
                 value[leaf, m] += (target - value[leaf, m]) / weight[leaf, m]
@@ -339,12 +349,7 @@ class Forest:
         self.cut /= _STEPS
         return importance
 
-    def predict(self, z: FloatArray, out: FloatArray) -> None:
-        """Write the mean reward of every arm, (K,): z is (1, d) for K models, or (K, d) for one."""
-        write_means(self.roots, self.feature, self.cut, self.link, self.value, z, out)
-
-    def learn(self, z: FloatArray, model: int, reward: float) -> float:
-        """Learn one reward at z (d,); return the prediction for it from before."""
-        beats_rivals = self._rivals and reward > self.mean
-        trees = Nodes(feature=self.feature, cut=self.cut, link=self.link, value=self.value, weight=self.weight)
-        return add_to_leaves(self.roots, trees, z, model, reward, beats_rivals, self.low)
+    def fields(self) -> tuple[Any, ...]:
+        """Return those of `Trees`, which hold until the next fit."""
+        bar = self.mean if self._rivals else math.inf
+        return self.roots, self.feature, self.cut, self.link, self.value, self.weight, bar, self.low

@@ -18,7 +18,7 @@ References:
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -28,7 +28,7 @@ from bandits.protocol import FloatArray, IntArray
 from .._regression.bulk_kernels import add_rows
 from .._regression.panels import add_outer, cholesky, invert_factor, product, solve_lower, solve_upper, square, start
 
-__all__ = ["LANDMARKS", "SparseProcess"]
+__all__ = ["LANDMARKS", "Process", "SparseProcess", "add_deviations", "condition", "predict_by_process"]
 
 LANDMARKS = 128  # of each model; a multiple of 8
 _NOVEL = 1e-4  # least variance outside the span for a new landmark: closer ones would make L singular
@@ -36,8 +36,8 @@ _NOISES = (0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 3.0, 10.0, 30.0, 100.0)  # variance
 _USUAL_NOISE = 0.3  # the first one, and the median of a log-normal prior
 
 
-class Posterior(NamedTuple):
-    """The arrays of all models that a reward changes, as `SparseProcess` describes them."""
+class Process(NamedTuple):
+    """A `SparseProcess` for kernels; ``k`` (K, capacity) has the similarities of the latest prediction."""
 
     landmarks: FloatArray
     lower: FloatArray
@@ -45,6 +45,11 @@ class Posterior(NamedTuple):
     covariance: FloatArray
     mean: FloatArray
     dual: FloatArray
+    metric: FloatArray
+    k: FloatArray
+    level: float
+    signal: float
+    noise: float
 
 
 @lean_kernel
@@ -112,9 +117,10 @@ def write_dual(lower: FloatArray, size: int, mean: FloatArray, dual: FloatArray)
 
 
 @kernel
-def condition(posterior: Posterior, metric: FloatArray, z: FloatArray, m: int, target: float, noise: float) -> float:
-    """Condition model m on the value ``target`` at z; return the mean that it predicted before."""
-    landmarks, lower, sizes, covariance, mean, dual = posterior
+def condition(fields: tuple[Any, ...], z: FloatArray, m: int, reward: float) -> float:
+    """Condition model m of a `Process` on a reward at z (d,); return the mean that it predicted before."""
+    landmarks, lower, sizes, covariance, mean, dual, metric, _, level, _, noise = Process(*fields)
+    target = reward - level
     block = np.empty(64)
     phi = np.empty(mean.shape[1])
     gain = np.zeros(mean.shape[1])
@@ -130,15 +136,13 @@ def condition(posterior: Posterior, metric: FloatArray, z: FloatArray, m: int, t
         mean[m, j] += (target - predicted) / variance * gain[j]
     add_outer(covariance[m], padded, -1.0 / variance, gain)
     write_dual(lower[m], sizes[m], mean[m], dual[m])
-    return predicted
+    return level + predicted
 
 
-@kernel
-def write_means(
-    landmarks: FloatArray, sizes: IntArray, dual: FloatArray, metric: FloatArray, level: float, z: FloatArray,
-    k: FloatArray, out: FloatArray,
-) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Write the similarities k (K, capacity) and the predicted mean (K,) of every arm."""
+@lean_kernel
+def predict_by_process(fields: tuple[Any, ...], z: FloatArray, out: FloatArray) -> None:
+    """Write the mean reward (K,) of every arm under a `Process`: z is (1, d) for K models, or (K, d) for one."""
+    landmarks, _, sizes, _, _, dual, metric, k, level, _, _ = Process(*fields)
     for a in range(out.size):
         m = a % len(sizes)
         write_similarities(landmarks[m], sizes[m], metric, z[a % len(z)], k[a])
@@ -149,13 +153,14 @@ def write_means(
 
 
 @kernel
-def add_deviations(
-    lower: FloatArray, sizes: IntArray, covariance: FloatArray, k: FloatArray, factor: float, scores: FloatArray
-) -> None:
-    """Add ``factor`` times the standard deviation, which is at most 1, to the scores (K,) of arms that could win.
+def add_deviations(fields: tuple[Any, ...], times: float, scores: FloatArray) -> None:
+    """Add so many standard deviations at the latest prediction of a `Process` to the scores (K,) that could win.
 
-    Arms are visited from the largest score down, until the rest cannot catch up. Their k is used up.
+    A deviation is at most the signal. So arms are visited from the largest score down, until the rest cannot catch up.
+    Their k is used up.
     """
+    _, lower, sizes, covariance, _, _, _, k, _, signal, _ = Process(*fields)
+    factor = times * signal
     block = np.empty(64)
     sums = np.empty(k.shape[1])
     waiting = scores.copy()
@@ -289,22 +294,7 @@ class SparseProcess:
         loss = n * log(max(variance * noise, 1e-300)) + terms[3] + 0.5 * surprise * surprise
         return loss, noise, float(np.sqrt(variance)), float(level), factors
 
-    def predict(self, z: FloatArray, out: FloatArray) -> None:
-        """Write the mean reward of every arm, (K,): z is (1, d) for K models, or (K, d) for one."""
-        write_means(self.landmarks, self.sizes, self.dual, self.metric, self.level, z, self._k, out)
-
-    def add_deviations(self, factor: float, scores: FloatArray) -> None:
-        """Add so many standard deviations at the z of `predict` to the scores (K,), except where no arm gains by it."""
-        add_deviations(self.lower, self.sizes, self.covariance, self._k, factor * self.signal, scores)
-
-    def learn(self, z: FloatArray, model: int, reward: float) -> float:
-        """Learn one reward at z (d,); return the prediction for it from before."""
-        posterior = Posterior(
-            landmarks=self.landmarks,
-            lower=self.lower,
-            sizes=self.sizes,
-            covariance=self.covariance,
-            mean=self.mean,
-            dual=self.dual,
-        )
-        return self.level + condition(posterior, self.metric, z, model, reward - self.level, self.noise)
+    def fields(self) -> tuple[Any, ...]:
+        """Return those of a `Process`, which hold until the next fit."""
+        posterior = (self.landmarks, self.lower, self.sizes, self.covariance, self.mean, self.dual)
+        return *posterior, self.metric, self._k, self.level, self.signal, self.noise
