@@ -76,7 +76,7 @@ class Played(NamedTuple):
         x: The features of the played arm, (d, 1, B).
         linear: The prediction of each of its M models from before, (M, B).
         action, reward, weight: The arm, its reward less the first one, and 0 if none has come, (B,).
-        count, low, high: The number of rewards with this one, and their extremes, (B,).
+        n_rewards, low, high: The number of rewards with this one, and their extremes, (B,).
     """
 
     x: FloatArray
@@ -84,7 +84,7 @@ class Played(NamedTuple):
     action: IntArray
     reward: FloatArray
     weight: FloatArray
-    count: FloatArray
+    n_rewards: FloatArray
     low: FloatArray
     high: FloatArray
 
@@ -161,7 +161,7 @@ def learn_in_lane(
         learn(lane, x, model, reward, predicted[1:])
         scored, products, stack, log_odds = stacking
         error = weigh(predicted, reward, scored, products, stack, log_odds, b)
-    count = int(played.count[b])
+    count = int(played.n_rewards[b])
     remember(lane, count, x[0], model, reward, abs(error))
     due[0, b] = is_due(lane, count, played.high[b] - played.low[b])
     due[1, b] = count == lane.grows_at
@@ -322,7 +322,7 @@ class StackedUCB(SelfTuningUCB):
         recapture_if(partial(any_true, self._due.reshape(-1)), self._fit_experts)
 
     def _fit_experts(self) -> None:
-        """Fit those that are due. A ring that is full grows at the start of the next update, or of its capture."""
+        """Fit those that are due. A ring that is full is left to `_learn`, which is captured anew after this."""
         for b in np.flatnonzero(self._due[0]).tolist():
             span = float(self.high[b] - self.low[b])
             prior = self.prior.centre[0, b] / self.prior.anchor[-1, 0, b]  # without its fading

@@ -52,7 +52,7 @@ def _kind_of(value: Any) -> Hashable:
         return type(value), *map(_kind_of, value)
     if isinstance(value, int):
         return type(value), value.bit_length() >= 64
-    return getattr(value, "_numba_type_", type(value))
+    return type(value), getattr(value, "_numba_type_", None)
 
 
 def _find_address(function: Any, arguments: Sequence[Any], is_condition: bool) -> Address:

@@ -24,6 +24,11 @@ class SupportsCapture(Protocol):
         """Whether they do so from now on. A subclass that overrides any other method does not inherit this."""
 
 
+def is_capturable(holder: object) -> bool:
+    """Return whether an agent or environment says that its next rounds may be captured."""
+    return supports(holder, SupportsCapture) and holder.is_capturable()
+
+
 class CapturedRound:
     """The four calls of a round as three kernels. It stands for both agent and environment in the compiled loop.
 
@@ -36,17 +41,15 @@ class CapturedRound:
     """
 
     def __init__(self, environment: Environment, agent: Agent) -> None:
-        assert supports(agent, SupportsCapture)
         self.stops = np.zeros(2, dtype=np.int64)
         self.has_lists = False
         self._environment = environment
         self._agent = agent
-        self._is_capturable = agent.is_capturable
         self._kernels: RoundKernels | None = None
 
     def round_kernels(self, last: int) -> RoundKernels | None:
         """Return ``observe`` and ``act`` as one kernel, and ``update`` as another; None if they cannot be captured."""
-        if self._kernels is None and self._is_capturable():
+        if self._kernels is None and is_capturable(self._agent):
             self._kernels = self._capture()
         return self._kernels
 

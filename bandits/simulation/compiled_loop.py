@@ -12,7 +12,7 @@ from __future__ import annotations
 from abc import abstractmethod
 from bisect import bisect_left, bisect_right
 from functools import cache, partial
-from typing import Any, NamedTuple, Protocol, TypeGuard
+from typing import Any, NamedTuple, Protocol
 
 import numpy as np
 
@@ -22,7 +22,7 @@ from ..numerics.arrays import FloatArray, IntArray, empty
 from ..numerics.capture import can_call_addresses
 from ..numerics.kernels import count_pulls, inline, kernel
 from ..protocol import Agent, Environment, Feedback, RoundKernels, method
-from .captured_round import CapturedRound, SupportsCapture
+from .captured_round import CapturedRound, SupportsCapture, is_capturable
 from .record import Record, Rows, add_round
 from .validation import RoundValidator, first_invalid
 
@@ -98,7 +98,7 @@ class CompiledLoop:
             return None
         if supports(environment, SupportsRejection) or supports(agent, SupportsRecommendation):
             return None
-        if _has_capture(agent) and _has_capture(environment) and environment.is_capturable() and can_call_addresses():
+        if _has_capture(agent) and _has_capture(environment) and is_capturable(environment) and can_call_addresses():
             captured = CapturedRound(environment, agent)
             return CompiledLoop(captured, captured, problem.n_arms, size, record, validator)
         if problem.context:  # the kernels below never call `observe`
@@ -154,7 +154,7 @@ class CompiledLoop:
         return None
 
 
-def _has_capture(holder: object) -> TypeGuard[SupportsCapture]:
+def _has_capture(holder: object) -> bool:
     """Return whether its ``is_capturable`` counts. A user's subclass could compute a parameter anew in a property."""
     if not type(holder).__module__.startswith("bandits."):
         return False
