@@ -12,6 +12,7 @@ from __future__ import annotations
 from abc import abstractmethod
 from bisect import bisect_left, bisect_right
 from functools import cache, partial
+from time import perf_counter
 from typing import Any, NamedTuple, Protocol
 
 import numpy as np
@@ -27,6 +28,8 @@ from .record import Record, Rows, add_round
 from .validation import RoundValidator, first_invalid
 
 _WORK_OF_A_CALL = 2**23  # rounds times arms times lanes: some milliseconds, after which Ctrl-C is heard
+_FIRST_CAPTURED_ROUNDS = 16  # such a round may take milliseconds, so the length of later calls follows the clock
+_SECONDS_OF_A_CALL = 0.2
 _NO_STOPS = np.zeros(2, dtype=np.int64)  # for kernels that never stop for Python
 _NO_ROWS = Rows(empty((0, 0)), empty((0, 0)), empty((0, 0)))
 
@@ -87,6 +90,8 @@ class CompiledLoop:
         self._captured = agent if isinstance(agent, CapturedRound) else None
         self._latest = Feedback(empty(size), empty(size))
         self._most_rounds = max(1, _WORK_OF_A_CALL // (n_arms * size))
+        if self._captured is not None:
+            self._most_rounds = min(self._most_rounds, _FIRST_CAPTURED_ROUNDS)
 
     @staticmethod
     def of(
@@ -132,6 +137,7 @@ class CompiledLoop:
         latest, stops = (self._latest, _NO_STOPS) if captured is None else (captured.feedback, captured.stops)
         outcome = _Outcome(latest.reward, latest.regret, *self._record.totals)
         has_acted = captured is not None and captured.finish_act(t + 1)
+        start = perf_counter()
         reached: int = loop(*states, t, last, has_acted, self._n_arms, agent.action, outcome, passed, rows, stops)
         if reached == t and stops[0]:  # Python must not play that round from its start
             return self.play(t, checkpoint, recorded)
@@ -140,6 +146,8 @@ class CompiledLoop:
             if not stops.any():
                 self._validator.action(agent.action)  # raises with the arm and the replication
         if captured is not None:
+            rounds_per_second = (reached - t) / max(perf_counter() - start, 1e-6)
+            self._most_rounds = max(1, int(rounds_per_second * _SECONDS_OF_A_CALL))
             captured.finish_update(reached)
         self._record.latest = latest.regret
         self._record.skip(len(passed))

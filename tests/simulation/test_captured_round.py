@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import itertools
+
 import numpy as np
 import pytest
 
@@ -166,4 +168,14 @@ def test_a_score_that_is_nan_is_reported_with_its_round(compiled_rounds):
     with pytest.raises(PlayError, match="score is NaN") as raised:
         play(arms, player, size=4, checkpoints=[20, 50], at_checkpoint=spoil, compiled=True)
     assert raised.value.t == 21
-    assert compiled_rounds == [20]
+    assert sum(compiled_rounds) == 20
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("seconds", "expected"), [(0.1, [16, 32, 52]), (1.0, [16, 3] + [1] * 81)])
+def test_slow_rounds_return_to_python_often_so_that_ctrl_c_is_heard(seconds, expected, compiled_rounds, monkeypatch):
+    clock = (seconds * (tick % 2) for tick in itertools.count())  # every call takes so many seconds
+    monkeypatch.setattr("bandits.simulation.compiled_loop.perf_counter", clock.__next__)
+    arms = Linear(Streams(1, 4), n_arms=4, n_features=3)
+    play(arms, LinUCB(arms.problem, Streams(1, 4), tie="random"), size=4, checkpoints=[100], compiled=True)
+    assert compiled_rounds == expected
