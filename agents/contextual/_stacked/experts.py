@@ -153,9 +153,9 @@ class Experts:
 
     def make_room(self, count: int) -> None:
         """Enlarge the ring, if it cannot `remember` another reward after so many."""
-        if count != self._grows_at():
+        if not 0 <= self._grows_at() <= count:
             return
-        more = min(max(count, 32), MEMORY - count)
+        more = min(max(count, 32), MEMORY - len(self.reward))
         self.x = np.concatenate([self.x, np.zeros((more, self.x.shape[1]))])
         self.model = np.concatenate([self.model, np.zeros(more, np.int64)])
         self.reward = np.concatenate([self.reward, np.zeros(more)])

@@ -10,7 +10,6 @@ saved policies use them. All else is scratch, or can be computed again. Agents o
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from typing import Any
@@ -59,12 +58,11 @@ def renamed(saved: Mapping[str, Any], there: Iterable[str]) -> dict[str, Any]:
 
 
 def in_current_layout(saved: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the saved state with the hash table of `hashed_ucb`, and the experts of `stacked_ucb`, as they are today.
+    """Return the saved state with the hash table of `hashed_ucb` as it is today.
 
-    Version 0.4.0 had the replication as the table's second axis, and kept the discarded second one. Its experts had a
-    copy of the agent's count of rewards.
+    Version 0.4.0 had the replication as its second axis, and kept the discarded second one.
     """
-    known = {path: value for path, value in saved.items() if not re.search(r"(^|/)experts/\d+/count$", path)}
+    known = dict(saved)
     for path in saved:
         if f"/{path}".endswith("/weights/keys"):
             within = path.removesuffix("keys")
