@@ -25,6 +25,7 @@ TESTS = [
     "runs/test_bit_identity.py",
     "simulation/test_compiled_loop.py::test_the_log_has_the_same_bits_without_the_rounds_in_python"
     "[passing checkpoints-ucb_v-bernoulli]",
+    "numerics/test_capture.py",
     "compat/test_former_names.py::test_a_kernel_can_use_a_former_name",
     "cli/test_command_line.py::test_doctor_finds_this_installation_sound",
     "analysis/plots/test_plot_files.py::test_the_same_log_gives_the_same_bytes",

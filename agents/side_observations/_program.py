@@ -6,7 +6,7 @@ import numpy as np
 
 from bandits import checks
 from bandits.numerics.capture import launch
-from bandits.numerics.kernels import HUGE, count_pulls, kernel
+from bandits.numerics.kernels import HUGE, count_pulls, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.theory.covering import power_of_2
@@ -22,13 +22,33 @@ __all__ = ["BoolArray", "ProgramPolicy"]
 @kernel
 def write_estimates(mean: FloatArray, visible: BoolArray, unit: float, out: FloatArray) -> None:
     """Write the means (K, B) in the LP's unit. It needs a number for every arm: an unobservable one is the worst."""
-    for b in range(mean.shape[1]):
+    n_arms, size = mean.shape
+    for k in range(n_arms):
+        for b in range(size):
+            out[k, b] = mean[k, b] / unit
+    if visible.all() or not visible.any():
+        return
+    for b in range(size):
         worst = np.inf
-        for k in range(len(mean)):
+        for k in range(n_arms):
             if visible[k]:
-                worst = min(worst, mean[k, b])
-        for k in range(len(mean)):
-            out[k, b] = (mean[k, b] if visible[k] or worst == np.inf else worst) / unit
+                worst = min(worst, out[k, b])
+        for k in range(n_arms):
+            if not visible[k]:
+                out[k, b] = worst
+
+
+@kernel
+def logarithmic_budget(t: int, scale: float) -> float:
+    """Return ``scale * log(t)``."""
+    return scale * log(float(t))
+
+
+@kernel
+def count_exploration(exploring: IntArray, explored: IntArray) -> None:
+    """Count one more round of exploration in the lanes that have explored: both are (B,)."""
+    for b in range(explored.size):
+        explored[b] += exploring[b]
 
 
 class ProgramPolicy(PooledPolicy):
@@ -87,3 +107,7 @@ class ProgramPolicy(PooledPolicy):
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         launch(count_pulls, action, self.pulls)
         super().update(t, action, feedback)
+
+    def is_capturable(self) -> bool:
+        """After the opening, and not where HiGHS solves the programs. A subclass must claim this by name."""
+        return not self._opening_goes_on and isinstance(self.solver, WarmSimplex)

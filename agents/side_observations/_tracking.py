@@ -20,16 +20,18 @@ the largest deficit, were measured to stall in a tenth of the replications, with
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any, NamedTuple
 
 import numpy as np
 
 from bandits import checks
+from bandits.numerics.capture import launch, launch_if
 from bandits.numerics.kernels import argmax, kernel, power, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
-from ._program import ProgramPolicy
+from ._program import ProgramPolicy, count_exploration
 from ._side_information import comes_before
 
 __all__ = ["TrackingPolicy"]
@@ -64,10 +66,13 @@ def force(
     explored: IntArray,
     exploring: IntArray,
     action: IntArray,
-) -> IntArray:
-    """Forced exploration: uncertain lanes play the best observer of an under-observed arm. List the other ones."""
+    lanes: IntArray,
+) -> int:
+    """Forced exploration: uncertain lanes play the best observer of an under-observed arm.
+
+    The other uncertain ones are listed in ``lanes``, (B,), which is filled up with -1. Their number is returned.
+    """
     n_arms = observers.per_look.size
-    lanes = np.empty(action.size, np.int64)
     asked = np.empty(action.size)
     n = left = 0
     for lane in range(action.size):
@@ -90,7 +95,9 @@ def force(
         else:
             lanes[left] = lane
             left += 1
-    return lanes[:left]
+    for s in range(left, lanes.size):
+        lanes[s] = -1
+    return left
 
 
 @kernel
@@ -106,8 +113,9 @@ def track(
 ) -> None:
     """Play the least pulled arm among those behind their allocation, and the leader unless it is observers.mute."""
     n_arms = mean.shape[0]
-    for s in range(lanes.size):
-        b = lanes[s]
+    for b in lanes:
+        if b < 0:
+            break
         lead = action[b]
         arm = -1 if observers.mute[lead] else lead
         for i in range(n_arms):
@@ -161,6 +169,7 @@ class TrackingPolicy(ProgramPolicy):
         mute = self.side.graph.degrees == 0
         self._observers = Observers(best=self._best_observer, priority=self._priority, per_look=per_look, mute=mute)
         self._all = np.arange(size)
+        self._tracking = np.full(size, -1)
         self._certain = np.empty(size, dtype=np.bool_)
 
     def budget(self, t: int) -> float:
@@ -174,23 +183,26 @@ class TrackingPolicy(ProgramPolicy):
     def choose(self, t: int) -> IntArray:
         action = self._action
         budget = self.budget(t)
-        argmax(self.mean, action, self._best)
+        launch(argmax, self.mean, action, self._best)
         self.certify(budget, action, self._certain)
         if self._opening_goes_on:
             self._certain |= self._in_opening  # so that these rounds do not count as exploration
-        observers = self._observers
-        lanes = force(
-            self._certain, self.a, self.b, self.information, observers, self.explored, self._exploring, action
-        )
-        if lanes.size or self.always_solve:
-            self.solve(self._all if self.always_solve else lanes)
-            self._track(t, lanes, budget, action)
+        if self.always_solve:
+            self.solve(self._all)
+        state = self.information, self._observers, self.explored, self._exploring
+        some_track = partial(force, self._certain, self.a, self.b, *state, action, self._tracking)
+        launch_if(some_track, partial(self._explore, t, budget))
         return action
+
+    def _explore(self, t: int, budget: float) -> None:
+        if not self.always_solve:
+            self.solve(self._tracking)
+        self._track(t, self._tracking, budget, self._action)
 
     def _track(self, t: int, lanes: IntArray, budget: float, action: IntArray) -> None:
         """Replace the leader in ``action`` by the arm to explore, in the listed lanes."""
-        track(lanes, budget, self.allocation, self.pulls, self.mean, self.width, self._observers, action)
+        launch(track, lanes, budget, self.allocation, self.pulls, self.mean, self.width, self._observers, action)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        self.explored += self._exploring
+        launch(count_exploration, self._exploring, self.explored)
         super().update(t, action, feedback)

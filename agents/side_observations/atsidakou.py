@@ -27,11 +27,12 @@ References:
 from __future__ import annotations
 
 from bandits import checks
-from bandits.numerics.kernels import log
+from bandits.numerics.capture import evaluate, launch
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, IntArray, Problem
 from bandits.registry import former_version, register_agent
 
+from ._program import logarithmic_budget
 from ._tracking import TrackingPolicy
 from .wgs import seen_enough
 
@@ -49,6 +50,7 @@ class Atsidakou(TrackingPolicy):
 
     _version = 3
     program = "lp"
+    is_capturable = TrackingPolicy.is_capturable
 
     def __init__(self, problem: Problem, streams: Streams, *, alpha: float = 4.01, gamma: float = 0.5) -> None:
         checks.positive("alpha", alpha, "the proof needs more than 4")
@@ -60,10 +62,10 @@ class Atsidakou(TrackingPolicy):
         per_look[visible] = per_look[visible].max(initial=0.0)  # s^2, the same unit for every arm
 
     def budget(self, t: int) -> float:
-        return 4.0 * self.alpha * log(float(t))
+        return evaluate(logarithmic_budget, t, 4.0 * self.alpha)
 
     def certify(self, budget: float, leader: IntArray, certain: BoolArray) -> None:
-        seen_enough(budget, self.mean, self.width, leader, certain)
+        launch(seen_enough, budget, self.mean, self.width, leader, certain)
 
 
 @former_version(2)

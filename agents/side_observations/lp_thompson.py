@@ -140,6 +140,7 @@ class LPThompson(ProgramPolicy):
     """LP-Thompson: Thompson sampling that explores as the lower-bound linear program allocates."""
 
     _version = 3
+    is_capturable = ProgramPolicy.is_capturable
 
     def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
         super().__init__(problem, streams, **shared)
@@ -175,10 +176,6 @@ class LPThompson(ProgramPolicy):
     def _explore(self, t: int) -> None:
         self.solve(self._doubting)
         launch(resolve_doubts, self._knowledge(), self._version > 1, t, self._leader, self._action)
-
-    def is_capturable(self) -> bool:
-        """After the opening, and not where HiGHS solves the programs."""
-        return not self._opening_goes_on and isinstance(self.solver, WarmSimplex)
 
 
 @former_version(2)

@@ -34,12 +34,14 @@ References:
 from __future__ import annotations
 
 import math
+from functools import partial
 from typing import Any
 
 import numpy as np
 
 from bandits import checks
-from bandits.numerics.kernels import kernel
+from bandits.numerics.capture import evaluate, launch, launch_if
+from bandits.numerics.kernels import copy_matrix, kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 from bandits.registry import former_version, register_agent
@@ -83,6 +85,8 @@ def allocate_to_faint_arms(
     ``precision`` is (K, K), row played and column seen. ``targets`` are plays per unit of the budget, (K, B).
     """
     for b in lanes:
+        if b < 0:
+            break
         lead = leader[b]
         for j in range(mean.shape[0]):
             gap = mean[lead, b] - mean[j, b]
@@ -96,6 +100,18 @@ def allocate_to_faint_arms(
                 targets[observer, b] = max(targets[observer, b], 2.0 * observers.per_look[less_known] / (gap * gap))
 
 
+@kernel
+def has_faint_edges(least_share: float, budget: float) -> bool:
+    """Return whether the edge with the least share of the precision of its arm's best observer is faint."""
+    return least_share * budget * budget < 1.0
+
+
+@kernel
+def with_margin(t: int, budget: float) -> float:
+    """The program neglects the leader's own variance. With this margin, meeting the targets passes the test."""
+    return budget + 1.0 / math.sqrt(t)
+
+
 @register_agent("lp_tracking", source="this project", version=3)
 class LPTracking(TrackingPolicy):
     """LP tracking: follows the lower-bound linear program; asymptotically optimal.
@@ -106,6 +122,7 @@ class LPTracking(TrackingPolicy):
     """
 
     _version = 3
+    is_capturable = TrackingPolicy.is_capturable
 
     def __init__(
         self, problem: Problem, streams: Streams, *, c: float = 0.0, always_solve: bool = False, **shared: Any
@@ -114,21 +131,25 @@ class LPTracking(TrackingPolicy):
         super().__init__(problem, streams, **shared)
         self.c = c
         self.always_solve = always_solve
+        self._targets = np.zeros(self.allocation.shape)
+        shares = self.side.precision * np.where(self.side.visible, self._observers.per_look, 0.0)
+        self._least_share = float(shares.min(where=shares > 0.0, initial=np.inf))
 
     def budget(self, t: int) -> float:
         """Return the exploration level f(t)."""
-        return common_budget(t, self.c)
+        return evaluate(common_budget, t, self.c)
 
     def certify(self, budget: float, leader: IntArray, certain: BoolArray) -> None:
-        separated(budget, self.mean, self.width, leader, certain)
+        launch(separated, budget, self.mean, self.width, leader, certain)
 
     def _track(self, t: int, lanes: IntArray, budget: float, action: IntArray) -> None:
-        targets = self.allocation.copy()
-        precision = self.side.precision
-        allocate_to_faint_arms(lanes, budget, self.mean, self.width, precision, self._observers, action, targets)
-        # The program neglects the leader's own variance. With this margin, meeting the targets passes the test.
-        margin = 1.0 / math.sqrt(t)
-        track(lanes, budget + margin, targets, self.pulls, self.mean, self.width, self._observers, action)
+        targets = self._targets
+        launch(copy_matrix, self.allocation, targets)
+        known = self.mean, self.width, self.side.precision, self._observers
+        raise_targets = partial(launch, allocate_to_faint_arms, lanes, budget, *known, action, targets)
+        launch_if(partial(has_faint_edges, self._least_share, budget), raise_targets)
+        level = evaluate(with_margin, t, budget)
+        launch(track, lanes, level, targets, self.pulls, self.mean, self.width, self._observers, action)
 
 
 @former_version(2)

@@ -23,12 +23,13 @@ from typing import Any
 import numpy as np
 
 from bandits import checks
-from bandits.numerics.kernels import argmax, kernel, log
+from bandits.numerics.capture import evaluate, launch
+from bandits.numerics.kernels import argmax, kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import former_version, register_agent
 
-from ._program import ProgramPolicy
+from ._program import ProgramPolicy, count_exploration, logarithmic_budget
 from ._side_information import comes_before
 
 __all__ = ["OSSB"]
@@ -84,6 +85,7 @@ class OSSB(ProgramPolicy):
 
     _version = 3
     remembers = ("_exploring",)
+    is_capturable = ProgramPolicy.is_capturable
 
     def __init__(
         self, problem: Problem, streams: Streams, *, epsilon: float | None = None, gamma: float = 0.0, **shared: Any
@@ -102,15 +104,15 @@ class OSSB(ProgramPolicy):
 
     def choose(self, t: int) -> IntArray:
         self.solve(self._lanes)
-        argmax(self.mean, self._action, self._best)
-        target = (1.0 + self.gamma) * log(float(t))
+        launch(argmax, self.mean, self._action, self._best)
+        target = evaluate(logarithmic_budget, t, 1.0 + self.gamma)
         counts = self.explored, self._exploring
         arms = self.pulls, self.side.visible, self._priority
-        explore(self.allocation, target, self.epsilon, *arms, *counts, self._action)
+        launch(explore, self.allocation, target, self.epsilon, *arms, *counts, self._action)
         return self._action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        self.explored += self._exploring
+        launch(count_exploration, self._exploring, self.explored)
         super().update(t, action, feedback)
 
 

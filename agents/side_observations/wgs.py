@@ -25,11 +25,13 @@ from typing import Any
 import numpy as np
 
 from bandits import checks
-from bandits.numerics.kernels import kernel, log
+from bandits.numerics.capture import evaluate, launch
+from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 from bandits.registry import former_version, register_agent
 
+from ._program import logarithmic_budget
 from ._tracking import TrackingPolicy
 
 __all__ = ["WGS"]
@@ -62,6 +64,7 @@ class WGS(TrackingPolicy):
     """
 
     _version = 3
+    is_capturable = TrackingPolicy.is_capturable
 
     def __init__(self, problem: Problem, streams: Streams, *, alpha: float = 2.01, **shared: Any) -> None:
         checks.positive("alpha", alpha, "the proof needs more than 2")
@@ -69,10 +72,10 @@ class WGS(TrackingPolicy):
         self.alpha = alpha
 
     def budget(self, t: int) -> float:
-        return 4.0 * self.alpha * log(float(t))
+        return evaluate(logarithmic_budget, t, 4.0 * self.alpha)
 
     def certify(self, budget: float, leader: IntArray, certain: BoolArray) -> None:
-        seen_enough(budget, self.mean, self.width, leader, certain)
+        launch(seen_enough, budget, self.mean, self.width, leader, certain)
 
 
 @former_version(2)

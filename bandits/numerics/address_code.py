@@ -8,7 +8,7 @@ from numba import types
 from numba.core import cgutils
 from numba.extending import lower_builtin, type_callable
 
-from .addresses import holds_at, number_at, run_at
+from .addresses import holds_at, number_at, real_at, run_at
 
 
 def _call(context: Any, builder: Any, signature: Any, values: Any) -> Any:
@@ -33,3 +33,4 @@ def _define(function: Any, result: Any) -> None:
 _define(run_at, types.none)
 _define(holds_at, types.boolean)
 _define(number_at, types.int64)
+_define(real_at, types.float64)

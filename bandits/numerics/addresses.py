@@ -2,17 +2,18 @@
 
 A kernel that calls another by name gets a copy of its code, which LLVM optimises again. For the thirty kernels of a
 contextual round that takes twelve seconds, for each pair of agent and environment. A call by address copies nothing.
-`address_code` has the machine code of `run_at`, `holds_at` and `number_at`.
+`address_code` has the machine code of `run_at`, `holds_at`, `number_at` and `real_at`.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Sequence
-from typing import Any
+from typing import Any, Literal
 
 import numpy as np
 
 Address = tuple[int, Callable[..., Any]]  # of machine code, with the function below that can call it
+Use = Literal["statement", "condition", "value"]  # what the caller does with the result of a kernel
 
 _known: dict[Hashable, Address] = {}
 
@@ -32,15 +33,20 @@ def number_at(address: int, arguments: tuple[Any, ...]) -> int:
     raise TypeError("only a compiled kernel can call an address")
 
 
-def address_of(function: Any, arguments: Sequence[Any], *, is_condition: bool) -> Address:
+def real_at(address: int, arguments: tuple[Any, ...]) -> float:
+    """Like `run_at`, for a kernel that returns a real number."""
+    raise TypeError("only a compiled kernel can call an address")
+
+
+def address_of(function: Any, arguments: Sequence[Any], use: Use) -> Address:
     """Compile a kernel for the types of these arguments, and return the address of that code.
 
     Raises:
-        TypeError: A condition returns neither a truth value nor an integer, or another kernel returns anything.
+        TypeError: A statement returns anything, a condition neither a truth value nor an integer, or a value no float.
     """
-    key = (function.machine_code, _kind_of(tuple(arguments)), is_condition)
+    key = (function.machine_code, _kind_of(tuple(arguments)), use)
     if key not in _known:
-        _known[key] = _find_address(function, arguments, is_condition)
+        _known[key] = _find_address(function, arguments, use)
     return _known[key]
 
 
@@ -55,15 +61,18 @@ def _kind_of(value: Any) -> Hashable:
     return type(value), getattr(value, "_numba_type_", None)
 
 
-def _find_address(function: Any, arguments: Sequence[Any], is_condition: bool) -> Address:
+def _find_address(function: Any, arguments: Sequence[Any], use: Use) -> Address:
     from numba import typeof, types
 
     signature = tuple(map(typeof, arguments))
     function.machine_code.compile(signature)
     compiled = function.machine_code.overloads[signature]
-    callers: dict[Any, Callable[..., Any]] = {types.none: run_at}
-    if is_condition:
-        callers = {types.boolean: holds_at, types.int64: number_at}
+    by_use: dict[Use, dict[Any, Callable[..., Any]]] = {
+        "statement": {types.none: run_at},
+        "condition": {types.boolean: holds_at, types.int64: number_at},
+        "value": {types.float64: real_at},
+    }
+    callers = by_use[use]
     result = compiled.signature.return_type
     if result not in callers:
         raise TypeError(f"{function.__name__} must return {' or '.join(map(str, callers))}, got {result}")

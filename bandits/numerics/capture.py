@@ -15,19 +15,20 @@ A method that is captured runs once, with `ROUND` in place of t. Therefore:
   is kept for all rounds.
 - It branches on the contents of arrays only through `launch_if` and `interpret_if`.
 - It replaces an array, or changes a number that it passes to a kernel, only through `recapture_if`.
-- It does nothing with t but pass it on. `ROUND` is no number, so arithmetic on it raises.
+- It does nothing with t, or with a result of `evaluate`, but pass it on. They are no numbers, so arithmetic raises.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from contextvars import ContextVar
+from dataclasses import dataclass
 from functools import cache, partial
-from typing import Any, NamedTuple
+from typing import Any, cast
 
 import numpy as np
 
-from .addresses import address_of, holds_at, number_at, run_at
+from .addresses import Use, address_of, holds_at, number_at, real_at, run_at
 from .arrays import BoolArray, IntArray
 from .kernels import any_true, inline, kernel
 from .numba_internals import optional
@@ -37,7 +38,8 @@ ROUND: Any = object()  # stands for t in a capture
 Condition = partial[bool] | partial[int]  # a kernel with all its arguments; it holds unless it returns False or 0
 
 
-class _Launch(NamedTuple):
+@dataclass(frozen=True, eq=False)
+class _Launch:
     """A recorded call of a kernel. If it returns true, the launches of ``body`` follow, or ``in_python`` does."""
 
     function: Callable[..., Any]
@@ -48,7 +50,14 @@ class _Launch(NamedTuple):
 
     def arguments_in(self, t: int) -> list[Any]:
         """Return the arguments of round t."""
-        return [t if argument is ROUND else argument for argument in self.arguments]
+        return [_value_in(t, argument) for argument in self.arguments]
+
+
+def _value_in(t: int, argument: Any) -> Any:
+    """Return what an argument stands for in round t. One that is a launch itself is from `evaluate`."""
+    if isinstance(argument, _Launch):
+        return argument.function(*argument.arguments_in(t))
+    return t if argument is ROUND else argument
 
 
 _recording: ContextVar[list[_Launch] | None] = ContextVar("recording", default=None)
@@ -63,6 +72,13 @@ def launch(function: Callable[..., object], *arguments: Any) -> None:
         launches.append(_Launch(function, arguments))
 
 
+def evaluate(function: Callable[..., float], *arguments: float) -> float:
+    """Call a kernel of t and constants, such as an exploration level; in a capture, return a placeholder."""
+    if _recording.get() is None:
+        return function(*arguments)
+    return cast(float, _Launch(function, arguments))
+
+
 def launch_each(function: Callable[..., object], items: Sequence[Any], *shared: Any) -> None:
     """Launch ``function(item, position, *shared)`` for one or more items of one type; ``shared`` cannot include t.
 
@@ -74,7 +90,7 @@ def launch_each(function: Callable[..., object], items: Sequence[Any], *shared: 
         return
     from .typed_lists import run_for_each, typed_list
 
-    address, _ = address_of(function, (items[0], 0, *shared), is_condition=False)
+    address, _ = address_of(function, (items[0], 0, *shared), "statement")
     launch(run_for_each, address, typed_list(items), shared)
 
 
@@ -182,7 +198,7 @@ class _Source:
     def write_lines(self, launches: Sequence[_Launch], after: Sequence[_Launch] = ()) -> Iterator[str]:
         """Yield the lines that make these launches; those ``after`` them are outside their condition."""
         for number, one in enumerate(launches, start=1):
-            call = self._write_call(one)
+            call = self._write_call(one, "condition" if one.body or one.in_python else "statement")
             rest = [*launches[number:], *after]
             assert not (one.outdates and rest), "these launches would get the arrays that were replaced"
             if one.in_python is not None:
@@ -194,15 +210,16 @@ class _Source:
             else:
                 yield call
 
-    def _write_call(self, one: _Launch) -> str:
-        is_condition = bool(one.body or one.in_python)
-        address, caller = address_of(one.function, one.arguments_in(1), is_condition=is_condition)
-        self.addresses.append(address)
+    def _write_call(self, one: _Launch, use: Use) -> str:
+        address, caller = address_of(one.function, one.arguments_in(1), use)
         names = ", ".join(map(self._name, one.arguments))
+        self.addresses.append(address)
         return f"{caller.__name__}(addresses[{len(self.addresses) - 1}], ({names},))"
 
     def _name(self, argument: Any) -> str:
         """Name an argument. An array is passed once; equal numbers are not, for the text must not depend on them."""
+        if isinstance(argument, _Launch):
+            return self._write_call(argument, "value")
         if id(argument) in self._names:
             return self._names[id(argument)]
         name = f"bound_{len(self.bound)}"
@@ -215,7 +232,8 @@ class _Source:
 @cache
 def _compile(text: str) -> Any:
     """Make a kernel of the text of `Capture.fuse`, which has only names of its own making."""
-    scope: dict[str, Any] = {"__name__": __name__, "run_at": run_at, "holds_at": holds_at, "number_at": number_at}
+    scope: dict[str, Any] = {caller.__name__: caller for caller in (run_at, holds_at, number_at, real_at)}
+    scope["__name__"] = __name__
     exec(text, scope)
     return inline(scope["fused"])
 
@@ -230,6 +248,6 @@ def can_call_addresses() -> bool:
     """Try a call by address, which needs private names of numba."""
     with optional("calling kernels by their address"):
         flags = np.ones(1, dtype=np.bool_)
-        address, _ = address_of(any_true, [flags], is_condition=True)
+        address, _ = address_of(any_true, [flags], "condition")
         return _holds_for(address, flags)
     return False

@@ -21,6 +21,7 @@ from bandits.simulation.specs import Spec
 HORIZON = 10_000
 TIMINGS = 3
 ARMS, DENSITY, INSTANCES = 20, 0.2, 60
+AGENTS = ("own_pooled_ucb", "pooled_ucb", "pooled_thompson", "information_index", "lp_thompson", "lp_tracking")
 
 
 @register_agent("own_pooled_ucb")
@@ -82,7 +83,7 @@ def compare(title: str, world: Spec, means: FloatArray, sees: FloatArray) -> Non
     replications = len(means)
     loop = nanoseconds(partial(plain_loop, means, sees), replications)
     print(f"\n{title}\n  {'NumPy loop of pooled UCB':26} {loop:6,.0f} ns")
-    for name in ("own_pooled_ucb", "pooled_ucb", "pooled_thompson", "information_index", "lp_thompson"):
+    for name in AGENTS:
         ours = nanoseconds(
             partial(simulate, world, agent(name), horizon=HORIZON, replications=replications), replications
         )

@@ -11,6 +11,7 @@ from bandits.numerics.capture import (
     ROUND,
     Capture,
     can_call_addresses,
+    evaluate,
     interpret_if,
     launch,
     launch_each,
@@ -46,6 +47,11 @@ def add_digits(digits, position, number):
     number[0] += digits.sum() * 10**position
 
 
+@kernel
+def multiply(x, factor):
+    return x * factor
+
+
 def write_round(t, number):
     """Append t, a 7 in even rounds, a 0 in every third, and an 8."""
     launch(append_digit, number, t)
@@ -74,6 +80,23 @@ def test_a_fused_kernel_and_the_rest_in_python_keep_the_order(t, expected):
     if stop[0]:
         capture.resume(stop[0], t)
     assert number[0] == expected
+
+
+def test_a_value_is_evaluated_in_each_round_by_the_fused_kernel_and_by_python():
+    number, stop = np.zeros(1), np.zeros(1, dtype=np.int64)
+    with Capture() as capture:
+        half = evaluate(multiply, ROUND, 0.5)
+        launch(append_digit, number, half)
+        interpret_if(partial(divides, 4, ROUND), lambda: None)
+        launch(append_digit, number, evaluate(multiply, half, 3.0))
+    fused = capture.fuse(stop, ROUND)
+    fused(2)
+    fused(4)
+    assert number[0] == 132
+    capture.resume(stop[0], 4)
+    assert number[0] == 1326
+    with pytest.raises(TypeError):
+        2 * half
 
 
 def test_python_goes_on_inside_a_condition_and_tests_none_twice():
@@ -123,7 +146,7 @@ def test_arguments_of_other_types_get_other_code():
     frozen = table[0].copy()
     frozen.flags.writeable = False
     arrays = [table[0], table[:, 0], table[0].astype(np.int32), table]
-    found = {addresses.address_of(add_digits, (one, 0, table[1]), is_condition=False) for one in (*arrays, frozen)}
+    found = {addresses.address_of(add_digits, (one, 0, table[1]), "statement") for one in (*arrays, frozen)}
     assert len(found) == 5
 
 

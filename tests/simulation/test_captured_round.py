@@ -67,6 +67,10 @@ PAIRS = {
     "experts that wait for a reward": (agent("stacked_ucb"), RARE_SALES),
 }
 
+LP_AGENTS = [
+    *map(agent, ["lp_thompson", "lp_tracking", "ossb", "wgs", "atsidakou"]),
+    agent("lp_tracking", c=2.0, always_solve=True),
+]
 BLIND = [[1.0, 1.0, 2.0, "inf"], ["inf", "inf", 1.0, "inf"], ["inf", 0.5, 1.0, "inf"], [1.0, "inf", "inf", "inf"]]
 GRAPHS = {
     "dense": environment("gaussian_side_observations", n_arms=6, graph="cycle", sigma=0.25),
@@ -74,6 +78,7 @@ GRAPHS = {
     "small bases": environment("gaussian_side_observations", n_arms=30, graph="cycle"),
     "small bases that fail": environment("gaussian_side_observations", n_arms=21, graph="cycle", self_loops=False),
     "dense with many arms": environment("gaussian_side_observations", n_arms=70, graph="random", density=0.3),
+    "faint edges": environment("gaussian_side_observations", n_arms=12, graph="random", density=0.6, sigma=[0.1, 5.0]),
     "bernoulli": environment("bernoulli_side_observations", n_arms=5, graph="star"),
 }
 
@@ -92,9 +97,10 @@ def test_the_log_has_the_same_bits_without_the_rounds_in_python(player, world, e
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:arm 3 is never observed")
 @pytest.mark.parametrize("world", GRAPHS.values(), ids=GRAPHS)
+@pytest.mark.parametrize("player", LP_AGENTS, ids=lambda spec: spec.label)
 @pytest.mark.parametrize("extras", [("pulls",), ()], ids=["stopping at checkpoints", "passing checkpoints"])
-def test_lp_thompson_has_the_same_bits_and_leaves_only_its_opening_to_python(world, extras, compiled_rounds):
-    cell = Cell(world, agent("lp_thompson"), 3, (1, 7, 33, 34, 300), 20, extras)
+def test_an_lp_agent_has_the_same_bits_and_leaves_only_its_opening_to_python(player, world, extras, compiled_rounds):
+    cell = Cell(world, player, 3, (1, 7, 33, 34, 300), 20, extras)
     assert SimulationJob(cell, compiled=True).run(5, 9).equals(SimulationJob(cell, compiled=False).run(5, 9))
     assert 270 < sum(compiled_rounds) < 300
 
