@@ -79,10 +79,26 @@ def pay(
 
 
 @lean_kernel
-def play_round(key: Key, instance: Instance, everyone: IntArray, t: int, action: IntArray, out: Outcome) -> None:
-    """Draw the noise of round t, `pay` all learners, and add up each one's regret."""
-    draw_noise(key, t, instance.sd >= 0.0, out.noise)
-    pay(instance, everyone, out.noise, action, out.reward, out.regret)
+def play_round(
+    key: Key,
+    t: int,
+    action: IntArray,
+    everyone: IntArray,
+    means: FloatArray,
+    best_mean: FloatArray,
+    bandit: IntArray,
+    sd: float,
+    noise: FloatArray,
+    reward: FloatArray,
+    regret: FloatArray,
+    total_regret: FloatArray,
+) -> None:
+    """Draw the noise of round t, `pay` all learners, and add up each one's regret.
+
+    It takes the fields of an `Instance` and an `Outcome` one by one: numba is slow to find the type of a named tuple.
+    """
+    draw_noise(key, t, sd >= 0.0, noise)
+    pay(Instance(means, best_mean, bandit, sd), everyone, noise, action, reward, regret)
     for i in range(action.shape[0]):
         for b in range(action.shape[1]):
-            out.total_regret[i, b] += out.regret[i, b]
+            total_regret[i, b] += regret[i, b]

@@ -235,7 +235,7 @@ class Collaborative(BaseEnvironment):
                 )
             self._has_played[:] = self._in_turn = False
         out = self._feedback
-        play_round(self._key, self._instance, self._everyone, t, action, self._outcome)
+        play_round(self._key, t, action, self._everyone, *self._instance, *self._outcome)
         if self._adversary is not None:
             out.regret[self._adversary.learners] = 0.0
             if self._false_rewards:
