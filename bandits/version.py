@@ -1,9 +1,9 @@
 """The version of the package."""
 
-__version__ = "0.5.0"
+__version__ = "0.6.0"
 
 # a release, and the earliest one with the same rewards and regrets for each key
-_SAME_NUMBERS = {"0.3.0": "0.2.0", "0.4.0": "0.2.0", "0.5.0": "0.2.0"}
+_SAME_NUMBERS = {"0.3.0": "0.2.0", "0.4.0": "0.2.0", "0.5.0": "0.2.0", "0.6.0": "0.2.0"}
 
 
 def _first_with_its_numbers(version: str | None) -> str | None:
