@@ -220,7 +220,10 @@ def print_finding(finding: Finding) -> None:
     else:
         near = f"within {finding.tolerance:g}, on another device or with other libraries"
         how = near if finding.tolerance else "every bit"
-        say(f"same     {finding.label}: {count(len(finding.replications), 'replication')}, {how}{lacks}")
+        sample = f"{len(finding.replications) * finding.block:,} of {count(finding.finished, 'replication')}"
+        if unsampled := finding.files - finding.sampled_files:
+            lacks += f"; none from {unsampled:,} of {finding.files:,} files (raise --sample)"
+        say(f"same     {finding.label}: {sample}, {how}{lacks}")
 
 
 def _shortened(labels: Sequence[str]) -> dict[str, str]:

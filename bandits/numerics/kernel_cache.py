@@ -7,6 +7,9 @@ files, but not for plug-ins, notebooks and formulas, and every edit would compil
 Here the key covers the bytecode of every function that a kernel reaches, at any depth and in any file, and the values
 of the globals that they use. What is read back is checked against its hash. A cache that is full, damaged or not
 writable costs time and nothing else, and so does a numba whose private names have changed.
+
+Code that calls a user's own ``numba.njit`` function is not cached. Such a helper may have been compiled earlier, with
+other values of its globals, or come from numba's cache, so its source does not say what its machine code does.
 """
 
 from __future__ import annotations
@@ -33,16 +36,20 @@ from numba import types
 
 from .compile_notice import notice
 from .numba_internals import optional
+from .symbols import are_unique, randomise_counter
 
 # numba reads settings from the current folder, which may be anybody's, and one of them says where compiled code lies
 with optional("ignoring the settings in the current folder"):
     numba.core.config._config_fname = ""
     numba.core.config.reload_config()
 
+randomise_counter()
+
+_FORMAT = 2  # the symbols in files of format 1 are not unique, so these files must never be loaded
 _UNUSED_DAYS = 30
 _DAY = 86400.0
 _OF_ARGUMENTS = inspect.CO_VARARGS | inspect.CO_VARKEYWORDS  # numba changes other flags while a profiler runs
-_VERSIONS = (numba.__version__, llvmlite.__version__, np.__version__, platform.python_version())
+_VERSIONS = (_FORMAT, numba.__version__, llvmlite.__version__, np.__version__, platform.python_version())
 
 
 class _Unknown(Exception):
@@ -107,7 +114,7 @@ def fingerprint(function: Any, on_dispatcher: Callable[[Any], object] = lambda d
             if first:
                 visit_code(value.__code__, value.__globals__)
                 for cell in value.__closure__ or ():
-                    visit(cell.cell_contents)
+                    visit(cell.cell_contents, value.__code__.co_names)
                 visit(value.__defaults__)
                 visit(tuple((value.__kwdefaults__ or {}).items()))
         elif isinstance(value, ModuleType):
@@ -122,11 +129,11 @@ def fingerprint(function: Any, on_dispatcher: Callable[[Any], object] = lambda d
             add(type(value).__qualname__, getattr(value, "_fields", len(value)))
             for item in value:
                 visit(item)
-        elif isinstance(value, type):
+        elif isinstance(value, type) and not hasattr(value, "class_type"):  # a jitclass has code of its own
             add(value.__module__, value.__qualname__, getattr(value, "_fields", ()))
             add([(one.name, one.value) for one in value] if issubclass(value, Enum) else None)
         elif isinstance(value, FunctionType | BuiltinFunctionType | np.ufunc):
-            add(value.__name__)  # of a library, whose version is part of the key
+            add(getattr(value, "__module__", None), value.__name__)  # of a library, whose version is part of the key
         elif isinstance(value, bool | int | float | complex | str | bytes | None | np.generic | np.dtype | types.Type):
             add(type(value).__name__, value)
         else:
@@ -216,6 +223,8 @@ class KernelCache:
 
         if any(not lifted.can_cache for lifted in data.lifted) or data.library.has_dynamic_globals:
             return
+        if not are_unique(function.name for function in data.library.get_defined_functions()):
+            return
         path = self._path(sig, data.codegen)
         if path is None:
             return
@@ -234,15 +243,21 @@ class KernelCache:
     def _path(self, sig: Any, codegen: Any) -> Path | None:
         function = self._dispatcher.py_func
         try:
-            called = [fingerprint(t.dispatcher) for t in sig if isinstance(t, types.Dispatcher)]
+            called = [fingerprint(t.dispatcher, _require_kernel) for t in sig if isinstance(t, types.Dispatcher)]
             how = (codegen.magic_tuple(), _VERSIONS, bool(numba.config.BOUNDSCHECK))
-            made_from = (fingerprint(self._dispatcher), called, str(sig), *how)
+            made_from = (fingerprint(self._dispatcher, _require_kernel), called, str(sig), *how)
             folder = cache_folder()
         except (_Unknown, ValueError, RuntimeError):  # an empty closure, or no home
             return None
         if " at 0x" in str(sig) and not called:
             return None  # the type of an object of this process
         return folder / f"{function.__name__}-{hashlib.sha256(repr(made_from).encode()).hexdigest()[:32]}.code"
+
+
+def _require_kernel(dispatcher: Any) -> None:
+    """Raise `_Unknown` for a function that a user has compiled with numba's own decorators."""
+    if not isinstance(dispatcher._cache, KernelCache):
+        raise _Unknown(dispatcher.py_func.__name__)
 
 
 def _remove_unused(folder: Path) -> None:

@@ -4,7 +4,8 @@ The key of a cell covers its declaration. Its code is checked in three steps:
 
 1. The user's agents and environments must have the fingerprints that the run has recorded.
 2. A fingerprint does not see files that the code reads. So each of them replays two replications of one cell.
-3. If the package or a library has changed, every cell replays some of its replications.
+3. If the package or a library has changed, every cell replays some replications of each of its parts. Up to 0.5.0,
+   one worker could run another agent's machine code while the others were right, so no part stands for another.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ..errors import DamagedPart
+from ..io.store.parts import Part
 from ..io.store.run_folder import RunFolder
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import Job
@@ -53,7 +55,7 @@ class StalenessCheck:
         if rest:
             self.progress.say("bandits or a library has changed: replaying some finished replications of each cell")
         why = "other results since bandits or a library changed"
-        return reasons | {job.key: why for job in rest if not self._reproduces(folder, job, beside=15)}
+        return reasons | {job.key: why for job in rest if not self._reproduces(folder, job, folder.parts(job.key), 15)}
 
     def _by_samples(self, folder: RunFolder, jobs: Sequence[Job]) -> dict[str, str]:
         """Replay one cell of each of the user's agents and environments, beside a built-in one where there is any."""
@@ -63,15 +65,16 @@ class StalenessCheck:
             for label in labels[job.key]:
                 samples.setdefault(label, job)
         distinct = {job.key: job for job in samples.values()}
-        differing = {key for key, job in distinct.items() if not self._reproduces(folder, job, beside=1)}
+        differing = {
+            key for key, job in distinct.items() if not self._reproduces(folder, job, folder.parts(key)[-1:], 1)
+        }
         suspects = {label for label, job in samples.items() if job.key in differing}
         why = "other results in a replay: a file that the code reads may have changed"
         return {key: why for key, own in labels.items() if suspects.intersection(own)}
 
-    def _reproduces(self, folder: RunFolder, job: Job, beside: int) -> bool:
-        """Whether a job repeats the first ``1 + beside`` replications of its last part."""
-        parts = folder.parts(job.key)[-1:]
+    def _reproduces(self, folder: RunFolder, job: Job, parts: Sequence[Part], beside: int) -> bool:
+        """Whether a job repeats the first ``1 + beside`` replications of each of these parts."""
         try:
-            return bool(parts) and plays_alike(folder, job, parts, self.apart, beside)
+            return bool(parts) and all(plays_alike(folder, job, [part], self.apart, beside) for part in parts)
         except DamagedPart:
             return False

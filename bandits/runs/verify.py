@@ -37,6 +37,10 @@ class Finding:
         tolerance: Largest relative difference allowed; 0 if every bit must be the same.
         why: Reason for the difference, if known.
         damage: Problems with the files of the cell, one line each.
+        finished: Number of finished replications, from which the sample was taken.
+        block: Replications that each entry of ``replications`` stands for, if the log holds summaries of blocks.
+        files: Number of files that hold the finished replications. One process played each file.
+        sampled_files: Number of these files that the sample has reached.
     """
 
     cell: str
@@ -47,6 +51,10 @@ class Finding:
     tolerance: float = 0.0
     why: str = ""
     damage: Sequence[str] = ()
+    finished: int = 0
+    block: int = 1
+    files: int = 0
+    sampled_files: int = 0
 
     @property
     def ok(self) -> bool:
@@ -63,8 +71,9 @@ def verify(
 ) -> list[Finding]:
     """Check every file of a run, play some replications of each cell again, and compare every bit.
 
-    This also compares cells.parquet with the declaration in run.json. Neural runs are replayed in their original
-    batches. On another device or with another version of torch, small differences are allowed.
+    Simulations are replayed in the Python loop, also if the compiled loop played them. Neural runs are replayed in
+    their original batches; on another device or with another version of torch, small differences are allowed. This also
+    compares cells.parquet with the declaration in run.json.
 
     Args:
         place: Run folder.
@@ -109,7 +118,7 @@ def _job_as_logged(experiment: Declaration, cell: AnyCell, settings: Settings, l
     if share and settings.gpus_per_job is None:
         settings = replace(settings, gpus_per_job=min(share, max(1, gpu_count())))
     (job,) = experiment.jobs([cell], settings, None)
-    return job
+    return job.without_fast_paths()
 
 
 def _play_again(
@@ -133,11 +142,14 @@ def _play_again(
     block = getattr(cell, "block", 1)
     present = [r for part in parts for r in range(part.first, part.last + 1, block)]
     chosen = _spread(present, sample) if cell.replays else []
+
     differing = []
+    sampled = set()
     tolerance = 0.0
     why = ""
     for r in chosen:
         part = next(part for part in parts if part.first <= r <= part.last)
+        sampled.add(part)
         try:
             logged = folder.read_part(part)
             replayed = apart(f"playing {cell.label} again", job_of(logged).replay, logged, r)
@@ -147,8 +159,10 @@ def _play_again(
         if not replayed.same:
             differing.append(r)
             why = replayed.why or why
-    missing = max(0, cell.replications - len(present) * block)
-    return Finding(cell.key, cell.label, chosen, differing, missing, tolerance, why)
+
+    finished = len(present) * block
+    finding = Finding(cell.key, cell.label, chosen, differing, max(0, cell.replications - finished), tolerance, why)
+    return replace(finding, finished=finished, block=block, files=len(parts), sampled_files=len(sampled))
 
 
 def _spread(values: Sequence[int], most: int) -> list[int]:

@@ -99,6 +99,10 @@ class Job(ABC):
             beside: Number of following replications that may be compared, too.
         """
 
+    def without_fast_paths(self) -> Job:
+        """Return the job as it runs without the optimisations that `replay` is meant to check."""
+        return self
+
 
 @dataclass(frozen=True)
 class Output:

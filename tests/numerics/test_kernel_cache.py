@@ -2,9 +2,12 @@
 
 import cProfile
 import importlib.util
+import itertools
+import subprocess
 import sys
 from enum import Enum
 
+import numba
 import numpy as np
 import pytest
 
@@ -195,3 +198,49 @@ def test_a_profiler_finds_what_was_compiled_without_it():
 
 def test_the_key_tells_parameters_by_name_from_those_by_position():
     assert fingerprint(lambda a, *, b: a - b) != fingerprint(lambda a, b: a - b)
+
+
+CLOSURES = """
+import sys
+import numba
+from bandits.numerics.kernels import kernel
+
+def make(step, decorate):
+    helper = decorate(lambda x: x + step)
+    helper(0.0)
+    return kernel(lambda x: helper(x))
+
+decorate = {"kernel": kernel, "njit": numba.njit}[sys.argv[1]]
+loaded = [make(float(step), decorate) for step in sys.argv[2:]]
+alone = [one(0.0) for one in loaded]
+first, last = loaded[0], loaded[-1]
+print(*alone, kernel(lambda x: 10 * first(x) + last(x))(0.0))
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("decorator", ["kernel", "njit"])
+def test_closures_that_two_processes_have_cached_keep_their_own_code(decorator, tmp_path, monkeypatch):
+    monkeypatch.setenv("NUMBA_CACHE_DIR", str(tmp_path))
+
+    def run(*steps):
+        return subprocess.check_output([sys.executable, "-c", CLOSURES, decorator, *steps], text=True).strip()
+
+    assert [run("1"), run("2"), run("1", "2")] == ["1.0 11.0", "2.0 22.0", "1.0 2.0 12.0"]
+
+
+def test_code_is_not_cached_under_a_name_that_other_processes_use(cache, monkeypatch):
+    monkeypatch.setattr("numba.core.bytecode.FunctionIdentity._unique_ids", itertools.count(10**6))
+    assert kernel(lambda x: x + 1.0)(1.0) == 2.0
+    assert not list(cache.glob("*.code"))
+
+
+def test_a_helper_that_was_compiled_with_an_older_constant_does_not_reach_the_cache():
+    def call_helper(compiled_with):
+        step = compiled_with
+        helper = numba.njit(lambda x: x + step)
+        helper(0.0)
+        step = 2.0
+        return kernel(lambda x: helper(x) + 0.0)(0.0)
+
+    assert [call_helper(1.0), call_helper(2.0)] == [1.0, 2.0]

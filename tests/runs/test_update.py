@@ -332,3 +332,26 @@ def test_a_run_at_a_uri_is_updated_too(tmp_path):
     for study in (STUDY, later, STUDY):
         run(study, place, settings=HERE)
         assert is_as_a_new_run(place, study)
+
+
+def test_an_update_by_another_release_finds_the_one_part_that_other_code_has_played(monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setattr("bandits.agents.Uniform.act", lambda self, t, context: self._stream.integers(t, 1))
+        run(STUDY.replace(replications=3), "out", settings=HERE)
+    run(STUDY, "out", settings=HERE)
+    assert not is_as_a_new_run("out", STUDY)
+
+    monkeypatch.setattr(provenance, "_engine_at_start", "upgraded")
+    run(STUDY, "out", settings=HERE)
+    assert is_as_a_new_run("out", STUDY)
+
+
+def test_verify_replays_in_the_python_loop_and_says_what_the_sample_has_covered(monkeypatch):
+    long = STUDY.replace(agents=[agent("ucb1")], horizon=10_000)
+    run(long.replace(replications=2), "out", settings=HERE)
+    run(long.replace(replications=4), "out", settings=HERE)
+
+    monkeypatch.delattr("bandits.simulation.compiled_loop.CompiledLoop.of")
+    [finding] = verify("out", sample=1)
+    assert (finding.ok, finding.finished, finding.sampled_files) == (True, 4, 1)
+    assert finding.files == len(files("out")) > 1
