@@ -19,6 +19,8 @@ from typing import Any
 
 import numpy as np
 
+from .global_generators import GENERATORS_LOCK
+
 _OTHER_SEED_NAMES = ("random_seed", "seed")  # what other libraries, and users, call ``random_state``
 
 
@@ -54,15 +56,16 @@ def reproducibly(seed: int) -> Iterator[None]:
     forest in any order.
     """
     joblib = sys.modules.get("joblib")  # scikit-learn has imported it, if the estimator is one of its own
-    of_numpy = np.random.get_state(legacy=False)  # noqa: NPY002 - the global generator is the subject
-    of_python = random.getstate()
-    try:
-        reseed(seed)
-        with joblib.parallel_config(backend="sequential") if joblib else nullcontext():
-            yield
-    finally:
-        np.random.set_state(of_numpy)  # noqa: NPY002
-        random.setstate(of_python)
+    with GENERATORS_LOCK:
+        of_numpy = np.random.get_state(legacy=False)  # noqa: NPY002 - the global generator is the subject
+        of_python = random.getstate()
+        try:
+            reseed(seed)
+            with joblib.parallel_config(backend="sequential") if joblib else nullcontext():
+                yield
+        finally:
+            np.random.set_state(of_numpy)  # noqa: NPY002
+            random.setstate(of_python)
 
 
 def reseed(seed: int) -> None:

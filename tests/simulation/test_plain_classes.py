@@ -6,6 +6,8 @@ from __future__ import annotations
 
 import functools
 import random
+import time
+from concurrent.futures import ThreadPoolExecutor
 from random import uniform
 
 import numpy as np
@@ -26,7 +28,7 @@ from bandits import (
     simulate,
 )
 from bandits.errors import BadParameter, BanditsError
-from bandits.numerics.random_module import redirection_for
+from bandits.numerics import python_generator
 from bandits.simulation.cell import Cell
 from bandits.simulation.job import SimulationJob
 from bandits.simulation.wrappers.external_agent import seeds_of
@@ -332,11 +334,12 @@ class KeptLater(Dice):
         return self.draw()
 
 
-@pytest.mark.parametrize(
-    ("cls", "is_redirected"),
-    [(Dice, True), (ImportedName, True), (KeptLater, True), (KeptInDefault, False), (KeptInAttribute, False)],
-)
-def test_the_module_random_gives_a_replications_own_numbers_under_any_name(cls, is_redirected):
+@pytest.mark.parametrize("cls", [Dice, ImportedName, KeptLater, KeptInDefault, KeptInAttribute])
+@pytest.mark.parametrize("copies_memory", [True, False])
+def test_the_module_random_gives_a_replications_own_numbers_under_any_name(cls, copies_memory, monkeypatch):
+    assert python_generator._memory is not None
+    if not copies_memory:
+        monkeypatch.setattr(python_generator, "_memory", None)
     before = dict(vars(random)), uniform, random.getstate()
     player = external_agent("mine", cls)(Problem(n_arms=3), Streams(0, 2))
     for t in (1, 2, 3):
@@ -345,16 +348,38 @@ def test_the_module_random_gives_a_replications_own_numbers_under_any_name(cls, 
     expected = [[own.random(), own.gauss(0, 1), own.randrange(1000), own.betavariate(2, 3)] for _ in range(3)]
     [dice] = player.objects_of(0)
     assert dice.drawn == np.ravel(expected).tolist()
-    assert (redirection_for(dice) is not None) == is_redirected
     assert (vars(random), uniform, random.getstate()) == before
 
 
-def test_the_module_random_is_put_back_after_an_error():
-    before = dict(vars(random))
-    player = external_agent("mine", variant(select_arm=lambda self: 1 // 0))(Problem(n_arms=3), Streams(0, 2))
-    with pytest.raises(ZeroDivisionError):
+def test_the_global_generators_are_put_back_after_ctrl_c():
+    def select_arm(self):
+        random.random()
+        raise KeyboardInterrupt
+
+    before = dict(vars(random)), random.getstate(), np.random.get_bit_generator()
+    player = external_agent("mine", type("Mine", (Dice,), {"select_arm": select_arm}))(Problem(n_arms=3), Streams(0, 2))
+    with pytest.raises(KeyboardInterrupt):
         player.act(1)
-    assert vars(random) == before
+    assert (vars(random), random.getstate(), np.random.get_bit_generator()) == before
+
+
+def test_threads_get_the_numbers_that_each_gets_alone():
+    class Sleepy(Dice):
+        def draw(self):
+            time.sleep(1e-4)  # lets the other thread run
+            return random.random()
+
+    wrapper = external_agent("mine", Sleepy)
+
+    def draw_numbers(seed):
+        player = wrapper(Problem(n_arms=3), Streams(seed, 2))
+        for t in range(1, 30):
+            player.act(t)
+        return player.objects_of(1)[0].drawn
+
+    with ThreadPoolExecutor(2) as pool:
+        together = list(pool.map(draw_numbers, [1, 2]))
+    assert together == [draw_numbers(1), draw_numbers(2)]
 
 
 @pytest.mark.slow

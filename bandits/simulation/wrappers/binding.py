@@ -109,15 +109,16 @@ class Call:
             columns: For each role, its value in each of these lanes.
         """
         positional = _rows([columns[role] for role in self.positional])
-        with switch:
-            calls = zip(switch.visit(lanes), positional, strict=False)
-            if not self.keywords:
-                return [getattr(objects[lane], name)(*arguments) for lane, arguments in calls]
-            named = _rows([columns[role] for role in self.keywords.values()])
-            return [
-                getattr(objects[lane], name)(*arguments, **dict(zip(self.keywords, values, strict=True)))
-                for (lane, arguments), values in zip(calls, named, strict=False)
-            ]
+        calls = zip(lanes, positional, strict=False)
+        if not self.keywords:
+            return switch.collect(lanes, (getattr(objects[lane], name)(*arguments) for lane, arguments in calls))
+
+        named = _rows([columns[role] for role in self.keywords.values()])
+        results = (
+            getattr(objects[lane], name)(*arguments, **dict(zip(self.keywords, values, strict=True)))
+            for (lane, arguments), values in zip(calls, named, strict=False)
+        )
+        return switch.collect(lanes, results)
 
 
 def _rows(columns: Sequence[Iterable[Any]]) -> Iterable[tuple[Any, ...]]:

@@ -17,7 +17,6 @@ import numpy as np
 from ...errors import BadParameter, UnsupportedProblem
 from ...io.plugins.sources import is_installed
 from ...numerics.global_generators import GeneratorSwitch, GlobalGenerators, torch_generator
-from ...numerics.random_module import redirection_for
 from ...protocol import method
 from .binding import Call, by_position, is_name_of, is_required, named_roles, parameters_of, written_call
 from .seed_names import may_be_seed
@@ -97,7 +96,7 @@ class Factory:
             is_needed |= own is not None
         if not is_needed:
             return objects, GeneratorSwitch([])
-        return objects, GeneratorSwitch([own or GlobalGenerators(0) for own in generators], redirection_for(objects[0]))
+        return objects, GeneratorSwitch([own or GlobalGenerators(0) for own in generators])
 
     def __call__(
         self, facts: Mapping[str, Any], seed: int, parameters: Mapping[str, Any]
