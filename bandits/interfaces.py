@@ -12,11 +12,14 @@ Shapes use K for arms, B for replications and N for learners.
 
 from __future__ import annotations
 
+import inspect
 from abc import abstractmethod
 from collections.abc import Callable, Mapping, Sequence
-from functools import partial
+from functools import lru_cache, partial
 from typing import Any, Protocol, TypeGuard, TypeVar
 
+from .errors import BadParameter
+from .fast_paths import is_built_in
 from .numerics.arrays import BoolArray
 from .numerics.streams import Streams
 from .protocol import Bound, Feedback, FloatArray, IntArray, Problem, RoundKernels, method
@@ -61,16 +64,60 @@ __all__ = [
 
 P = TypeVar("P")
 
+_NO_ROUNDS = ("arm", "arms", "action", "actions", "reward", "rewards", "message")  # such a parameter is not meant for t
+
 
 def supports(holder: object, interface: Callable[..., P]) -> TypeGuard[P]:
     """Return whether an agent or environment, or its class, has the methods of one of the protocols below.
 
     This is how the engine finds optional methods, so the type checker verifies each of their calls. Unlike with
     ``isinstance``, data under a method's name, such as a counter ``played``, do not count.
+
+    Raises:
+        BadParameter: A user's method has such a name, but other parameters.
     """
     if interface is SupportsPhases:  # the one protocol of data, not of methods
         return isinstance(getattr(holder, "phases", None), list | tuple)
-    return all(method(holder, name) for name in vars(interface)["__abstractmethods__"])
+
+    names = vars(interface)["__abstractmethods__"]
+    if not all(method(holder, name) for name in names):
+        return False
+    for name in names:
+        if not is_built_in(getattr(holder, name)) and interface.__module__ == __name__:
+            _check_signature(holder, interface, name)
+    return True
+
+
+def _check_signature(holder: object, interface: object, name: str) -> None:
+    """Refuse a user's method that cannot take the arguments of the protocol's method of that name."""
+    function = getattr(holder, name)
+    declared = inspect.getattr_static(interface, name)
+    takes_self = inspect.ismethod(function)
+    if isinstance(holder, type) and not isinstance(declared, staticmethod):  # it will be called on an object
+        takes_self |= inspect.isfunction(inspect.getattr_static(holder, name, None))
+
+    function = getattr(function, "__func__", function)
+    if inspect.isfunction(function) and (calls := _find_mismatch(declared, function, takes_self, function.__code__)):
+        cls = holder if isinstance(holder, type) else type(holder)
+        raise BadParameter(
+            f"the engine calls a method named {name} as {name}({calls[0]}). If {cls.__name__}.{name}({calls[1]}) is "
+            "your own helper, rename it"
+        )
+
+
+@lru_cache(maxsize=256)  # a served policy asks with every request
+def _find_mismatch(
+    declared: Callable[..., Any], function: Callable[..., Any], takes_self: bool, code: object
+) -> tuple[str, str] | None:
+    """Return the expected and the actual parameters as texts; None if they fit. A reload changes ``code``."""
+    expected = [name for name in inspect.signature(declared).parameters if name != "self"]
+    signature = inspect.signature(partial(function, None) if takes_self else function, follow_wrapped=False)
+    mismatch = ", ".join(expected), ", ".join(signature.parameters)
+    try:
+        bound = signature.bind(*expected)
+    except TypeError:
+        return mismatch
+    return mismatch if any(bound.arguments.get(name) == "t" for name in _NO_ROUNDS) else None
 
 
 # --- agents: best-arm identification
@@ -234,7 +281,8 @@ class SupportsRoundKernels(Protocol):
     def round_kernels(self, last: int) -> RoundKernels | None:
         """Kernels that do what ``act`` and ``update`` do, from now to round ``last``; None while it has none.
 
-        A subclass that overrides any other method does not inherit them.
+        A subclass with methods of its own does not inherit them: see `bandits.fast_paths`. A run compares a user's
+        kernels with the methods in the first 1,000 rounds, and plays the methods if they differ.
         """
 
 
@@ -306,7 +354,7 @@ class SupportsLogColumns(Protocol):
 
     @abstractmethod
     def log(self, t: int) -> Mapping[str, Any]:
-        """Columns by name, each with the shape of a reward, or with a further first axis for the arms.
+        """Columns by name, each with the shape of a reward, or with a further first axis of any fixed length.
 
         It is called only in recorded rounds, after ``update``, and the log keeps what it returns. For a total, such as
         the cost so far, add up in ``step``. Unless the log has a row for each learner, an environment's columns are

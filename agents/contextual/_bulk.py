@@ -58,7 +58,7 @@ class BulkPolicy(ScorePolicy, ABC):
         return self._can("learn") and n >= max(16, self.models.dimension // 16)
 
     def is_capturable(self) -> bool:
-        """Whether a round only launches kernels. A class that has checked this for its own methods names it again."""
+        """Whether a round only launches kernels. A subclass confirms this with `keeps_compiled_loop`."""
         return self._can("act") and not self.uses_round
 
     def _can(self, what: str) -> bool:

@@ -17,6 +17,7 @@ from __future__ import annotations
 from typing import Any
 
 from bandits import checks
+from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.capture import launch
 from bandits.numerics.kernels import log, power
 from bandits.numerics.streams import Streams
@@ -30,6 +31,7 @@ __all__ = ["EpsilonGreedyLinear"]
 
 
 @register_agent("epsilon_greedy_linear", source="folklore; with decay after Langford and Zhang (2007)")
+@keeps_compiled_loop
 class EpsilonGreedyLinear(OraclePolicy):
     """Epsilon-greedy for contextual bandits: uniform exploration, with ridge regression or any scikit-learn oracle.
 
@@ -43,7 +45,6 @@ class EpsilonGreedyLinear(OraclePolicy):
 
     leaves_out_arms = False  # it explores them all
     bulk = ("act", "learn")
-    is_capturable = OraclePolicy.is_capturable
 
     def __init__(
         self,

@@ -30,6 +30,7 @@ from typing import Any
 import numpy as np
 
 from bandits import checks
+from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.capture import launch
 from bandits.numerics.kernels import inner_products, log
 from bandits.numerics.streams import Streams
@@ -44,6 +45,7 @@ __all__ = ["LinTS"]
 
 
 @register_agent("lin_ts", source="Agrawal and Goyal (2013), Alg. 1")
+@keeps_compiled_loop
 class LinTS(LinearPolicy):
     """LinTS: Thompson sampling for linear contextual bandits, with a Gaussian posterior.
 
@@ -61,7 +63,6 @@ class LinTS(LinearPolicy):
     regression = Posterior
     models: Posterior
     bulk = ("act", "learn")
-    is_capturable = LinearPolicy.is_capturable
 
     def __init__(
         self,

@@ -43,6 +43,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.arrays import empty, zeros
 from bandits.numerics.capture import interpret_if, launch, launch_if
 from bandits.numerics.kernels import HUGE, any_true, inline, inner_products, kernel, log
@@ -327,10 +328,9 @@ class SelfTuning(BulkPolicy):
         return where_observed(means + self.first, self.scales.count)
 
 
+@keeps_compiled_loop
 class SelfTuningUCB(SelfTuning):
     """Optimism over the self-tuning regressions: the base of `linucb_auto`, and a part of other agents."""
-
-    is_capturable = SelfTuning.is_capturable
 
     def score(self, t: int, u: FloatArray, out: FloatArray) -> None:
         launch(inner_products, u, self.models.theta, out)
@@ -344,6 +344,7 @@ class SelfTuningUCB(SelfTuning):
 
 
 @register_agent("linucb_auto", source="this project; after Li et al. (2010)", version=3)
+@keeps_compiled_loop
 class LinUCBAuto(SelfTuningUCB):
     """Self-tuning LinUCB: linear contextual bandits with nothing to tune, in any units of features and rewards.
 
@@ -354,8 +355,6 @@ class LinUCBAuto(SelfTuningUCB):
         rich_pulls: Number of rewards of each arm in rich contexts, (K, B).
         has_amounts: Whether the rewards are either nothing or an amount, (B,).
     """
-
-    is_capturable = SelfTuning.is_capturable
 
     def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
         super().__init__(problem, streams, **shared)
@@ -408,6 +407,7 @@ class LinUCBAuto(SelfTuningUCB):
 
 
 @register_agent("lin_ts_auto", source="this project; after Agrawal and Goyal (2013)", version=2)
+@keeps_compiled_loop
 class LinTSAuto(SelfTuning):
     """Self-tuning linear Thompson sampling: nothing to tune, in any units of features and rewards.
 
@@ -417,7 +417,6 @@ class LinTSAuto(SelfTuning):
 
     regression = Posterior
     models: Posterior
-    is_capturable = SelfTuning.is_capturable
 
     def score(self, t: int, u: FloatArray, out: FloatArray) -> None:
         deviation = np.empty_like(self.radius)

@@ -24,6 +24,7 @@ from __future__ import annotations
 import math
 
 from bandits import checks
+from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.kernels import log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
@@ -37,6 +38,7 @@ __all__ = ["LinUCB", "LinUCBDisjoint"]
 
 
 @register_agent("linucb", source="Li et al. (2010), Sect. 3")
+@keeps_compiled_loop
 class LinUCB(LinearPolicy):
     """LinUCB: upper confidence bounds for linear contextual bandits, with one model shared by all arms.
 
@@ -51,7 +53,6 @@ class LinUCB(LinearPolicy):
 
     disjoint = False
     bulk = ("act", "learn")
-    is_capturable = LinearPolicy.is_capturable
 
     def __init__(
         self,

@@ -14,19 +14,20 @@ A problem without side information but with Gaussian rewards of known noise coun
 
 from __future__ import annotations
 
-from functools import partial
 from typing import Any, NamedTuple
 
 import numpy as np
 
+from bandits.fast_paths import is_built_in
 from bandits.feedback_graph import Revealed
 from bandits.numerics.arrays import full, zeros
 from bandits.numerics.capture import ROUND, launch
 from bandits.numerics.kernels import HUGE, inline, inverse_root, kernel, lean_kernel, unsigned
 from bandits.numerics.streams import Streams
 from bandits.problem import SparseFeedback
-from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem, RoundKernels
+from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
+from .._capture import CapturedKernels
 from .._estimates import where_observed
 from .._policy import ScorePolicy, Tie
 from ._opening import greedy_opening, observe_missed_arms, opening_by_number, side_by_side
@@ -154,7 +155,7 @@ def is_overpaid(plays: float, cost: float, width: float, t: int) -> bool:
     return plays * cost > t * width
 
 
-class PooledPolicy(ScorePolicy):
+class PooledPolicy(ScorePolicy, CapturedKernels):
     """Base class of agents whose estimates pool all side observations.
 
     Attributes:
@@ -179,7 +180,6 @@ class PooledPolicy(ScorePolicy):
         self.mean[~self.side.visible] = -HUGE
         self.width[~self.side.visible] = 0.0
         self._prepare_weights()
-        self._revealed: Revealed | None = None  # for the compiled loop
         self._in_opening = np.zeros(streams.size, dtype=np.bool_)
         self._opening_goes_on = True
         self._edges_may_fail = problem.why_graph_is_uncertain is not None
@@ -205,7 +205,7 @@ class PooledPolicy(ScorePolicy):
     def _prepare_weights(self) -> None:
         """Keep the weights in the forms that the kernels read: by edge, by arm, and with few arms as a matrix."""
         graph = self.side.graph
-        if type(self).weigh is PooledPolicy.weigh:
+        if is_built_in(self.weigh):
             self._edge_weights = self.weigh_edges()
         else:
             self._edge_weights = self.weigh()[graph.played, graph.seen]
@@ -270,12 +270,10 @@ class PooledPolicy(ScorePolicy):
         """Return the weighted means of all observations, (K, B)."""
         return where_observed(self.mean, self.information)
 
-    def _kernels_with(self, choose: partial[None]) -> RoundKernels | None:
-        """Return the kernels of a round, given `choose` as one; None in the opening, or if the graph is not exact."""
-        if self._opening_goes_on or not self._problem.has_side_observations:
-            return None
-        if self._revealed is None:
-            self._revealed = Revealed.nothing(self.side.graph.max_degree, self._action.size)
-        estimates = Estimates(self.information, self.mean, self.width)
-        learn = partial(absorb_revealed, self._weighted_graph, estimates, self._revealed)
-        return RoundKernels(choose, learn, self._action, revealed=self._revealed)
+    def _can_capture(self) -> bool:
+        """After the opening, and on a fixed feedback graph."""
+        has_fixed_graph = self._problem.has_side_observations and self._problem.graph_at is None
+        return has_fixed_graph and not self._opening_goes_on
+
+    def _allocate_revealed(self) -> Revealed:
+        return Revealed.nothing(self.side.graph.max_degree, self._action.size)

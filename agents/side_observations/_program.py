@@ -108,6 +108,9 @@ class ProgramPolicy(PooledPolicy):
         launch(count_pulls, action, self.pulls)
         super().update(t, action, feedback)
 
+    def _can_capture(self) -> bool:
+        return False  # the solver may stop for Python, which only a round captured with its environment allows
+
     def is_capturable(self) -> bool:
-        """After the opening, and not where HiGHS solves the programs. A subclass must claim this by name."""
+        """After the opening, and not where HiGHS solves the programs."""
         return not self._opening_goes_on and isinstance(self.solver, WarmSimplex)

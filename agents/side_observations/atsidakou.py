@@ -27,6 +27,7 @@ References:
 from __future__ import annotations
 
 from bandits import checks
+from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.capture import evaluate, launch
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, IntArray, Problem
@@ -40,6 +41,7 @@ __all__ = ["Atsidakou"]
 
 
 @register_agent("atsidakou", source="Atsidakou et al. (2022), as recalled, not checked against the text", version=3)
+@keeps_compiled_loop
 class Atsidakou(TrackingPolicy):
     """LP-based algorithm of Atsidakou et al., as recalled: within ``4 alpha`` times the lower bound.
 
@@ -50,7 +52,6 @@ class Atsidakou(TrackingPolicy):
 
     _version = 3
     program = "lp"
-    is_capturable = TrackingPolicy.is_capturable
 
     def __init__(self, problem: Problem, streams: Streams, *, alpha: float = 4.01, gamma: float = 0.5) -> None:
         checks.positive("alpha", alpha, "the proof needs more than 4")

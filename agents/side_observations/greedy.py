@@ -15,10 +15,8 @@ References:
 
 from __future__ import annotations
 
-from functools import partial
-
-from bandits.numerics.kernels import argmax, inline
-from bandits.protocol import FloatArray, IntArray, RoundKernels
+from bandits.fast_paths import keeps_compiled_loop
+from bandits.protocol import IntArray
 from bandits.registry import former_version, register_agent
 
 from ._pooled import PooledPolicy
@@ -26,12 +24,8 @@ from ._pooled import PooledPolicy
 __all__ = ["Greedy"]
 
 
-@inline
-def _act(mean: FloatArray, best: FloatArray, t: int, action: IntArray) -> None:
-    argmax(mean, action, best)
-
-
 @register_agent("greedy", source="folklore; Lattimore and Szepesvari (2020)", version=2)
+@keeps_compiled_loop
 class Greedy(PooledPolicy):
     """Greedy (follow the leader) on pooled side observations; linear regret without full feedback."""
 
@@ -40,11 +34,6 @@ class Greedy(PooledPolicy):
 
     def choose(self, t: int) -> IntArray:
         return self.largest(t, self.mean)
-
-    def round_kernels(self, last: int) -> RoundKernels | None:
-        if self._tie is not None:
-            return None
-        return self._kernels_with(partial(_act, self.mean, self._best))
 
 
 @former_version(1)

@@ -48,11 +48,14 @@ from typing import Any
 import numpy as np
 
 from bandits import checks
+from bandits.fast_paths import keeps_compiled_loop
 from bandits.feedback_graph import FeedbackGraph, Revealed
+from bandits.numerics.capture import launch
 from bandits.numerics.streams import Streams
-from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem, RoundKernels
+from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import former_version, register_agent
 
+from .._capture import CapturedKernels
 from .._estimates import where_observed
 from ._index_kernels import FROZEN_ROWS, Graph, Rule, State, choose, learn_revealed, learn_reward
 from ._side_information import graph_of, precisions, tie_breakers
@@ -64,7 +67,8 @@ _MOST_DISTRUST = 10.0  # by which c may lower z^2: an arm that is clearly bad af
 
 
 @register_agent("information_index", source="this project", version=2)
-class InformationIndex:
+@keeps_compiled_loop
+class InformationIndex(CapturedKernels):
     """Information index: plays the arm with the largest mean plus value of its side observations.
 
     Args:
@@ -126,7 +130,6 @@ class InformationIndex:
         }
         self._state = State(**{name: getattr(self, name) for name in State._fields if name not in private}, **private)
         self._action = np.zeros(size, np.int64)
-        self._revealed: Revealed | None = None  # for the compiled loop
 
     def _make_rule(self) -> Rule:
         low, high = self._problem.reward_range or (0.0, 0.0)
@@ -145,7 +148,7 @@ class InformationIndex:
     def act(self, t: int, context: Any = None) -> IntArray:
         graph_at = self._problem.graph_at
         graph = self._graph if graph_at is None else self._for_kernels(graph_at(t))
-        choose(self._graph, graph, self._rule, self._state, t, self._action)
+        launch(choose, self._graph, graph, self._rule, self._state, t, self._action)
         return self._action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
@@ -157,24 +160,22 @@ class InformationIndex:
     def _learn(self, t: int, action: IntArray, feedback: Feedback, arrived: BoolArray | None) -> None:
         known = self._graph, self._rule, self._state
         if self._problem.has_side_observations:
-            learn_revealed(*known, feedback.revealed(self._problem, action), t, action, feedback.reward, arrived)
+            revealed = feedback.revealed(self._problem, action)
+            launch(learn_revealed, *known, revealed, t, action, feedback.reward, arrived)
         else:
-            learn_reward(*known, self._whole_graph.own_sd, t, action, feedback.reward, arrived)
+            launch(learn_reward, *known, self._whole_graph.own_sd, t, action, feedback.reward, arrived)
 
     def estimate_rewards(self, context: Any = None) -> FloatArray:
         """Return the weighted means of all observations, (K, B)."""
         return where_observed(self.mean, self.information)
 
-    def round_kernels(self, last: int) -> RoundKernels | None:
-        if self._rule.varies:
-            return None
-        known = self._graph, self._rule, self._state
-        act = partial(choose, self._graph, *known)
+    def _can_capture(self) -> bool:
+        return not self._rule.varies
+
+    def _allocate_revealed(self) -> Revealed | None:
         if not self._problem.has_side_observations:
-            return RoundKernels(act, partial(learn_reward, *known, self._whole_graph.own_sd), self._action)
-        if self._revealed is None:
-            self._revealed = Revealed.nothing(self._whole_graph.max_degree, self._action.size)
-        return RoundKernels(act, partial(learn_revealed, *known, self._revealed), self._action, revealed=self._revealed)
+            return None
+        return Revealed.nothing(self._whole_graph.max_degree, self._action.size)
 
     def _for_kernels(self, graph: FeedbackGraph) -> Graph:
         """Convert one of the problem's few graphs, once."""
@@ -188,10 +189,9 @@ class InformationIndex:
 
 
 @former_version(1)
+@keeps_compiled_loop
 class _Version1(InformationIndex):
     """For stored runs and policies: no pending plays, the stated variance of bounded rewards, unlimited distrust."""
-
-    round_kernels = InformationIndex.round_kernels  # they read the rule
 
     def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
         super().__init__(problem, streams, **shared)

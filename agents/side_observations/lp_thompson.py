@@ -42,6 +42,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.capture import launch, launch_if
 from bandits.numerics.kernels import argmax, inline, kernel, log
 from bandits.numerics.streams import Streams
@@ -136,11 +137,11 @@ def resolve_doubts(known: Knowledge, limited: bool, t: int, leader: IntArray, ac
 
 
 @register_agent("lp_thompson", source="this project", version=3)
+@keeps_compiled_loop
 class LPThompson(ProgramPolicy):
     """LP-Thompson: Thompson sampling that explores as the lower-bound linear program allocates."""
 
     _version = 3
-    is_capturable = ProgramPolicy.is_capturable
 
     def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
         super().__init__(problem, streams, **shared)

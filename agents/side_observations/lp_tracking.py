@@ -40,6 +40,7 @@ from typing import Any
 import numpy as np
 
 from bandits import checks
+from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.capture import evaluate, launch, launch_if
 from bandits.numerics.kernels import copy_matrix, kernel
 from bandits.numerics.streams import Streams
@@ -113,6 +114,7 @@ def with_margin(t: int, budget: float) -> float:
 
 
 @register_agent("lp_tracking", source="this project", version=3)
+@keeps_compiled_loop
 class LPTracking(TrackingPolicy):
     """LP tracking: follows the lower-bound linear program; asymptotically optimal.
 
@@ -122,7 +124,6 @@ class LPTracking(TrackingPolicy):
     """
 
     _version = 3
-    is_capturable = TrackingPolicy.is_capturable
 
     def __init__(
         self, problem: Problem, streams: Streams, *, c: float = 0.0, always_solve: bool = False, **shared: Any

@@ -23,6 +23,7 @@ from typing import Any
 import numpy as np
 
 from bandits import checks
+from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.capture import evaluate, launch
 from bandits.numerics.kernels import argmax, kernel
 from bandits.numerics.streams import Streams
@@ -71,6 +72,7 @@ def explore(
 
 
 @register_agent("ossb", source="Combes, Magureanu and Proutiere (2017), Alg. 1", version=3)
+@keeps_compiled_loop
 class OSSB(ProgramPolicy):
     """OSSB (optimal sampling for structured bandits): tracks the lower-bound linear program.
 
@@ -85,7 +87,6 @@ class OSSB(ProgramPolicy):
 
     _version = 3
     remembers = ("_exploring",)
-    is_capturable = ProgramPolicy.is_capturable
 
     def __init__(
         self, problem: Problem, streams: Streams, *, epsilon: float | None = None, gamma: float = 0.0, **shared: Any

@@ -18,12 +18,12 @@ References:
 
 from __future__ import annotations
 
-from functools import partial
-
 import numpy as np
 
+from bandits.fast_paths import keeps_compiled_loop
+from bandits.numerics.capture import launch
 from bandits.numerics.streams import Streams
-from bandits.protocol import IntArray, Problem, RoundKernels
+from bandits.protocol import IntArray, Problem
 from bandits.registry import former_version, register_agent
 
 from ..stochastic import thompson_gaussian
@@ -33,6 +33,7 @@ __all__ = ["PooledThompson"]
 
 
 @register_agent("pooled_thompson", source="this project; without side information Korda et al. (2013)", version=2)
+@keeps_compiled_loop
 class PooledThompson(PooledPolicy):
     """Thompson sampling with Gaussian posteriors that pool all side observations.
 
@@ -48,12 +49,8 @@ class PooledThompson(PooledPolicy):
         self._normals = np.empty((2, streams.size))
 
     def choose(self, t: int) -> IntArray:
-        thompson_gaussian.choose(self._key, self.mean, self.width, self._normals, self._best, t, self._action)
+        launch(thompson_gaussian.choose, self._key, self.mean, self.width, self._normals, self._best, t, self._action)
         return self._action
-
-    def round_kernels(self, last: int) -> RoundKernels | None:
-        choose = partial(thompson_gaussian.choose, self._key, self.mean, self.width, self._normals, self._best)
-        return self._kernels_with(choose)
 
 
 @former_version(1)

@@ -28,15 +28,16 @@ References:
 from __future__ import annotations
 
 import math
-from functools import partial
 
 import numpy as np
 
 from bandits import checks
+from bandits.fast_paths import is_built_in, keeps_compiled_loop
 from bandits.numerics.arrays import empty
+from bandits.numerics.capture import evaluate, launch
 from bandits.numerics.kernels import inline, kernel
 from bandits.numerics.streams import Streams
-from bandits.protocol import BoolArray, FloatArray, IntArray, Problem, RoundKernels
+from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 from bandits.registry import former_version, register_agent
 
 from .._policy import Tie
@@ -83,13 +84,13 @@ def ask_observers(
 
 
 @inline
-def _act(
-    mean: FloatArray, width: FloatArray, ones: FloatArray, c: float, best: FloatArray, t: int, action: IntArray
-) -> None:
-    ucb1.choose(mean, width, ones, math.sqrt(2.0 * common_budget(t, c)), action, best)
+def exploration_factor(t: int, c: float) -> float:
+    """The part of the bonus that all arms share."""
+    return math.sqrt(2.0 * common_budget(t, c))
 
 
 @register_agent("pooled_ucb", source="this project; for one noise level Caron et al. (2012)", version=2)
+@keeps_compiled_loop
 class PooledUCB(PooledPolicy):
     """Pooled UCB: upper confidence bounds on precision-weighted means of all side observations.
 
@@ -112,11 +113,11 @@ class PooledUCB(PooledPolicy):
 
     def index(self, t: int, out: FloatArray) -> None:
         """Write every arm's index for round t, shape (K, B)."""
-        ucb1.write_index(self.mean, self.width, self._ones, self._factor(t), out)
+        launch(ucb1.write_index, self.mean, self.width, self._ones, self._factor(t), out)
 
     def choose(self, t: int) -> IntArray:
-        if self._tie is None and not self._any_blind:
-            ucb1.choose(self.mean, self.width, self._ones, self._factor(t), self._action, self._best)
+        if self._tie is None and not self._any_blind and is_built_in(self.index) and is_built_in(self.largest):
+            launch(ucb1.choose, self.mean, self.width, self._ones, self._factor(t), self._action, self._best)
             return self._action
         self.index(t, self._index)
         action = self.largest(t, self._index)
@@ -125,13 +126,11 @@ class PooledUCB(PooledPolicy):
             ask_observers(self._index, self.mean, self.width, *observers, t, self._version > 1, action)
         return action
 
-    def round_kernels(self, last: int) -> RoundKernels | None:
-        if self._tie is not None or self._any_blind:
-            return None
-        return self._kernels_with(partial(_act, self.mean, self.width, self._ones, float(self.c), self._best))
+    def _can_capture(self) -> bool:
+        return super()._can_capture() and not self._any_blind
 
     def _factor(self, t: int) -> float:
-        return math.sqrt(2.0 * common_budget(t, self.c))
+        return evaluate(exploration_factor, t, self.c)
 
 
 @former_version(1)

@@ -20,6 +20,7 @@ from __future__ import annotations
 import numpy as np
 
 from bandits import checks
+from bandits.fast_paths import keeps_compiled_loop
 from bandits.feedback_graph import FeedbackGraph
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
@@ -33,6 +34,7 @@ __all__ = ["UCBN"]
 
 
 @register_agent("ucb_n", source="Caron et al. (2012), UCB-N", version=2)
+@keeps_compiled_loop
 class UCBN(PooledUCB):
     """UCB-N: UCB1 on a feedback graph, with unweighted means of all side observations.
 
@@ -43,7 +45,6 @@ class UCBN(PooledUCB):
 
     follows_graph = False  # its scale is the largest noise level of an arm, which the union of the graphs does not show
     graph_per_replication = True
-    round_kernels = PooledUCB.round_kernels  # they hold for its weights, too
 
     def __init__(self, problem: Problem, streams: Streams, *, scale: float | None = None, tie: Tie = "first") -> None:
         checks.within("scale", scale, "[1e-75, 1e75]", "it is the standard deviation of one observation", optional=True)

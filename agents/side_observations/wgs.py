@@ -25,6 +25,7 @@ from typing import Any
 import numpy as np
 
 from bandits import checks
+from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.capture import evaluate, launch
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
@@ -56,6 +57,7 @@ def seen_enough(budget: float, mean: FloatArray, width: FloatArray, leader: IntA
 
 
 @register_agent("wgs", source="Wu, Gyorgy and Szepesvari (2015), Alg. 1", version=3)
+@keeps_compiled_loop
 class WGS(TrackingPolicy):
     """Wu-Gyorgy-Szepesvari: tracks the lower-bound linear program, at ``4 alpha`` times its rate.
 
@@ -64,7 +66,6 @@ class WGS(TrackingPolicy):
     """
 
     _version = 3
-    is_capturable = TrackingPolicy.is_capturable
 
     def __init__(self, problem: Problem, streams: Streams, *, alpha: float = 2.01, **shared: Any) -> None:
         checks.positive("alpha", alpha, "the proof needs more than 2")

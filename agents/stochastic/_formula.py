@@ -31,17 +31,19 @@ import inspect
 import numbers
 import typing
 from collections.abc import Callable, Mapping
-from functools import cache, partial
-from types import FunctionType
+from functools import cache
+from types import CodeType, FunctionType
 from typing import Any, overload
 
 import numpy as np
 
 from bandits.errors import BadParameter, UnsupportedProblem
+from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.arrays import zeros
+from bandits.numerics.capture import launch
 from bandits.numerics.kernels import inline, kernel, lane_of, unsigned
 from bandits.numerics.streams import Streams
-from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
+from bandits.protocol import FloatArray, IntArray, Problem
 
 from ._index import IndexPolicy, Tie, add_reward
 from ._rewards import need_unit_interval, reward_scale, warn_of_unknown_scale
@@ -92,6 +94,7 @@ def index_policy(
     return _agent(formula, unplayed, unit_interval)
 
 
+@keeps_compiled_loop
 class FormulaPolicy(IndexPolicy):
     """Plays the arm with the largest value of the static method ``formula`` of a subclass.
 
@@ -108,11 +111,20 @@ class FormulaPolicy(IndexPolicy):
     _asks: list[str]
     _own: list[str]
     _loops: tuple[Any, Any, Any]
+    _source: tuple[Formula, CodeType] | None = None
 
     def __init_subclass__(cls) -> None:
         super().__init_subclass__()
-        if "formula" not in vars(cls):
+        if hasattr(cls, "formula"):
+            cls._follow_formula()
+
+    @classmethod
+    def _follow_formula(cls) -> None:
+        """Build the loops around the formula, unless they are there: it may have been assigned or reloaded since."""
+        source = (cls.formula, cls.formula.__code__)
+        if source == cls._source:
             return
+
         accepted = inspect.signature(cls.formula).parameters
         cls._own = [name for name, p in accepted.items() if p.kind is p.KEYWORD_ONLY]
         cls._asks = [name for name in accepted if name not in cls._own]
@@ -124,6 +136,7 @@ class FormulaPolicy(IndexPolicy):
         if "horizon" in cls._asks:
             cls.uses_horizon = True  # type: ignore[attr-defined]  # see `Abilities`
         cls._loops = _compose(cls.formula, cls._asks, cls._own)
+        cls._source = source
 
     def __init__(
         self,
@@ -134,6 +147,7 @@ class FormulaPolicy(IndexPolicy):
         shift: float = 0.0,
         factor: float = 1.0,
     ) -> None:
+        self._follow_formula()
         if "horizon" in self._asks and problem.horizon is None:
             raise UnsupportedProblem("needs the horizon, got none")
         super().__init__(problem, streams, tie)
@@ -165,19 +179,13 @@ class FormulaPolicy(IndexPolicy):
         self._loops[0](self._record, self._scale, self._constants, t, out)
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        if self._unplayed or self._needs_every_index:
+        if self._unplayed or not self._can_skip_index():
             return super().act(t)
-        self._loops[1](self._record, self._scale, self._constants, self._best, t, self._action)
+        launch(self._loops[1], self._record, self._scale, self._constants, self._best, t, self._action)
         return self._action
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
-        self._loops[2](self._record, self.reward_sum, *self._rescaling, t, action, reward, lanes)
-
-    def round_kernels(self, last: int) -> RoundKernels | None:
-        return self._kernels(
-            partial(self._loops[1], self._record, self._scale, self._constants, self._best),
-            partial(self._loops[2], self._record, self.reward_sum, *self._rescaling),
-        )
+        launch(self._loops[2], self._record, self.reward_sum, *self._rescaling, t, action, reward, lanes)
 
     def estimate_rewards(self, context: Any = None) -> FloatArray:
         """Return the empirical means in the units of the rewards, (K, B)."""

@@ -15,12 +15,15 @@ from typing import Any
 
 import numpy as np
 
+from bandits.fast_paths import is_built_in
 from bandits.numerics.arrays import empty, zeros
+from bandits.numerics.capture import launch
 from bandits.numerics.kernels import HUGE, argmax, inline, kernel, lane_of, unsigned
 from bandits.numerics.streams import Streams
 from bandits.problem import GrowingArms
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem, RoundKernels
 
+from .._capture import CapturedKernels
 from .._estimates import where_observed
 from .._policy import ScorePolicy, Tie
 from ._rewards import need_unit_interval
@@ -98,7 +101,7 @@ def _largest_present(
             action[b] = k if better else action[b]
 
 
-class IndexPolicy(ScorePolicy):
+class IndexPolicy(ScorePolicy, CapturedKernels):
     """Play the arm with the largest index.
 
     It declares the four `Abilities` below for all its subclasses: one that breaks such a promise must take it back.
@@ -130,7 +133,8 @@ class IndexPolicy(ScorePolicy):
 
     def act(self, t: int, context: Any = None) -> IntArray:
         self.index(t, self._index)
-        if self._tie is None and isinstance(absent := self._problem.absent, GrowingArms):
+        absent = self._problem.absent
+        if self._tie is None and isinstance(absent, GrowingArms) and is_built_in(self.largest):
             _largest_present(self._index, self.pulls, absent(t), self._action, self._best)
             return self._action
         if self._unplayed:
@@ -142,11 +146,18 @@ class IndexPolicy(ScorePolicy):
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
         """Learn from rewards one after the other: (n,) of the replications ``lanes``, or (B,) where that is None."""
-        update_means(self.mean, self.pulls, self.reward_sum, action, reward, lanes)
+        launch(update_means, self.mean, self.pulls, self.reward_sum, action, reward, lanes)
+
+    def _can_skip_index(self) -> bool:
+        """Return whether a kernel may find the largest index without `index` and `largest`: never a user's."""
+        return not self._needs_every_index and is_built_in(self.index) and is_built_in(self.largest)
+
+    def _can_capture(self) -> bool:
+        return not self._unplayed and self._can_skip_index()
 
     def _kernels(self, choose: partial[None], learn: partial[None] | None = None) -> RoundKernels | None:
         """For ``round_kernels``: these two, once every arm was played, and if the first of equal arms is to win."""
-        if self._unplayed or self._needs_every_index:
+        if self._unplayed or not self._can_skip_index():
             return None
         return RoundKernels(choose, learn or partial(learn_means, self.mean, self.pulls, self.reward_sum), self._action)
 

@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import numpy as np
 
+from bandits.numerics.capture import launch
 from bandits.numerics.kernels import HUGE, inline, kernel, lane_of, log, unsigned
 from bandits.protocol import FloatArray, IntArray, Problem
 
@@ -126,20 +127,14 @@ class Evidence:
     def refresh(self, mean: FloatArray, action: IntArray, lanes: IntArray | None = None) -> None:
         """Absorb the new mean of the arm that was played."""
         if self._precision is None and self._family is None:
-            refresh_entropy(self.entropy, mean, action, lanes)
-
-    def bernoulli_state(self) -> tuple[FloatArray, FloatArray, FloatArray, FloatArray] | None:
-        """The arrays that `bernoulli_evidence` takes after means and pulls; None for another family of rewards."""
-        if self._precision is not None or self._family is not None:
-            return None
-        return self.entropy, self._best, self._log_best, self._log_rest
+            launch(refresh_entropy, self.entropy, mean, action, lanes)
 
     def against(self, mean: FloatArray, pulls: FloatArray, out: FloatArray) -> None:
         """Write ``pulls * kl(mean, max mean)`` into ``out``, shape (K, B); 0 for an arm that was never played."""
-        best_means(mean, pulls, self._best)
+        launch(best_means, mean, pulls, self._best)
         if self._family is not None:
-            family_evidence(mean, pulls, self._family.shape, self._best, out)
+            launch(family_evidence, mean, pulls, self._family.shape, self._best, out)
         elif self._precision is None:
-            bernoulli_evidence(mean, pulls, self.entropy, self._best, self._log_best, self._log_rest, out)
+            launch(bernoulli_evidence, mean, pulls, self.entropy, self._best, self._log_best, self._log_rest, out)
         else:
-            gaussian_evidence(mean, pulls, self._precision, self._best, out)
+            launch(gaussian_evidence, mean, pulls, self._precision, self._best, out)

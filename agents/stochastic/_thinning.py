@@ -26,11 +26,11 @@ rounding: f is evaluated as ``exp(a log m + b log(1 - m) - log B(a, b))``, whose
 
 from __future__ import annotations
 
-from functools import partial
 from typing import Any
 
 import numpy as np
 
+from bandits.numerics.capture import ROUND, launch
 from bandits.numerics.kernels import HUGE, argmax, copy_vector, exp, kernel, log
 from bandits.numerics.philox import UNIFORM_SERIES, Key, gamma_at, uniform_at, uniform_of_round, uniform_pair
 from bandits.numerics.streams import Stream, gamma_first_trials
@@ -199,8 +199,8 @@ def keep_largest(pairs: IntArray, n_pairs: int, sample: FloatArray, action: IntA
 def race(
     key: Key, shapes: FloatArray, mean: FloatArray, log_norm: FloatArray, room: Any, best: FloatArray,
     t: int, action: IntArray,
-) -> tuple[int, int]:  # fmt: skip  # arguments in rows that belong together
-    """Write the arm of the largest variable and its value; return how many were drawn in full, and were candidates.
+) -> None:  # fmt: skip  # arguments in rows that belong together
+    """Write the arm of the largest variable and its value.
 
     It runs as Python, which has nothing more to compile, and as a kernel inside a compiled loop.
     """
@@ -217,7 +217,6 @@ def race(
     if n_candidates:
         try_candidates(key, t, candidates, n_candidates, shapes, lead, scratch, sample)
         keep_largest(candidates, n_candidates, sample, action, best)
-    return n_full, n_candidates
 
 
 _compiled_race = kernel(race)
@@ -267,14 +266,11 @@ class BetaRace:
         """
         key = self._stream.key
         if self.thinned:
-            race(key, shapes, mean, log_norm, self._room, self.best, t, self._action)
+            function = _compiled_race if t is ROUND else race
+            launch(function, key, shapes, mean, log_norm, self._room, self.best, t, self._action)
             return self._action
         draw_betas(key, t, self._full, self._full.shape[1], shapes, self._scratch, self._sample)
         sample = self._sample[0].reshape(self._shape)
         leave_out(self._problem, t, sample)
         argmax(sample, self._action, self.best)
         return self._action
-
-    def as_kernel(self, shapes: FloatArray, mean: FloatArray, log_norm: FloatArray) -> partial[Any]:
-        """`choose` with thinning, as ``act(t, action)`` of `RoundKernels`."""
-        return partial(_compiled_race, self._stream.key, shapes, mean, log_norm, self._room, self.best)

@@ -189,7 +189,7 @@ class BayesUCB(IndexPolicy):
             gaussian_indices(self.mean, self.pulls, self.sd, self._extra, t, out)
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        if self.sd is not None or self._needs_every_index:
+        if self.sd is not None or not self._can_skip_index():
             return super().act(t)
         _act(*self._leaders.state(self), None, self._leaders.scratch, self._extra, t, self._action)
         return self._action
@@ -201,9 +201,10 @@ class BayesUCB(IndexPolicy):
             _learn(*self._leaders.state(self), self._action, 0, t, action, reward, lanes)
 
     def round_kernels(self, last: int) -> RoundKernels | None:
+        """Return kernels that put off the leader's record until round ``last``, which a capture could not."""
         if self.sd is not None:
             return self._kernels(self._largest(partial(gaussian_indices, self.mean, self.pulls, self.sd, self._extra)))
         state = self._leaders.state(self)
         act = partial(_act, *state, None, self._leaders.scratch, self._extra)
         learn = partial(_learn, *state, self._action, last)
-        return None if self._needs_every_index else RoundKernels(act, learn, self._action)
+        return RoundKernels(act, learn, self._action) if self._can_skip_index() else None

@@ -22,16 +22,17 @@ References:
 
 from __future__ import annotations
 
-from functools import partial
 from typing import Any
 
 import numpy as np
 
 from bandits import checks
-from bandits.numerics.kernels import argmax, kernel, lane_of, unsigned
+from bandits.fast_paths import keeps_compiled_loop
+from bandits.numerics.capture import evaluate, launch
+from bandits.numerics.kernels import copy_matrix, inline, kernel, lane_of, unsigned
 from bandits.numerics.philox import INTEGER_SERIES, UNIFORM_SERIES, Key, uniform_of_round
 from bandits.numerics.streams import Streams
-from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
+from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from ._index import IndexPolicy, Tie
@@ -46,14 +47,17 @@ def explore(uniform: FloatArray, epsilon: float, random_arm: IntArray, action: I
         action[b] = random_arm[b] if uniform[b] < epsilon else action[b]
 
 
+@inline
+def decaying_epsilon(t: int, slope: float) -> float:
+    return min(1.0, slope / t)
+
+
 @kernel
-def _act(mean: FloatArray, key: Key, fixed: float, slope: float, best: FloatArray, t: int, action: IntArray) -> None:
-    """`EpsilonGreedy.act` for the compiled loop, with the same random numbers; ``slope`` is NaN without decay."""
-    epsilon = fixed if np.isnan(slope) else min(1.0, slope / t)
-    argmax(mean, action, best)
+def draw_and_explore(key: Key, epsilon: float, n_arms: int, t: int, action: IntArray) -> None:
+    """`explore` with the stream's ``uniform`` and ``integers``; an arm is drawn only where it is needed."""
     for b in range(action.size):
         if uniform_of_round(key, b, t, UNIFORM_SERIES) < epsilon:
-            action[b] = int(uniform_of_round(key, b, t, INTEGER_SERIES) * mean.shape[0])
+            action[b] = int(uniform_of_round(key, b, t, INTEGER_SERIES) * n_arms)
 
 
 @kernel
@@ -71,6 +75,7 @@ def track(
 
 
 @register_agent("epsilon_greedy", source="Auer et al. (2002), Fig. 3")
+@keeps_compiled_loop
 class EpsilonGreedy(IndexPolicy):
     """Epsilon-greedy: the best empirical arm, with uniform exploration at a fixed or decaying rate.
 
@@ -122,27 +127,21 @@ class EpsilonGreedy(IndexPolicy):
 
     def epsilon(self, t: int) -> float:
         """Probability to explore in round t."""
-        return self._fixed if self._slope is None else min(1.0, self._slope / t)
+        return self._fixed if self._slope is None else evaluate(decaying_epsilon, t, self._slope)
 
     def index(self, t: int, out: FloatArray) -> None:
-        out[:] = self.mean
+        launch(copy_matrix, self.mean, out)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         action = super().act(t)
-        explore(self._stream.uniform(t), self.epsilon(t), self._stream.integers(t, self.mean.shape[0]), action)
+        launch(draw_and_explore, self._stream.key, self.epsilon(t), self.mean.shape[0], t, action)
         return action
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
         if self._step_size is None:
             super().learn_each(t, action, reward, lanes)
         else:
-            track(self.mean, self.pulls, self._step_size, self._has_initial, action, reward, lanes)
-
-    def round_kernels(self, last: int) -> RoundKernels | None:
-        if self._step_size is not None:
-            return None
-        slope = np.nan if self._slope is None else float(self._slope)
-        return self._kernels(partial(_act, self.mean, self._stream.key, float(self._fixed), slope, self._best))
+            launch(track, self.mean, self.pulls, self._step_size, self._has_initial, action, reward, lanes)
 
     def propensities(self, t: int) -> FloatArray:
         """The probabilities (K, B) with which `act` has just chosen."""

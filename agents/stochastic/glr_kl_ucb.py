@@ -285,7 +285,7 @@ class GLRKLUCB(IndexPolicy):
         if turn < self.mean.shape[0] and self._problem.absent is None:
             self._action.fill(turn)
             return self._action
-        if self._needs_every_index:
+        if not self._can_skip_index():
             return super().act(t)
         choose(self.mean, self.pulls, self.forgotten, self._by_lane, *self._weights, t, self._bound, self._action)
         return self._action

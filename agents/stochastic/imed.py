@@ -18,18 +18,19 @@ References:
 
 from __future__ import annotations
 
-from functools import partial
 from typing import Any
 
 import numpy as np
 
+from bandits.fast_paths import keeps_compiled_loop
+from bandits.numerics.capture import launch
 from bandits.numerics.kernels import kernel, lane_of, log, unsigned
 from bandits.numerics.streams import Streams
-from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
+from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ._index import IndexPolicy, Tie, update_means
-from ._kl import Evidence, bernoulli_evidence, best_means, refresh_entropy
+from ._index import IndexPolicy, Tie
+from ._kl import Evidence
 
 __all__ = ["IMED"]
 
@@ -51,27 +52,8 @@ def refresh_log(log_pulls: FloatArray, pulls: FloatArray, action: IntArray, lane
         log_pulls[a, b] = log(pulls[a, b])
 
 
-@kernel
-def _write(mean: FloatArray, pulls: FloatArray, log_pulls: FloatArray, state: Any, t: int, out: FloatArray) -> None:
-    """`IMED.index` with the Bernoulli divergence, for the compiled loop; ``state`` is `Evidence.bernoulli_state`."""
-    entropy, best, log_best, log_rest = state
-    best_means(mean, pulls, best)
-    bernoulli_evidence(mean, pulls, entropy, best, log_best, log_rest, out)
-    negate_sum(out, log_pulls)
-
-
-@kernel
-def _learn(
-    mean: FloatArray, pulls: FloatArray, log_pulls: FloatArray, reward_sum: FloatArray, entropy: FloatArray,
-    t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None,
-) -> None:  # fmt: skip  # arguments in rows that belong together
-    """`IMED.learn_each` with the Bernoulli divergence, for the compiled loop."""
-    update_means(mean, pulls, reward_sum, action, reward, lanes)
-    refresh_entropy(entropy, mean, action, lanes)
-    refresh_log(log_pulls, pulls, action, lanes)
-
-
 @register_agent("imed", source="Honda and Takemura (2015), Alg. 1")
+@keeps_compiled_loop
 class IMED(IndexPolicy):
     """IMED (indexed minimum empirical divergence): a KL-based index without tuning parameters."""
 
@@ -83,19 +65,15 @@ class IMED(IndexPolicy):
     def index(self, t: int, out: FloatArray) -> None:
         """Write minus the index of [1] for every arm."""
         self.evidence.against(self.mean, self.pulls, out)
-        negate_sum(out, self.log_pulls)
+        launch(negate_sum, out, self.log_pulls)
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
         super().learn_each(t, action, self.evidence.statistic(reward), lanes)
         self.evidence.refresh(self.mean, action, lanes)
-        refresh_log(self.log_pulls, self.pulls, action, lanes)
+        launch(refresh_log, self.log_pulls, self.pulls, action, lanes)
 
-    def round_kernels(self, last: int) -> RoundKernels | None:
-        if (state := self.evidence.bernoulli_state()) is None:
-            return None
-        record = (self.mean, self.pulls, self.log_pulls)
-        choose = self._largest(partial(_write, *record, state))
-        return self._kernels(choose, partial(_learn, *record, self.reward_sum, self.evidence.entropy))
+    def _can_capture(self) -> bool:
+        return super()._can_capture() and self._problem.family is None  # NumPy computes the statistic of a family
 
     def estimate_rewards(self, context: Any = None) -> FloatArray:
         """Return the maximum likelihood estimates of the mean rewards, (K, B)."""

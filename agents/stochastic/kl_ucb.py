@@ -256,7 +256,7 @@ class KLUCB(IndexPolicy):
             gaussian_indices(self.mean, self.pulls, self.offset, self.base(t), self.sd, out)
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        if self.sd is not None or self._needs_every_index:
+        if self.sd is not None or not self._can_skip_index():
             return super().act(t)
         _act(
             *self._leaders.state(self), self.offset, self._leaders.scratch, (0.0, float(self.base(t))), t, self._action
@@ -264,20 +264,21 @@ class KLUCB(IndexPolicy):
         return self._action
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
-        if self.sd is not None or self._needs_every_index:
+        if self.sd is not None or not self._can_skip_index():
             super().learn_each(t, action, self._family.statistic(reward) if self._family else reward, lanes)
         else:
             _learn(*self._leaders.state(self), self._action, 0, t, action, reward, lanes)
         self.refresh_offset(action, lanes)
 
     def round_kernels(self, last: int) -> RoundKernels | None:
+        """Return kernels that put off the leader's record until round ``last``, which a capture could not."""
         if self.sd is not None:
             write = partial(_gaussian_write, self.mean, self.pulls, self.offset, self.c, self.sd)
             return self._kernels(self._largest(write))
         state = self._leaders.state(self)
         act = partial(_act, *state, self.offset, self._leaders.scratch, (float(self.c), np.nan))
         learn = partial(_learn, *state, self._action, last)
-        return None if self._needs_every_index else RoundKernels(act, learn, self._action)
+        return RoundKernels(act, learn, self._action) if self._can_skip_index() else None
 
     def refresh_offset(self, action: IntArray, lanes: IntArray | None) -> None:
         """Recompute the offset of the arm that was played."""

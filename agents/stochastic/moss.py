@@ -16,15 +16,15 @@ References:
 
 from __future__ import annotations
 
-from functools import partial
-
 import numpy as np
 
 from bandits import checks
 from bandits.errors import UnsupportedProblem
-from bandits.numerics.kernels import argmax, inline, kernel, lane_of, log, unsigned
+from bandits.fast_paths import keeps_compiled_loop
+from bandits.numerics.capture import launch
+from bandits.numerics.kernels import copy_matrix, inline, kernel, lane_of, log, unsigned
 from bandits.numerics.streams import Streams
-from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
+from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from ._index import IndexPolicy, Tie, add_reward
@@ -65,12 +65,6 @@ def anytime_absorb(
 
 
 @kernel
-def horizon_choice(indices: FloatArray, best: FloatArray, t: int, action: IntArray) -> None:
-    """Arm with the largest index; these change only where an arm is played."""
-    argmax(indices, action, best)
-
-
-@kernel
 def horizon_absorb(
     mean: FloatArray, pulls: FloatArray, reward_sum: FloatArray, indices: FloatArray, share: float, scale: FloatArray,
     t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None,
@@ -85,6 +79,7 @@ def horizon_absorb(
 
 
 @register_agent("moss", source="Audibert and Bubeck (2009), Sect. 2")
+@keeps_compiled_loop
 class MOSS(IndexPolicy):
     """MOSS: minimax optimal UCB, whose bonus vanishes after T / K pulls of an arm.
 
@@ -117,22 +112,13 @@ class MOSS(IndexPolicy):
 
     def index(self, t: int, out: FloatArray) -> None:
         if self.anytime:
-            anytime_indices(self.mean, self.rate, self.log_share, self.scale, t, out)
+            launch(anytime_indices, self.mean, self.rate, self.log_share, self.scale, t, out)
         else:
-            out[:] = self.indices
+            launch(copy_matrix, self.indices, out)
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
-        self._absorb()(t, action, reward, lanes)
-
-    def round_kernels(self, last: int) -> RoundKernels | None:
-        if self.anytime:
-            choose = self._largest(partial(anytime_indices, self.mean, self.rate, self.log_share, self.scale))
-        else:
-            choose = partial(horizon_choice, self.indices, self._best)
-        return self._kernels(choose, self._absorb())
-
-    def _absorb(self) -> partial[None]:
         record = self.mean, self.pulls, self.reward_sum
         if self.anytime:
-            return partial(anytime_absorb, *record, self.rate, self.log_share)
-        return partial(horizon_absorb, *record, self.indices, self.share, self.scale)
+            launch(anytime_absorb, *record, self.rate, self.log_share, t, action, reward, lanes)
+        else:
+            launch(horizon_absorb, *record, self.indices, self.share, self.scale, t, action, reward, lanes)

@@ -25,13 +25,16 @@ from typing import Any, Literal
 
 import numpy as np
 
-from bandits.numerics.kernels import kernel, lane_of, log, unsigned
+from bandits.fast_paths import keeps_compiled_loop
+from bandits.numerics.capture import launch
+from bandits.numerics.kernels import copy_vector, kernel, lane_of, log, unsigned
 from bandits.numerics.philox import BERNOULLI_SERIES, Key, uniform_of_round
 from bandits.numerics.streams import Streams
 from bandits.problem import GrowingArms
-from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem, RoundKernels
+from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._capture import CapturedKernels
 from ._index import check_prior
 from ._rewards import need_unit_interval
 from ._thinning import NEVER_WINS, BetaRace, log_beta
@@ -74,19 +77,20 @@ def absorb(
 
 
 @kernel
-def draw_and_absorb(
-    key: Key, shapes: FloatArray, mean: FloatArray, log_norm: FloatArray, ratio: FloatArray,
-    t: int, action: IntArray, reward: FloatArray, lanes: None,
-) -> None:  # fmt: skip  # arguments in rows that belong together
-    """`ThompsonBeta.learn_each` of one reward in each replication; it turns the rewards into successes."""
-    if not all_binary(reward):
-        for b in range(reward.size):
-            reward[b] = 1.0 if uniform_of_round(key, b, t, BERNOULLI_SERIES) < reward[b] else 0.0
-    absorb(shapes, mean, log_norm, action, reward, lanes, ratio)
+def draw_successes(key: Key, t: int, reward: FloatArray, out: FloatArray) -> None:
+    """`Stream.bernoulli` of one reward in each replication, (B,). Rewards of 0 and 1 need no draw."""
+    copy_vector(reward, out)
+    if all_binary(reward):
+        return
+    for b in range(reward.size):
+        if not 0.0 <= reward[b] <= 1.0:
+            raise ValueError("a reward must lie in [0, 1]")
+        out[b] = 1.0 if uniform_of_round(key, b, t, BERNOULLI_SERIES) < reward[b] else 0.0
 
 
 @register_agent("thompson_beta", source="Agrawal and Goyal (2012), Alg. 1 and 2")
-class ThompsonBeta:
+@keeps_compiled_loop
+class ThompsonBeta(CapturedKernels):
     """Thompson sampling with Beta posteriors, for rewards in [0, 1].
 
     There is no rule for ties: samples are continuous, and equal ones have probability zero.
@@ -143,17 +147,16 @@ class ThompsonBeta:
         self.learn_each(t, action, feedback.reward)
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
-        if not all_binary(reward):  # the draw changes nothing for a reward of 0 or 1, so it may be left out
-            reward = self._stream.bernoulli(t, reward, lanes).astype(np.float64)
-        absorb(self.shapes, self.mean, self.log_norm, action, reward, lanes, np.empty_like(reward))
+        success = reward
+        if lanes is None:
+            success = np.empty(reward.size)
+            launch(draw_successes, self._stream.key, t, reward, success)
+        elif not all_binary(reward):
+            success = self._stream.bernoulli(t, reward, lanes).astype(np.float64)
+        launch(absorb, self.shapes, self.mean, self.log_norm, action, success, lanes, np.empty(reward.size))
 
-    def round_kernels(self, last: int) -> RoundKernels | None:
-        if not self._race.thinned:
-            return None
-        posteriors = (self.shapes, self.mean, self.log_norm)
-        size = self._stream.size
-        learn = partial(draw_and_absorb, self._stream.key, *posteriors, np.empty(size))
-        return RoundKernels(self._race.as_kernel(*posteriors), learn, np.empty(size, dtype=np.int64))
+    def _can_capture(self) -> bool:
+        return self._race.thinned
 
     def estimate_rewards(self, context: Any = None) -> FloatArray:
         """Return the posterior means, (K, B)."""

@@ -16,18 +16,20 @@ References:
 
 from __future__ import annotations
 
-from functools import partial
 from typing import Any
 
 import numpy as np
 
+from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.arrays import empty, full, zeros
+from bandits.numerics.capture import launch
 from bandits.numerics.kernels import HUGE, kernel, lane_of, unsigned
 from bandits.numerics.philox import Key, normal_pair
 from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, FloatArray, IntArray, Problem, RoundKernels
+from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._capture import CapturedKernels
 from .._estimates import where_observed
 from ._rewards import noise_scale
 
@@ -72,7 +74,8 @@ def absorb(
 
 
 @register_agent("thompson_gaussian", source="Agrawal and Goyal (2013), Sect. 2; Korda et al. (2013)")
-class ThompsonGaussian:
+@keeps_compiled_loop
+class ThompsonGaussian(CapturedKernels):
     """Thompson sampling with Gaussian posteriors.
 
     There is no rule for ties: samples are continuous, and equal ones have probability zero.
@@ -110,23 +113,17 @@ class ThompsonGaussian:
             absent = self._absent(t)
             mean = np.where(absent, -np.inf, mean)
             width = np.where(absent, 0.0, width)
-        choose(self._key, mean, width, self._normals, self._best, t, self._action)
+        launch(choose, self._key, mean, width, self._normals, self._best, t, self._action)
         return self._action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         self.learn_each(t, action, feedback.reward)
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
-        absorb(self.mean, self.pulls, self.width, self.scale, t, action, reward, lanes)
+        launch(absorb, self.mean, self.pulls, self.width, self.scale, t, action, reward, lanes)
 
-    def round_kernels(self, last: int) -> RoundKernels | None:
-        if self._absent is not None:
-            return None
-        return RoundKernels(
-            partial(choose, self._key, self.mean, self.width, self._normals, self._best),
-            partial(absorb, self.mean, self.pulls, self.width, self.scale),
-            self._action,
-        )
+    def _can_capture(self) -> bool:
+        return self._absent is None
 
     def estimate_rewards(self, context: Any = None) -> FloatArray:
         """Return the empirical means, (K, B)."""

@@ -15,16 +15,18 @@ References:
 from __future__ import annotations
 
 import math
-from functools import partial
+from functools import cache
 from typing import Any
 
 import numpy as np
 
 from bandits import checks
+from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.arrays import zeros
-from bandits.numerics.kernels import kernel, lane_of, log, unsigned
+from bandits.numerics.capture import evaluate, launch
+from bandits.numerics.kernels import inline, kernel, lane_of, log, unsigned
 from bandits.numerics.streams import Streams
-from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
+from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from ._index import IndexPolicy, Tie
@@ -33,6 +35,12 @@ from ._rewards import reward_scale
 __all__ = ["UCB1"]
 
 MAX_TABLE = 2**20  # entries of the table of roots; the few arms played more often compute theirs
+
+
+@inline
+def exploration_factor(t: int, c: float) -> float:
+    """The part of the bonus that all arms share."""
+    return math.sqrt(c * log(t))
 
 
 @kernel
@@ -86,13 +94,6 @@ def choose(
 
 
 @kernel
-def _act(
-    mean: FloatArray, width: FloatArray, scale: FloatArray, c: float, best: FloatArray, t: int, action: IntArray
-) -> None:
-    choose(mean, width, scale, math.sqrt(c * log(t)), action, best)
-
-
-@kernel
 def absorb(
     mean: FloatArray,
     pulls: FloatArray,
@@ -116,6 +117,7 @@ def absorb(
 
 
 @register_agent("ucb1", source="Auer et al. (2002), Fig. 1")
+@keeps_compiled_loop
 class UCB1(IndexPolicy):
     """UCB1: upper confidence bounds from Hoeffding's inequality.
 
@@ -139,32 +141,26 @@ class UCB1(IndexPolicy):
         self.c = c
         self.scale = reward_scale(problem, scale, self)
         self.width = zeros(self.mean.shape)  # 1 / sqrt(pulls), renewed only where an arm was played
-        self._inverse_roots = inverse_roots(1024)
 
     def index(self, t: int, out: FloatArray) -> None:
         """Write every arm's index."""
-        write_index(self.mean, self.width, self.scale, math.sqrt(self.c * log(t)), out)
+        write_index(self.mean, self.width, self.scale, exploration_factor(t, self.c), out)
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        if self._unplayed or self._needs_every_index:
+        if self._unplayed or not self._can_skip_index():
             return super().act(t)
-        choose(self.mean, self.width, self.scale, math.sqrt(self.c * log(t)), self._action, self._best)
+        factor = evaluate(exploration_factor, t, self.c)
+        launch(choose, self.mean, self.width, self.scale, factor, self._action, self._best)
         return self._action
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
-        absorb(self.mean, self.pulls, self.reward_sum, self.width, self._roots(t), t, action, reward, lanes)
+        launch(absorb, self.mean, self.pulls, self.reward_sum, self.width, _get_root_table(), t, action, reward, lanes)
 
-    def round_kernels(self, last: int) -> RoundKernels | None:
-        return self._kernels(
-            partial(_act, self.mean, self.width, self.scale, self.c, self._best),
-            partial(absorb, self.mean, self.pulls, self.reward_sum, self.width, self._roots(last)),
-        )
 
-    def _roots(self, t: int) -> FloatArray:
-        """The table of `inverse_roots`, long enough for round t."""
-        if self._inverse_roots.size <= t < MAX_TABLE:
-            self._inverse_roots = inverse_roots(2 * t)
-        return self._inverse_roots
+@cache
+def _get_root_table() -> FloatArray:
+    """Return the table of `inverse_roots` that all batches share."""
+    return inverse_roots(MAX_TABLE)
 
 
 def inverse_roots(size: int) -> FloatArray:

@@ -13,6 +13,7 @@ distributions at the same t.
 from __future__ import annotations
 
 import copy
+import hashlib
 from collections.abc import Callable
 from functools import lru_cache
 from typing import Any
@@ -184,7 +185,7 @@ class Stream:
     """One named stream of a batch. ``t`` is a round (0 for draws made before the first).
 
     The same call in the same round returns the same numbers. For several numbers, call ``uniforms(t, n)``, not
-    ``uniform(t)`` n times.
+    ``uniform(t)`` n times; for several independent draws, use a `substream` for each.
 
     Attributes:
         key: For kernels: seed, first replication and stream number.
@@ -198,11 +199,30 @@ class Stream:
         self.key = _make_key(seed, first, number)
         self.size = size
         self._blocks: dict[int, tuple[int, FloatArray]] = {}
+        self._substreams: dict[str, Stream] = {}
+
+    def substream(self, name: str) -> Stream:
+        """Return a stream that is independent of this one, and of its substreams of other names.
+
+        Example:
+            >>> instance = Streams(seed=7, size=4).instance
+            >>> theta = instance.substream("theta").normals(0, 3)
+            >>> features = instance.substream("features").normals(0, 3)
+            >>> bool((theta == features).any())
+            False
+        """
+        if name not in self._substreams:
+            digest = hashlib.blake2b(f"{int(self.key.seed)} {name}".encode(), digest_size=8).digest()
+            number = int(self.key.stream) >> 24
+            self._substreams[name] = type(self)(int.from_bytes(digest), int(self.key.first), number, self.size)
+        return self._substreams[name]
 
     def move(self, first: int) -> None:
         """Go on as the stream of other replications, of which this is the first."""
         self.key = self.key._replace(first=np.uint64(first))
         self._blocks.clear()
+        for substream in self._substreams.values():
+            substream.move(first)
 
     def _series(self, kind: int, t: int, fill: Callable[..., Any]) -> FloatArray:
         if t is ROUND:

@@ -18,13 +18,13 @@ import numpy as np
 from ..errors import PlayError
 from ..interfaces import SupportsLogColumns, supports
 from ..numerics.arrays import FloatArray
-from ..protocol import Problem
+from ..protocol import Problem, method
 from .delays.agent import DelayedAgent
 from .wrappers.copies import Copies
 from .wrappers.shuffled_arms import Shuffled
 from .wrappers.slate import SlateAgent
 
-Columns = dict[str, FloatArray]  # each in the shape of a reward, or with the arms as a further first axis
+Columns = dict[str, FloatArray]  # each in the shape of a reward, or with a further first axis, such as the arms
 AgentLog = Callable[[int], Columns]
 
 _WRAPPERS = (Copies, DelayedAgent, Shuffled, SlateAgent)
@@ -68,17 +68,17 @@ def _find_log(player: Any, n_arms: int, shape: tuple[int, ...]) -> AgentLog | No
         return None if inner is None else partial(_split_copies, inner, shape[0])
     if isinstance(player, Shuffled):
         inner = _find_log(player.agent, n_arms, shape)
-        return None if inner is None else partial(_unshuffle_arms, inner, player)
+        return None if inner is None else partial(_unshuffle_arms, inner, player, n_arms)
     if isinstance(player, _WRAPPERS):
         return _find_log(player.agent, n_arms, shape)
     if supports(player, SupportsPlainObjects):
-        return partial(_read_objects, player, n_arms, shape) if _logs_columns(player.objects_of(0)[0]) else None
-    return partial(_read, player, n_arms, shape) if _logs_columns(player) else None
+        return partial(_read_objects, player, shape) if _logs_columns(player.objects_of(0)[0]) else None
+    return partial(_read, player, shape) if _logs_columns(player) else None
 
 
 def _logs_columns(agent: Any) -> bool:
     """Whether an agent has ``log(t)``. A method such as ``log(message)`` is its own business."""
-    return supports(agent, SupportsLogColumns) and list(inspect.signature(agent.log).parameters) == ["t"]
+    return method(agent, "log") is not None and list(inspect.signature(agent.log).parameters) == ["t"]
 
 
 def ignored_log(player: Any) -> list[str]:
@@ -86,18 +86,17 @@ def ignored_log(player: Any) -> list[str]:
     agent = unwrap(player)
     if supports(agent, SupportsPlainObjects):
         agent = agent.objects_of(0)[0]
-    if not supports(agent, SupportsLogColumns) or not inspect.ismethod(agent.log) or _logs_columns(agent):
+    if not inspect.ismethod(method(agent, "log")) or _logs_columns(agent):
         return []
     written = f"{type(agent).__name__}.log({', '.join(inspect.signature(agent.log).parameters)})"
     return [f"{written} is ignored: to add columns to the log, it must be log(t); else rename it"]
 
 
-def _read(agent: SupportsLogColumns, n_arms: int, shape: tuple[int, ...], t: int) -> Columns:
+def _read(agent: SupportsLogColumns, shape: tuple[int, ...], t: int) -> Columns:
     """Call ``log(t)``, and return copies of its columns as floats.
 
     Args:
         agent: An agent on arrays, or one object of a plain class.
-        n_arms: Number of arms K.
         shape: Shape of a reward; () for an object of a plain class.
         t: The round.
 
@@ -114,28 +113,31 @@ def _read(agent: SupportsLogColumns, n_arms: int, shape: tuple[int, ...], t: int
     columns = {}
     for name, value in returned.items():
         values = np.array(value)
-        if values.dtype.kind not in "biuf" or values.shape not in ((), shape, (n_arms, *shape)):
+        fits = values.ndim == 0 or shape in (values.shape, values.shape[1:])
+        if values.dtype.kind not in "biuf" or not fits or not values.size:
             expected = f"numbers of shape {shape}" if shape else "a number"
             raise PlayError(
                 f"log(t) of the agent gives '{name}' {values.dtype} of shape {values.shape}: expected {expected}, or "
-                f"shape {(n_arms, *shape)} with one for each arm"
+                "a vector of these along a further first axis"
             )
         columns[name] = np.full(values.shape or shape, values, dtype=np.float64)
     return columns
 
 
-def _read_objects(player: SupportsPlainObjects, n_arms: int, shape: tuple[int, ...], t: int) -> Columns:
+def _read_objects(player: SupportsPlainObjects, shape: tuple[int, ...], t: int) -> Columns:
     """Gather the columns of the objects of a plain class."""
     columns: Columns = {}
     for lane in range(shape[-1]):
         for learner, one in enumerate(player.objects_of(lane)):
-            own = _read(one, n_arms, (), t)
+            own = _read(one, (), t)
             if lane == learner == 0:
                 columns = {name: np.full((*values.shape, *shape), np.nan) for name, values in own.items()}
             if own.keys() != columns.keys():
                 raise PlayError("log(t) of the agent must name the same columns in every replication and learner")
             position = (lane,) if len(shape) == 1 else (learner, lane)
             for name, values in own.items():
+                if columns[name].shape != (*values.shape, *shape):
+                    raise PlayError(f"log(t) of the agent must give '{name}' the same length in every replication")
                 columns[name][..., *position] = values
     return columns
 
@@ -147,11 +149,11 @@ def _split_copies(log: AgentLog, n_learners: int, t: int) -> Columns:
     }
 
 
-def _unshuffle_arms(log: AgentLog, shuffled: Shuffled, t: int) -> Columns:
+def _unshuffle_arms(log: AgentLog, shuffled: Shuffled, n_arms: int, t: int) -> Columns:
     """Put columns of shape (K, B) into the environment's order of arms."""
     columns = log(t)
     for name, values in columns.items():
-        if values.ndim == 2:
+        if values.ndim == 2 and len(values) == n_arms:
             arms = np.arange(len(values))[:, None]
             columns[name] = np.take_along_axis(values, shuffled.own(arms), axis=0)
     return columns

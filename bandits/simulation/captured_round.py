@@ -21,7 +21,7 @@ class SupportsCapture(Protocol):
 
     @abstractmethod
     def is_capturable(self) -> bool:
-        """Whether they do so from now on. A subclass that overrides any other method does not inherit this."""
+        """Whether they do so from now on. `bandits.fast_paths` says which subclasses inherit this."""
 
 
 def is_capturable(holder: object) -> bool:

@@ -17,12 +17,13 @@ from typing import Any, NamedTuple, Protocol
 
 import numpy as np
 
+from ..fast_paths import is_built_in, stands_for
 from ..feedback_graph import Revealed
 from ..interfaces import SupportsRecommendation, SupportsRejection, SupportsRoundKernel, SupportsRoundKernels, supports
 from ..numerics.arrays import FloatArray, IntArray, empty
 from ..numerics.capture import can_call_addresses
 from ..numerics.kernels import count_pulls, inline, kernel
-from ..protocol import Agent, Environment, Feedback, RoundKernels, method
+from ..protocol import Agent, Environment, Feedback, RoundKernels
 from .captured_round import CapturedRound, SupportsCapture, is_capturable
 from .record import Record, Rows, add_round
 from .validation import RoundValidator, first_invalid
@@ -83,10 +84,12 @@ class CompiledLoop:
         validator: RoundValidator,
     ) -> None:
         self._environment = environment
+        self._can_reveal = stands_for(environment, "revealing_kernel")
         self._agent = agent
         self._n_arms = n_arms
         self._validator = validator
         self._record = record
+        self._has_no_step = False
         self._captured = agent if isinstance(agent, CapturedRound) else None
         self._latest = Feedback(empty(size), empty(size))
         self._most_rounds = max(1, _WORK_OF_A_CALL // (n_arms * size))
@@ -98,21 +101,10 @@ class CompiledLoop:
         environment: Environment, agent: Agent, size: int, record: Record, validator: RoundValidator
     ) -> CompiledLoop | None:
         """Return the compiled loop; None unless both have kernels, and a round plays one arm."""
-        problem = environment.problem
-        if problem.absent or problem.n_places or problem.n_learners:
+        kernels = find_kernels(environment, agent)
+        if kernels is None:
             return None
-        if supports(environment, SupportsRejection) or supports(agent, SupportsRecommendation):
-            return None
-        if _has_capture(agent) and _has_capture(environment) and is_capturable(environment) and can_call_addresses():
-            captured = CapturedRound(environment, agent)
-            return CompiledLoop(captured, captured, problem.n_arms, size, record, validator)
-        if problem.context:  # the kernels below never call `observe`
-            return None
-        if not supports(environment, SupportsRoundKernel) or _is_outdated(environment, "round_kernel"):
-            return None
-        if not supports(agent, SupportsRoundKernels) or _is_outdated(agent, "round_kernels"):
-            return None
-        return CompiledLoop(environment, agent, problem.n_arms, size, record, validator)
+        return CompiledLoop(*kernels, environment.problem.n_arms, size, record, validator)
 
     def play(self, t: int, checkpoint: int, recorded: tuple[int, ...] = ()) -> int:
         """Play on after round t.
@@ -125,10 +117,15 @@ class CompiledLoop:
         Returns:
             The last round played; t if the agent or the environment has no kernel for the next one.
         """
-        last = min(checkpoint, t + self._most_rounds)
-        agent = self._agent.round_kernels(last)
-        if agent is None or (step := self._step_for(agent)) is None:
+        if self._has_no_step:
             return t
+        last = min(checkpoint, t + self._most_rounds)
+        if (agent := self._agent.round_kernels(last)) is None:
+            return t
+        if (step := self._step_for(agent)) is None:
+            self._has_no_step = True  # asking the agent again in every round would cost more than the round
+            return t
+
         passed = np.array(recorded[bisect_right(recorded, t) : bisect_left(recorded, last)], dtype=np.int64)
         captured = self._captured
         loop = _compose(agent.act.func, step.func, agent.learn.func, captured is not None and captured.has_lists)
@@ -157,26 +154,37 @@ class CompiledLoop:
         """Return the environment's kernel that gives the agent all that it reads."""
         if agent.revealed is None:
             return self._environment.round_kernel()
-        if supports(self._environment, SupportsRevealingKernel):
+        if supports(self._environment, SupportsRevealingKernel) and self._can_reveal:
             return self._environment.revealing_kernel(agent.revealed)
         return None
 
 
+def find_kernels(environment: Environment, agent: Agent) -> tuple[SupportsRoundKernel, SupportsRoundKernels] | None:
+    """Return the sources of the environment's and the agent's kernels; None unless both stand for the code at hand."""
+    problem = environment.problem
+    if problem.absent or problem.n_places or problem.n_learners:
+        return None
+    if supports(environment, SupportsRejection) or supports(agent, SupportsRecommendation):
+        return None
+
+    if _has_capture(agent) and _has_capture(environment) and is_capturable(environment) and can_call_addresses():
+        captured = CapturedRound(environment, agent)
+        return captured, captured
+
+    if problem.context:  # the kernels below never call `observe`
+        return None
+    if not supports(environment, SupportsRoundKernel) or not stands_for(environment, "round_kernel"):
+        return None
+    if not supports(agent, SupportsRoundKernels) or not stands_for(agent, "round_kernels"):
+        return None
+    return environment, agent
+
+
 def _has_capture(holder: object) -> bool:
-    """Return whether its ``is_capturable`` counts. A user's subclass could compute a parameter anew in a property."""
-    if not type(holder).__module__.startswith("bandits."):
+    """Return whether ``is_capturable`` counts. Only the package's code is known to follow the rules of a capture."""
+    if not supports(holder, SupportsCapture):
         return False
-    return supports(holder, SupportsCapture) and not _is_outdated(holder, "is_capturable")
-
-
-def _is_outdated(holder: Any, name: str) -> bool:
-    """Return whether a subclass or the object overrides another method, which the kernels of this one would skip."""
-    replaced = {attribute for attribute, value in getattr(holder, "__dict__", {}).items() if callable(value)}
-    for cls in type(holder).__mro__:
-        if name in vars(cls):
-            return any(hasattr(cls, attribute) for attribute in replaced)
-        replaced |= {attribute for attribute in vars(cls) if method(cls, attribute) and not attribute.startswith("__")}
-    return True  # no class defines it, so nothing says which methods it stands for
+    return is_built_in(holder.is_capturable) and stands_for(holder, "is_capturable")
 
 
 @cache

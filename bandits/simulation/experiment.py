@@ -389,17 +389,22 @@ class Experiment:
 def _ignored_declarations(spec: Spec, player: Any) -> list[str]:
     """Return warnings about the attributes of a user's agent, which ``player`` is or wraps."""
     from .agent_log import ignored_log, unwrap
+    from .overrides import check_overrides
 
     entry = lookup("agent", spec.name)
     if entry.built_in or not isinstance(entry.target, type):
         return []
+    check_overrides(unwrap(player))
     return [*ignored_abilities(unwrap(player)), *ignored_log(player)]
 
 
 def _remarks(environment: Any, player: Any) -> list[str]:
     """Return the environment's warnings about an agent. The run does not ask again, so a failure is reported here."""
-    if not supports(environment, SupportsRemarks):
-        return []
+    try:
+        if not supports(environment, SupportsRemarks):
+            return []
+    except BadParameter as error:  # a helper of that name, which changes no number
+        return [str(error)]
     try:
         return list(environment.remarks(player))
     except BanditsError:

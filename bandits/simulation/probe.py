@@ -12,20 +12,25 @@ import copy
 import math
 import sys
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import cache
+from itertools import product
 from typing import Any, NamedTuple
 
 import numpy as np
+from numpy.typing import NDArray
 
 from ..errors import PlayError
 from ..problem import SparseFeedback
 from ..protocol import Abilities, Agent, Feedback, IntArray
 
 MOST_SECONDS = 0.25  # of the first play: a slow agent or environment is looked at for fewer rounds
+_ENGINE_COLUMNS = ("reward", "regret", "optimal", "bound_constant")
 
-Play = Callable[[int, int, int, Callable[[Agent], Agent]], object]
+Log = Mapping[str, NDArray[Any]]
+Play = Callable[[int, int, int, Callable[[Agent], Agent]], Log]
 """``play(first, size, rounds, watched)`` plays a batch with the agent that ``watched`` makes of the cell's own."""
 
 
@@ -60,8 +65,9 @@ class _Recorder:
     def watch(self, play: Play, rounds: int) -> _Notes:
         """Play so many rounds, and return the notes."""
         self._notes: _Notes = {pair: [] for pair in self.pairs}
+        self.log: Log | None = None  # stays None if the time is up
         with suppress(_TimeIsUp):
-            play(self.first, self.size, rounds, self._around)
+            self.log = play(self.first, self.size, rounds, self._around)
         return self._notes
 
     def _around(self, agent: Agent) -> Agent:
@@ -145,7 +151,8 @@ def probe(
     if size == n_arms:
         size += 1
     pairs = sorted({1 + i * (size - 3) // 3 for i in range(4)})  # on their own they stand elsewhere in the batch
-    together = _Recorder(0, size, pairs, seconds=MOST_SECONDS, rewards=rewards).watch(play, rounds)
+    whole = _Recorder(0, size, pairs, seconds=MOST_SECONDS, rewards=rewards)
+    together = whole.watch(play, rounds)
     rounds = together[pairs[0]][-1].t
     regrets = np.array([note.value for notes in together.values() for note in notes if note.what == "regret"])
     if gaps and (regrets <= 0).all() and (regrets < -1e-9).any():
@@ -168,6 +175,44 @@ def probe(
         who = "agent" if note.what in ("action", "point") or cause == "touched" else "environment"
         raise PlayError(f"replications {first}-{first + 1}, round {note.t}: {_explanation(cause, who)}", t=note.t)
 
+    if any_batch:
+        _check_columns(play, rounds, whole, others)
+
+
+def _check_columns(play: Play, rounds: int, whole: _Recorder, pairs: Sequence[_Recorder]) -> None:
+    """Refuse a column of ``log(t)`` in which a replication's value depends on the others of its batch.
+
+    Args:
+        play: Plays some replications.
+        rounds: Number of rounds that the recorders have played.
+        whole: The recorder of the large batch.
+        pairs: The recorders of the batches of two.
+    """
+
+    def play_batch(first: int, size: int) -> Log:
+        recorder = _Recorder(first, size, [])
+        recorder.watch(play, rounds)
+        assert recorder.log is not None  # it has no time limit
+        return recorder.log
+
+    names = [name for name in pairs[0].log or () if name not in _ENGINE_COLUMNS]
+    if not names:
+        return
+    together = whole.log or play_batch(0, whole.size)
+    play_again = cache(play_batch)
+
+    for name, pair in product(names, pairs):
+        expected = together[name][..., pair.first : pair.first + 2]
+        if pair.log is None or _same(expected, pair.log[name]):
+            continue
+        if _same(expected, play_again(pair.first, 2)[name]):  # the agent logs the regret, which was falsified
+            continue
+        if together[name].tobytes() == play_again(0, whole.size)[name].tobytes():  # else a time, or the like
+            raise PlayError(
+                f"the logged column '{name}' of replication {pair.first} depends on the other replications of its "
+                "batch: keep their axis, the last one, as in width.max(axis=0)"
+            )
+
 
 def _difference(notes: _Notes, others: _Notes) -> _Note | None:
     """The first note in which another play of the same pairs differs."""
@@ -179,7 +224,10 @@ def _same(a: Any, b: Any) -> bool:
     """Equal but for rounding: the last bits of a product of matrices depend on their size."""
     if a.tobytes() == b.tobytes():
         return True
-    return a.dtype.kind == "f" and np.allclose(a, b, rtol=1e-6, atol=1e-6 * np.abs(a).max(), equal_nan=True)
+    if a.shape != b.shape or "f" not in (a.dtype.kind, b.dtype.kind):
+        return False
+    scale = np.abs(a[np.isfinite(a)]).max(initial=0)
+    return np.allclose(a, b, rtol=1e-6, atol=1e-6 * scale, equal_nan=True)
 
 
 def _explanation(cause: str, who: str) -> str:
@@ -188,7 +236,7 @@ def _explanation(cause: str, who: str) -> str:
     if cause == "random":
         advice = (
             f"played twice, the {who} {does} differently. Draw random numbers from streams.{stream}, not np.random (an "
-            f"external agent: from its seed), and keep state in self"
+            f"external agent: from its seed; a learner: from view.rng), and keep state in self"
         )
         if who == "agent" and "torch" in sys.modules:
             advice += ". With torch, subclass bandits.neural.agents.TorchAgent, and use self.networks and self.noise"

@@ -16,6 +16,8 @@ from .agent_log import SupportsPlainObjects, find_log, ignored_log, unwrap
 from .cell import Cell
 from .identification import Answers
 from .loop import MIN_LANES, guard_act
+from .observation_checks import guard_step
+from .overrides import check_overrides
 from .sizes import MAX_HORIZON, MAX_REPLICATIONS, whole
 from .specs import Spec, as_spec
 from .unbatched import check_environment
@@ -101,6 +103,7 @@ def step_through(
     world = cell.build_environment(Streams(cell.seed, MIN_LANES, replication))
     check_environment(cell.environment, world)
     player = cell.build_agent(world, Streams(cell.seed, MIN_LANES, replication, used=1))
+    check_overrides(unwrap(player))
     for line in ignored_log(player):
         warnings.warn(line, stacklevel=2)
     return _play_rounds(world, player, cell.horizon, replication)
@@ -121,9 +124,10 @@ def _play_rounds(environment: Any, player: Any, horizon: int, replication: int) 
         return player.act(t, shown)
 
     act = guard_act(act_and_keep_context, environment, validator, MIN_LANES, replication)
+    step = guard_step(environment)
     for t in range(1, horizon + 1):
         action = validator.action(act(t, validator.context(environment.observe(t), last=True)))
-        feedback = validator.feedback(environment.step(t, action))
+        feedback = validator.feedback(step(t, action))
         played = {  # before `update`, which may reuse the arrays
             "action": _first_lane(action),
             "reward": _first_lane(feedback.reward),

@@ -14,6 +14,7 @@ from ..errors import BadParameter, UnsupportedProblem
 from ..numerics.streams import Streams
 from ..protocol import Problem, method
 from ..registry import lookup
+from .observation_checks import check_noise_matrix
 from .plain_methods import accepts, has_plain_methods, positional_names
 from .specs import Spec
 from .wrappers.binding import is_name_of
@@ -49,6 +50,11 @@ def check_environment(spec: Spec, environment: Any) -> None:
         if not accepts(method(environment, name), arguments):
             needs = f"needs a method {name}({', '.join(arguments)}) for all replications at once"
             raise BadParameter(f"environment {spec.label} {needs}. {REMEDY}")
+
+    try:
+        check_noise_matrix(environment.problem)
+    except ValueError as error:
+        raise BadParameter(f"environment {spec.label}: {error}") from error
 
 
 def build_batched_agent(spec: Spec, problem: Problem, streams: Streams) -> Any:

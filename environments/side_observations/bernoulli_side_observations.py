@@ -29,6 +29,7 @@ from typing import Any, Literal
 
 import numpy as np
 
+from bandits.fast_paths import keeps_compiled_loop
 from bandits.feedback_graph import FeedbackGraph
 from bandits.numerics.arrays import empty
 from bandits.numerics.capture import launch
@@ -68,6 +69,7 @@ def pick_played(
 
 
 @register_environment("bernoulli_side_observations", source="Caron et al. (2012)")
+@keeps_compiled_loop
 class BernoulliSideObservations(GraphBandit):
     """Bernoulli bandit on a feedback graph: an arm also reveals the rewards of its out-neighbours.
 
@@ -164,8 +166,6 @@ class BernoulliSideObservations(GraphBandit):
         return out
 
     # The compiled loop trusts only kernels of the class that defines `step`.
-    round_kernel = GraphBandit.round_kernel
-    is_capturable = GraphBandit.is_capturable
 
     def _bound_of(self, means: FloatArray, graphs: Sequence[FeedbackGraph]) -> Bound | None:
         """Return the bound of one instance: the Gaussian one at the variances with ``2 variance / gap^2 = 1 / kl``."""

@@ -33,6 +33,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from bandits.fast_paths import keeps_compiled_loop
 from bandits.feedback_graph import FeedbackGraph
 from bandits.numerics.arrays import empty
 from bandits.numerics.capture import launch
@@ -102,6 +103,7 @@ def play_round(key: Key, dense: DenseRound, t: int, action: IntArray, reward: Fl
 
 
 @register_environment("gaussian_side_observations", source="Wu, Gyorgy and Szepesvari (2015), Sect. 1")
+@keeps_compiled_loop
 class GaussianSideObservations(GraphBandit):
     """Gaussian bandit with side information: a feedback graph with a known noise level on each edge.
 
@@ -231,8 +233,6 @@ class GaussianSideObservations(GraphBandit):
         return out
 
     # The compiled loop trusts only kernels of the class that defines `step`.
-    round_kernel = GraphBandit.round_kernel
-    is_capturable = GraphBandit.is_capturable
 
     def _bound_of(self, means: FloatArray, graphs: Sequence[FeedbackGraph]) -> Bound | None:
         """Return the Graves-Lai bound of one instance, at the true noise."""

@@ -11,7 +11,7 @@ from scipy import special, stats
 
 from bandits import Feedback, Problem, Streams, agent, environment, simulate
 from bandits.agents import ThompsonBeta
-from bandits.agents.stochastic._thinning import log_beta
+from bandits.agents.stochastic._thinning import list_pairs, log_beta
 from bandits.errors import UnsupportedProblem
 
 UNIT = (0.0, 1.0)
@@ -87,7 +87,9 @@ def test_the_largest_sample_has_its_law_given_the_arm(name):
 
 def test_late_posteriors_are_thinned():
     it = posed("late", 10_000)
-    n_full, n_candidates = (kernels := it.round_kernels(1)).act(1, kernels.action)
+    it.act(1)
+    _, full, candidates, _, reach, clear, uniform, _, _ = it._race._room
+    n_full, n_candidates = list_pairs(it._stream.key, 1, uniform, reach, clear, full, candidates)
     assert 0 < n_candidates < 5_000
     assert n_full < 10_000  # of 90 000 pairs
 

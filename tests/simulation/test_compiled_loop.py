@@ -19,6 +19,7 @@ from bandits.protocol import RoundKernels
 from bandits.simulation.cell import Cell
 from bandits.simulation.job import SimulationJob
 from bandits.simulation.loop import play
+from bandits.simulation.record import Record
 
 COINS = environment("bernoulli", means=[0.3, 0.6, 0.55, 0.1, 0.5])
 NOISY = environment("gaussian", prior="normal", n_arms=4, sd=[1.0, 0.5, 2.0, 1.0])
@@ -39,6 +40,8 @@ CHECKPOINTS = (1, 7, 8, 33, 1500)  # stretches begin in odd and even rounds, and
         (agent("bayes_ucb", c=1.0), COINS),
         (agent("bayes_ucb", c=1.0), NOISY),
         (agent("imed"), COINS),
+        (agent("imed"), NOISY),
+        (agent("epsilon_greedy", step_size=0.1, initial=1.0), NOISY),
         (agent("epsilon_greedy", epsilon=0.02), COINS),
         (agent("epsilon_greedy", decay=True, c=0.001, d=0.5), COINS),
         (agent("thompson_beta"), COINS),
@@ -51,7 +54,8 @@ def test_the_log_has_the_same_bits_without_the_rounds_in_python(player, arms, ex
     cell = Cell(arms, player, 3, CHECKPOINTS, 20, extras)
     plain = SimulationJob(cell, compiled=False).run(5, 9)
     rounds = []
-    monkeypatch.setattr("bandits.environments.stochastic._arms.Arms.observe", lambda self, t: rounds.append(t))
+    add = Record.add  # only the Python loop calls it
+    monkeypatch.setattr(Record, "add", lambda *arguments: rounds.append(add(*arguments)))
     assert SimulationJob(cell, compiled=True).run(5, 9).equals(plain)
     assert len(rounds) <= 7  # until every arm was played
 
@@ -145,3 +149,11 @@ def test_a_kernel_that_chooses_no_arm_is_stopped():
 
     with pytest.raises(PlayError, match=r"arm 3, expected 0\.\.2"):
         regrets(Wild, compiled=True)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["greedy", "pooled_ucb", "ucb_n"])
+def test_random_ties_on_a_graph_are_the_same_in_both_loops(name):
+    cycle = environment("bernoulli_side_observations", means=[0.5] * 4 + [0.6] * 2, graph="cycle")
+    cell = Cell(cycle, agent(name, tie="random"), 3, CHECKPOINTS, 8)
+    assert SimulationJob(cell, compiled=True).run(0, 8).equals(SimulationJob(cell, compiled=False).run(0, 8))

@@ -55,8 +55,8 @@ def test_sizes_delays_and_other_parameters_make_another_kind():
 
 
 def test_whether_to_compile_depends_on_all_cells_that_would_share_the_loop():
-    assert not jobs_of(coins(1), "ucb1")[0]._compiled
-    assert all(one._compiled for one in jobs_of(coins(20), "ucb1"))
+    assert not jobs_of(coins(1), "ucb1")[0]._is_long
+    assert all(one._is_long for one in jobs_of(coins(20), "ucb1"))
 
 
 def test_each_cell_has_the_bound_of_its_own_instance():

@@ -22,6 +22,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from ...fast_paths import stands_for
 from ...feedback_graph import Revealed
 from ...interfaces import SupportsLearnEach, SupportsPendingPlays, SupportsRecommendation, supports
 from ...numerics.arrays import FloatArray, IntArray
@@ -182,11 +183,6 @@ class DelayedAgent:
 
 def learns_each(agent: Agent) -> Callable[..., None] | None:
     """The agent's ``learn_each``; None if it has none, or an `update` that was written after it."""
-    if not supports(agent, SupportsLearnEach):
-        return None
-    for cls in type(agent).__mro__:
-        if "learn_each" in vars(cls):
-            return agent.learn_each
-        if "update" in vars(cls):
-            return None
+    if supports(agent, SupportsLearnEach) and stands_for(agent, "learn_each", ["update"]):
+        return agent.learn_each
     return None

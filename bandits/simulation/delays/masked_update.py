@@ -18,11 +18,12 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ...errors import PlayError
+from ...fast_paths import is_built_in, stands_for
 from ...interfaces import SupportsMaskedUpdate, supports
 from ...numerics.arrays import BoolArray, IntArray
 from ...numerics.kernels import kernel, unsigned
 from ...problem import SparseFeedback
-from ...protocol import Abilities, Agent, Feedback, Problem
+from ...protocol import Abilities, Agent, Feedback, Problem, method
 from ..state import Leaf, leaves, part
 
 Words = NDArray[np.uint64]  # floats and whole numbers alike, so that kernels are compiled once
@@ -64,12 +65,18 @@ class MaskedUpdate:
         self._problem = problem
         self._size = size
         self._own = agent.update_some if supports(agent, SupportsMaskedUpdate) else None
+        self._skips_override = _skips_overridden_update(agent)
         self._n_arms = problem.n_arms if Abilities.of(agent).changes_played_arm_only else 0
         self._arrays: list[tuple[Leaf, Words | None]] = []
-        self._checked = type(agent).__module__.startswith("bandits.")  # tests have checked these
+        self._checked = type(agent).__module__.startswith("bandits.") and is_built_in(agent.update)  # by the tests
 
     def update(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         """Let the agent learn where ``seen`` (B,) is true; elsewhere action and feedback are valid, but ignored."""
+        if self._skips_override:
+            raise PlayError(
+                f"{type(self._agent).__name__} overrides update, but where rewards are missing or delayed at random, "
+                "its base class learns in update_some(t, action, feedback, seen): override that method, too"
+            )
         if self._own is not None:
             self._own(t, action, feedback, seen)
             return
@@ -149,6 +156,16 @@ class MaskedUpdate:
                 rows = self._n_arms if array.shape[-2:-1] == (self._n_arms,) else 1
                 of_words = array.itemsize == 8 and array.flags.c_contiguous
                 yield leaf, array.view(np.uint64).reshape(-1, rows, self._size) if of_words else None
+
+
+def _skips_overridden_update(agent: Agent) -> bool:
+    """Return whether an inherited ``update_some`` would learn without the ``update`` that a subclass has written."""
+    if not supports(agent, SupportsMaskedUpdate) or stands_for(agent, "update_some", ["update"]):
+        return False
+    if is_built_in(agent.update_some):
+        return not is_built_in(method(agent, "update"))
+    code = getattr(agent.update_some, "__code__", None)
+    return code is not None and hasattr(type(agent), "update_some") and "update" not in code.co_names
 
 
 def _same(a: Any, b: Any) -> bool:

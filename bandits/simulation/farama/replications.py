@@ -23,6 +23,7 @@ from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
 from ...protocol import Feedback, Problem, Traits
 from ...text.wording import shortened
 from ..loop import MIN_LANES
+from ..observation_checks import guard_step
 from ..specs import Spec
 from ..unbatched import build_batched
 from ..validation import RoundValidator
@@ -107,6 +108,7 @@ class Replications:
             self._environment.begin(self._horizon)
         if self.problem.box is not None and supports(self._environment, SupportsWatch):
             self._environment.watch(self)
+        self._step = guard_step(self._environment)
         self._validator = RoundValidator(self.problem, MIN_LANES, replication)
         self._t = 1
         self._observe()
@@ -149,7 +151,7 @@ class Replications:
     def step(self, action: Any) -> tuple[Any, dict[str, Any]]:
         """Play an action of `action_space`, or one for each learner. Returns the reward and the other feedback."""
         arms = self._arms(np.asarray(action))
-        feedback = self._validator.feedback(self._environment.step(self._t, arms))
+        feedback = self._validator.feedback(self._step(self._t, arms))
         reward = feedback.reward[..., 0].tolist()
         info = self._info(feedback)
         if self._available is not None:

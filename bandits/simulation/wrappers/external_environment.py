@@ -11,7 +11,7 @@ import numpy as np
 
 from ...errors import PlayError
 from ...numerics.streams import Streams
-from ...protocol import Feedback, FloatArray, IntArray, Problem, Traits, method
+from ...protocol import Bound, Feedback, FloatArray, IntArray, Problem, Traits, method
 from ...registry import register_environment
 from ...text.wording import shortened
 from ..classes import keywords
@@ -19,8 +19,10 @@ from ..declarations import ignored_traits
 from ..delays.schedule import Arrivals
 from .binding import Call, bind_method, by_position, is_required, parameters_of
 from .factory import Factory
+from .plain_hooks import find_common_bound, has_hook, list_ignored_hooks, stack_columns
 
 _NEED_A_BATCH = ("absent", "box", "n_places", "n_learners")  # fields of Problem
+_COMPARED_BOUNDS = 32  # replications that must have the same bound, for it to count as that of all
 
 
 class _ExternalEnvironment:
@@ -39,7 +41,12 @@ class _ExternalEnvironment:
         self.most_rounds = traits.most_rounds
         self.regret_is_gap = traits.regret_is_gap
         self.uniform_regret = traits.uniform_regret
-        self._remarks = ignored_traits(spare)
+        self._remarks = [*ignored_traits(spare), *list_ignored_hooks(spare)]
+        self._seed = streams.seed
+        self._parameters = parameters
+        if "log" in self._calls:
+            self.log = self._log
+            self.leading_metric = traits.leading_metric
         if "best_action" in self._calls:
             self.best_action = self._best_action
         self.observe(1)
@@ -88,8 +95,19 @@ class _ExternalEnvironment:
     def _best_action(self, t: int) -> IntArray:
         return np.array(self._call("best_action", t))
 
-    def bound(self) -> None:
-        return None
+    def _log(self, t: int) -> dict[str, FloatArray]:
+        return stack_columns(self._call("log", t))
+
+    def bound(self) -> Bound | None:
+        if not has_hook(self._objects[0], "bound"):
+            return None
+        objects, switch = self.factory.make_batch(dict, _seeds(Streams(self._seed, _COMPARED_BOUNDS)), self._parameters)
+        return find_common_bound(switch.collect(range(len(objects)), (one.bound() for one in objects)))
+
+
+def is_plain_environment(target: object) -> bool:
+    """Return whether a registered class was made by `external_environment`."""
+    return isinstance(target, type) and issubclass(target, _ExternalEnvironment)
 
 
 def _seeds(streams: Streams) -> list[int]:
@@ -121,7 +139,10 @@ def _bind_methods(one: Any) -> dict[str, Call]:
     if not method(one, "step"):
         raise ValueError(f"{type(one).__name__} needs a method step(arm), which returns the reward")
     calls = {}
-    for name, roles in (("step", ("arm",)), ("observe", ()), ("best_action", ())):
+    methods: dict[str, tuple[str, ...]] = {"step": ("arm",), "observe": (), "best_action": ()}
+    if has_hook(one, "log"):
+        methods["log"] = ()
+    for name, roles in methods.items():
         if function := method(one, name):
             n_required = sum(map(is_required, by_position(parameters_of(function, roles))))
             if n_required > len(roles):
@@ -172,7 +193,8 @@ def external_environment(name: str, make: Callable[..., Any], *, source: str = "
     The object has ``n_arms`` and, if rewards are bounded, ``reward_range``; or a `Problem` as its ``problem``. Its
     method ``step(arm)`` returns ``reward, regret``, or the reward alone if regret is unknown. For side observations or
     costs, it returns a `Feedback` without the axis of replications. Optional methods are ``observe()``, which returns
-    the context, (d,) or (d, K), and ``best_action()``, for oracles. Each method may also take the round ``t``.
+    the context, (d,) or (d, K); ``best_action()``, for oracles; and ``log()``, which returns further columns by name.
+    Each of these may also take the round ``t``. A method ``bound()`` returns the `Bound` that tables show.
 
     Python is called for every replication and round, so this is much slower than an environment on arrays. Each batch
     also makes a spare object, and plays one round on it to see whether regret is known.

@@ -30,9 +30,12 @@ def draw_arms(opened: Log, column: str, log: str, band: str) -> Figure:
     cells = [facts for facts in opened.cells if facts.cell in n_arms]
     if any(facts.instances for facts in cells):
         raise NotLogged("the arms of different instances have no common mean: choose one with --environment")
+    noun, plural = ("arm", "arms")
+    if any(n_arms[facts.cell] != facts.n_arms for facts in cells):  # a vector of another length, such as an estimate
+        noun, plural = ("entry", "entries")
     if (most := max(n_arms.values())) > MOST_ARMS:
-        raise BadParameter(f"{column} has {most} arms, too many for a figure: choose one, such as '{column}[0]'")
-    names = [f"arm {arm}" for arm in range(most)]
+        raise BadParameter(f"{column} has {most} {plural}, too many for a figure: choose one, such as '{column}[0]'")
+    names = [f"{noun} {arm}" for arm in range(most)]
     environments = list(by_environment(cells))
     several = len(environments) > 1
     titles = [f"{facts.agent} on {facts.environment}" if several else facts.agent for facts in cells]
@@ -47,5 +50,5 @@ def draw_arms(opened: Log, column: str, log: str, band: str) -> Figure:
         panel.set(ylabel=axis_name(column, facts, by_agent=True), yscale="log" if log_y else "linear")
         grid.head(title)
     need_replications(replications)
-    what = f"{column.replace('_', ' ')} of each arm"
+    what = f"{column.replace('_', ' ')} of each {noun}"
     return grid.finish(explained(what, band, replications), [] if several else environments)

@@ -1,0 +1,132 @@
+"""The rule that decides whether a fast path may stand for an agent's or environment's own methods.
+
+A fast path does the work of other methods without calling them: the compiled loop for a whole round, ``learn_each`` for
+``update``, a fused kernel for ``index``. It was written for the methods that its class had at that time. So it stands
+for an object only while these methods are in force: no subclass has overridden one, and none was assigned later, on a
+class or on the object. When in doubt, the methods themselves play.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from functools import cached_property, partial
+from types import FunctionType, MethodType
+from typing import TypeVar
+
+import numpy as np
+
+C = TypeVar("C", bound=type)
+
+_ATTRIBUTE_HOOKS = ("__getattr__", "__getattribute__", "__setattr__")  # the special methods that can change a round
+_LIBRARIES = ("builtins", "abc", "typing")  # their base classes define nothing of a round
+_DATA = frozenset({np.ndarray, bool, int, float, str, tuple, type(None)})  # most attributes, which need no closer look
+
+_keep_compiled_loop: set[type] = set()
+
+
+def keeps_compiled_loop(cls: C) -> C:
+    """Declare that the compiled loop of a base class also holds for the methods that this class overrides.
+
+    The package's tests check the claim. In a user's file, such as an edited copy of an agent, it has no effect.
+    """
+    if _is_package(cls.__module__):
+        _keep_compiled_loop.add(cls)
+    return cls
+
+
+def is_built_in(function: object) -> bool:
+    """Return whether a function or bound method is code of the package. This is fast enough for every round."""
+    scope = getattr(function, "__globals__", None)  # unlike __module__, functools.wraps does not copy the globals
+    return scope is not None and _is_package(scope.get("__name__"))
+
+
+def stands_for(holder: object, fast_path: str, methods: Collection[str] | None = None) -> bool:
+    """Return whether a fast path was written for the code that an agent or environment has now.
+
+    Args:
+        holder: The agent or environment.
+        fast_path: Name of the method that offers the fast path, such as "round_kernels".
+        methods: Names of the methods that the fast path skips. None is for the compiled loop, which skips all.
+    """
+    classes = [cls for cls in type(holder).__mro__ if cls.__module__ not in _LIBRARIES]
+    on_object = _find_code(getattr(holder, "__dict__", {}), methods)
+    if any(hasattr(type(holder), name) for name in on_object):
+        return False
+    if methods is None and _gives_package_foreign_objects(holder, fast_path):
+        return False
+
+    for position, cls in enumerate(classes):
+        if fast_path in vars(cls) or (methods is None and cls in _keep_compiled_loop):
+            return all(_is_as_written(base, methods) for base in classes[position:])
+        if _changes_base_classes(cls, classes[position + 1 :], methods):
+            return False
+    return False
+
+
+def _gives_package_foreign_objects(holder: object, fast_path: str) -> bool:
+    """Return whether a user's subclass keeps an object or function of its own, which inherited methods may call."""
+    if _is_package(type(holder).__module__) or not is_built_in(getattr(holder, fast_path, None)):
+        return False
+    for value in vars(holder).values():
+        if isinstance(value, FunctionType | MethodType) and not is_built_in(value):
+            return True
+        if type(value).__module__.partition(".")[0] not in ("builtins", "numpy", "bandits"):
+            return True
+    return False
+
+
+def _changes_base_classes(cls: type, bases: Collection[type], methods: Collection[str] | None) -> bool:
+    """Return whether a subclass has code that a fast path of its base classes does not know."""
+    for name, code in _find_code(vars(cls), methods).items():
+        if any(name in vars(base) for base in bases):
+            return True
+        # A user's new method or property may change the object between rounds. A static method cannot.
+        if not isinstance(code, staticmethod) and not is_built_in(_unwrap(code)):
+            return True
+    return False
+
+
+def _is_as_written(cls: type, methods: Collection[str] | None) -> bool:
+    """Return whether a class has only the methods of its own body."""
+    members = _find_code(vars(cls), methods)
+    if _is_package(cls.__module__):
+        return all(is_built_in(_unwrap(code)) for code in members.values())
+    if methods is not None:  # the user has written both forms, and may have decorated either
+        return True
+
+    for name, code in members.items():
+        function = _unwrap(code)
+        if isinstance(code, property) or not isinstance(function, FunctionType):
+            return False
+        if not function.__code__.co_qualname.endswith(f"{cls.__name__}.{name}"):
+            return False
+    return True
+
+
+def _find_code(attributes: Mapping[str, object], names: Collection[str] | None) -> dict[str, object]:
+    """Return the methods and properties among some attributes: those of these names, or all that a round may use."""
+    if names is not None:
+        return {name: attributes[name] for name in names if name in attributes}
+
+    found = {}
+    for name, value in attributes.items():
+        if type(value) in _DATA or isinstance(value, type) or (name.startswith("__") and name not in _ATTRIBUTE_HOOKS):
+            continue
+        if callable(value) or hasattr(type(value), "__get__"):
+            found[name] = value
+    return found
+
+
+def _unwrap(code: object) -> object:
+    """Return the function inside a property or another wrapper of the standard library."""
+    if isinstance(code, property):
+        return code.fget
+    if isinstance(code, staticmethod | classmethod | MethodType):
+        return code.__func__
+    if isinstance(code, cached_property | partial):
+        return code.func
+    return code
+
+
+def _is_package(module: str | None) -> bool:
+    return module is not None and module.startswith("bandits.")

@@ -1,0 +1,73 @@
+"""The optional methods ``log`` and ``bound`` of a plain environment, whose objects each play one replication."""
+
+from __future__ import annotations
+
+import inspect
+import warnings
+from collections.abc import Mapping, Sequence
+
+import numpy as np
+
+from ...errors import PlayError
+from ...numerics.arrays import FloatArray
+from ...protocol import Bound, method
+
+_PARAMETERS: dict[str, list[list[str]]] = {"log": [[], ["t"]], "bound": [[]]}  # under any others, they are helpers
+_NEED_ARRAYS = (
+    "begin", "refuse", "renewed", "watch", "remarks", "more_bounds", "fewest_samples", "gap_of", "best_single_arm",
+    "informed_action",
+)  # fmt: skip  # a list of names
+
+
+def has_hook(one: object, name: str) -> bool:
+    """Return whether an object has ``log`` or ``bound`` in the form that the engine calls."""
+    function = method(one, name)
+    return function is not None and list(inspect.signature(function).parameters) in _PARAMETERS[name]
+
+
+def list_ignored_hooks(one: object) -> list[str]:
+    """Return a warning for each method that has the name of an optional one, and is never called."""
+    cls = type(one).__name__
+    lines = []
+    for name, forms in _PARAMETERS.items():
+        if inspect.ismethod(method(one, name)) and not has_hook(one, name):
+            lines.append(f"{cls}.{name} is ignored: the engine calls it only as {name}({', '.join(forms[-1])})")
+    for name in _NEED_ARRAYS:
+        if method(one, name):
+            lines.append(f"{cls}.{name} is ignored: the engine calls it only for an environment on arrays")
+    return [f"{line}. If it is your own helper, rename it" for line in lines]
+
+
+def stack_columns(logs: Sequence[object]) -> dict[str, FloatArray]:
+    """Join the results of ``log`` of all replications into columns whose last axis is the replication."""
+    rows = [log for log in logs if isinstance(log, Mapping)]
+    if not rows:  # releases up to 0.5.0 never called the method, so it may serve another purpose
+        warnings.warn("log() of the environment adds no columns: return them as a dict, or rename it", stacklevel=1)
+        return {}
+
+    shapes = [{name: np.shape(value) for name, value in row.items()} for row in rows]
+    if shapes != shapes[:1] * len(logs):
+        raise PlayError("log() of the environment must return the same columns and lengths in every replication")
+
+    columns = {}
+    for name in rows[0]:
+        values = np.stack([row[name] for row in rows], axis=-1)
+        if values.dtype.kind not in "biuf" or values.ndim > 2:
+            raise PlayError(f"log() of the environment must give '{name}' a number or a vector, got {rows[0][name]!r}")
+        columns[name] = values.astype(np.float64)  # else an int 0 would make the type depend on the batch
+    return columns
+
+
+def find_common_bound(bounds: Sequence[object]) -> Bound | None:
+    """Return the result of ``bound`` that all replications share; else None, with a warning."""
+    if all(bound is None for bound in bounds):
+        return None
+
+    valid = [bound for bound in bounds if isinstance(bound, Bound)]
+    distinct = {(np.asarray(bound.constants).tobytes(), tuple(bound.starts)) for bound in valid}
+    if len(valid) == len(bounds) and len(distinct) == 1:
+        return valid[0]
+
+    reason = "it differs between replications" if valid else "it must return a Bound, or have another name"
+    warnings.warn(f"bound() of the environment is not shown: {reason}", stacklevel=1)
+    return None

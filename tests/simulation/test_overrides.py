@@ -1,0 +1,233 @@
+"""A user's method plays in both loops, wherever it was put, or the class is refused."""
+
+import functools
+import inspect
+from collections import Counter
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from bandits import Streams, agent, environment, index_policy, register_agent, register_environment, simulate
+from bandits.agents import UCB1, EpsilonGreedy, LinUCB
+from bandits.errors import BadParameter, PlayError, UsageError
+from bandits.fast_paths import stands_for
+from bandits.neural.agents import TorchAgent
+from bandits.numerics.kernels import kernel
+from bandits.protocol import RoundKernels
+from bandits.registry import entries
+from bandits.simulation import overrides
+from bandits.simulation.agent_log import unwrap
+from bandits.simulation.cell import Cell
+from bandits.simulation.job import SimulationJob
+from bandits.simulation.wrappers.external_optimiser import OptimiserAgent
+
+COINS = environment("bernoulli", means=[0.3, 0.6, 0.55])
+NEEDS_DATA = ("click_model", "logged", "logged_pages", "failures", "gymnasium")
+OF_OTHER_PACKAGES = (TorchAgent, OptimiserAgent)  # these never play in the compiled loop
+AGENTS = [entry for entry in entries("agent") if entry.built_in and not issubclass(entry.target, OF_OTHER_PACKAGES)]
+ENVIRONMENTS = [entry for entry in entries("environment") if entry.built_in and entry.name not in NEEDS_DATA]
+FAST_PATHS = {"round_kernels", "round_kernel", "revealing_kernel", "is_capturable"}
+
+
+def play(world, player, *, compiled, horizon=200):
+    return SimulationJob(Cell(world, player, 0, (horizon,), 2), compiled=compiled)._play(0, 2, (horizon,))["reward"]
+
+
+# --- every public method of every agent and environment
+
+
+def declare(entry, name=None):
+    make = agent if entry.kind == "agent" else environment
+    return make(name or entry.name, **getattr(entry.target, "examples", [{}])[0])
+
+
+def pair_up(one, other):
+    return (other, one) if one.kind == "agent" else (one, other)
+
+
+def find_partner(entry, horizon):
+    """An environment for an agent, or an agent for an environment; first those that have a compiled loop."""
+    if entry.kind == "environment":
+        partners = [agent(name) for name in ("linucb", "ucb1")] + [declare(each) for each in AGENTS]
+    else:
+        ranked = sorted(ENVIRONMENTS, key=lambda each: (each.folder != entry.folder, each.name != "linear"))
+        partners = [environment(each.name, **example) for each in ranked for example in each.target.examples]
+    for partner in partners:
+        with suppress(UsageError):
+            play(*pair_up(declare(entry), partner), compiled=False, horizon=horizon)
+            return partner
+    raise AssertionError(f"nothing plays with {entry.name}")
+
+
+def register_counting_subclass(entry, names, calls):
+    def count_calls(name):
+        def override(self, *arguments, **keywords):
+            calls[name] += 1
+            return getattr(entry.target, name)(self, *arguments, **keywords)
+
+        return override
+
+    register = register_agent if entry.kind == "agent" else register_environment
+    body = {name: count_calls(name) for name in names}
+    register("counting")(type("Counting", (entry.target,), body | {"__module__": __name__}))
+    return declare(entry, "counting")
+
+
+def is_refused(world, player, horizon):
+    cell = Cell(world, player, 0, (horizon,), 2)
+    built = unwrap(cell.build_agent(cell.build_environment(Streams(0, 2)), Streams(0, 2)))
+    try:
+        overrides.check_overrides(built)
+    except BadParameter:
+        return True
+    return False
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore")
+@pytest.mark.parametrize("entry", AGENTS + ENVIRONMENTS, ids=lambda entry: f"{entry.kind} {entry.name}")
+def test_each_override_is_called_in_both_loops_or_refused(entry):
+    """The reference is a subclass that overrides all methods at once, and so has no fast path left."""
+    horizon = {"bayes_optimal": 12, "sequential_halving": 100}.get(entry.name, 40)
+    members = inspect.getmembers_static(entry.target, inspect.isfunction)
+    names = [name for name, _ in members if not name.startswith("_") and name not in FAST_PATHS]
+    partner = find_partner(entry, horizon)
+    expected = Counter()
+    play(*pair_up(register_counting_subclass(entry, names, expected), partner), compiled=False, horizon=horizon)
+
+    for name in names:
+        calls = Counter()
+        pair = pair_up(register_counting_subclass(entry, [name], calls), partner)
+        if name == "index":
+            assert is_refused(*pair, horizon) or expected[name] >= horizon / 2
+        if not expected[name]:
+            continue  # refused, or a method for another setting, such as `update_some`
+        assert not is_refused(*pair, horizon), name
+        for compiled in (False, True):
+            calls.clear()
+            play(*pair, compiled=compiled, horizon=horizon)
+            assert calls[name] == expected[name], (name, compiled)
+
+
+def test_an_override_that_the_parent_never_calls_is_refused_unless_the_subclass_calls_it():
+    class Idle(next(entry.target for entry in AGENTS if entry.name == "etc")):
+        def index(self, t, out):
+            out[:] = -self.pulls
+
+    def choose(player, t):
+        player.index(t, player._index)
+        return player.largest(t, player._index)
+
+    class Calling(Idle):
+        def act(self, t, context=None):
+            return choose(self, t)
+
+    with pytest.raises(BadParameter, match="ETC never calls index"):
+        simulate(COINS, Idle, horizon=30)
+    assert simulate(COINS, Calling, horizon=30, replications=2).summary()["regret"][0] == pytest.approx(3.5)
+
+
+# --- other places for a method
+
+
+def test_a_method_assigned_on_a_built_in_class_plays_in_a_long_run(monkeypatch):
+    expected = play(COINS, agent("epsilon_greedy", epsilon=0.9), compiled=False)
+    schedule = functools.wraps(EpsilonGreedy.epsilon)(lambda self, t: 0.9 + 0 * t)
+    monkeypatch.setattr(EpsilonGreedy, "epsilon", schedule)
+    np.testing.assert_array_equal(play(COINS, agent("epsilon_greedy"), compiled=True), expected)
+
+
+def test_an_update_assigned_on_a_built_in_class_gets_delayed_rewards(monkeypatch):
+    rounds = []
+    monkeypatch.setattr(UCB1.__base__, "update", lambda self, t, action, feedback: rounds.append(t))
+    play(COINS.late(delay=3), agent("ucb1"), compiled=False, horizon=6)
+    assert rounds == [4, 5, 6]
+
+
+def test_an_update_that_random_delays_would_skip_is_refused():
+    class Deaf(LinUCB):
+        def update(self, t, action, feedback):
+            pass
+
+    with pytest.raises(PlayError, match=r"overrides update.*update_some"):
+        play(environment("linear", n_arms=3, n_features=2, missing=0.5), agent(Deaf), compiled=False)
+
+
+@pytest.mark.parametrize(
+    ("body", "keeps_loop"),
+    [
+        ({"note": "data"}, True),
+        ({"__init__": lambda self, problem, streams: UCB1.__init__(self, problem, streams, c=1.0)}, True),
+        ({"c": property(lambda self: 1.0, lambda self, value: None)}, False),
+        ({"__getattribute__": lambda self, name: object.__getattribute__(self, name)}, False),
+        ({"round_kernels": UCB1.round_kernels, "learn_each": lambda *arguments: None}, False),
+    ],
+)
+def test_a_subclass_keeps_the_compiled_loop_only_without_code_of_its_own(body, keeps_loop):
+    player = type("Mine", (UCB1,), body)(COINS.build(Streams()).problem, Streams())
+    assert stands_for(player, "round_kernels") == keeps_loop
+
+
+def test_an_edited_copy_of_an_agents_file_plays_its_edit():
+    source = Path(inspect.getfile(UCB1)).read_text()
+    source = source.replace("from ._", "from bandits.agents.stochastic._").replace('"ucb1"', '"copy"')
+    exec(source.replace("exploration_factor(t, self.c)", "exploration_factor(t, 50.0)"), {"__name__": __name__})
+    expected = play(COINS, agent("ucb1", c=50.0), compiled=False)
+    np.testing.assert_array_equal(play(COINS, agent("copy"), compiled=True), expected)
+
+
+@pytest.mark.slow
+def test_a_formula_that_is_assigned_later_plays():
+    @index_policy
+    def mine(mean):
+        return mean
+
+    simulate(COINS, mine, horizon=30, replications=2)
+    mine.formula = staticmethod(lambda pulls: -pulls)
+    assert simulate(COINS, mine, horizon=30, replications=2).summary()["regret"][0] == pytest.approx(3.5)
+
+
+# --- a user's own kernels
+
+
+@kernel
+def play_arm(arm, t, action):
+    action[:] = arm
+
+
+@kernel
+def learn_nothing(t, action, reward, lanes):
+    pass
+
+
+class Constant:
+    rounds_in_python = 0
+
+    def __init__(self, problem, streams, *, arm_of_kernel: int):
+        self.action = np.zeros(streams.size, dtype=np.int64)
+        self.arm_of_kernel = arm_of_kernel
+
+    def act(self, t, context=None):
+        Constant.rounds_in_python += 1
+        return np.ones_like(self.action)
+
+    def update(self, t, action, feedback):
+        pass
+
+    def round_kernels(self, last):
+        return RoundKernels(partial(play_arm, self.arm_of_kernel), partial(learn_nothing), self.action)
+
+
+@pytest.mark.slow
+def test_a_users_kernels_play_only_if_they_agree_with_the_methods():
+    def regret(arm):
+        log = simulate(COINS, agent(Constant, arm_of_kernel=arm), horizon=10_000, replications=2)
+        return log.summary()["regret"][0]
+
+    assert regret(1) == 0
+    assert Constant.rounds_in_python < 5_000
+    with pytest.warns(UserWarning, match="other numbers by round 1"):
+        assert regret(0) == 0
