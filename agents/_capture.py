@@ -11,6 +11,7 @@ from bandits.numerics.arrays import empty
 from bandits.numerics.capture import ROUND, Capture, can_call_addresses
 from bandits.problem import SparseFeedback
 from bandits.protocol import Agent, RoundKernels
+from bandits.simulation.captured_round import LastingKernels
 
 
 class CapturedKernels:
@@ -36,7 +37,7 @@ class CapturedKernels:
         unused_stop = np.zeros(1, dtype=np.int64)
         act = acting.fuse(unused_stop, ROUND, action)
         learn = learning.fuse(unused_stop, ROUND, action, feedback.reward, None)
-        return RoundKernels(act, learn, action, revealed)
+        return LastingKernels(act, learn, action, revealed)
 
     def _can_capture(self) -> bool:
         """Return whether all rounds from now on only launch kernels."""

@@ -10,6 +10,7 @@ from typing import Any, Literal, get_type_hints
 
 import numpy as np
 
+from bandits.fast_paths import is_built_in
 from bandits.numerics.arrays import empty, zeros
 from bandits.numerics.capture import interpret_if, launch
 from bandits.numerics.kernels import HUGE, argmax, argmax_random, kernel
@@ -20,6 +21,7 @@ __all__ = ["Family", "ScorePolicy", "Tie", "leave_out"]
 
 Tie = Literal["first", "random"]
 
+_UNWRITTEN = -3.0 * HUGE  # no formula gives this index
 _ARGS_HEADING = "\n\nArgs:\n"
 _BEFORE_ENTRY = r"\n(?= {4}\S)"  # an entry under "Args" is indented by four spaces, and its further lines by more
 
@@ -120,6 +122,22 @@ def _refuse_nan() -> None:
     raise FloatingPointError(
         "an arm's score is NaN: remove NaN and infinite features and rewards, and rescale large ones"
     )
+
+
+def fill_index(index: Callable[[int, FloatArray], object], t: int, out: FloatArray, count: FloatArray) -> None:
+    """Call an agent's method ``index``. Once the ``count`` of observations is positive, a user's must write.
+
+    Raises:
+        TypeError: It has returned its result, or assigned it to the name ``out``.
+    """
+    if is_built_in(index):
+        index(t, out)
+        return
+
+    out.fill(_UNWRITTEN)
+    index(t, out)
+    if (out == _UNWRITTEN).all() and count.any():
+        raise TypeError("index(t, out) must write into the array out: use out[:] = ..., not return or out = ...")
 
 
 class ScorePolicy(Family):

@@ -40,6 +40,15 @@ def is_built_in(function: object) -> bool:
     return scope is not None and _is_package(scope.get("__name__"))
 
 
+def has_user_methods(cls: type) -> bool:
+    """Return whether a user's method or property may run in a round, and so change any array of an object."""
+    for base in cls.__mro__:
+        members = [] if base.__module__ in _LIBRARIES else _find_code(vars(base), None).values()
+        if not all(isinstance(code, staticmethod) or is_built_in(_unwrap(code)) for code in members):
+            return True
+    return False
+
+
 def stands_for(holder: object, fast_path: str, methods: Collection[str] | None = None) -> bool:
     """Return whether a fast path was written for the code that an agent or environment has now.
 

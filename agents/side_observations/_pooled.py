@@ -28,7 +28,7 @@ from bandits.problem import SparseFeedback
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
 from .._capture import CapturedKernels
-from .._estimates import where_observed
+from .._estimates import describe_outdated, where_observed
 from .._policy import ScorePolicy, Tie
 from ._opening import greedy_opening, observe_missed_arms, opening_by_number, side_by_side
 from ._side_information import SideInformation, precision_of, precisions, tie_breakers
@@ -277,3 +277,7 @@ class PooledPolicy(ScorePolicy, CapturedKernels):
 
     def _allocate_revealed(self) -> Revealed:
         return Revealed.nothing(self.side.graph.max_degree, self._action.size)
+
+    def _describe_inconsistency(self, t: int) -> str | None:
+        expected = self.information**-0.5
+        return describe_outdated("width", "1 / sqrt(information)", self.width, expected, self.information)

@@ -40,7 +40,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 from bandits.registry import former_version, register_agent
 
-from .._policy import Tie
+from .._policy import Tie, fill_index
 from ..stochastic import ucb1
 from ..stochastic.kl_ucb import common_budget
 from ._pooled import PooledPolicy, is_overpaid
@@ -119,7 +119,7 @@ class PooledUCB(PooledPolicy):
         if self._tie is None and not self._any_blind and is_built_in(self.index) and is_built_in(self.largest):
             launch(ucb1.choose, self.mean, self.width, self._ones, self._factor(t), self._action, self._best)
             return self._action
-        self.index(t, self._index)
+        fill_index(self.index, t, self._index, self.information)
         action = self.largest(t, self._index)
         if self._any_blind:
             observers = self.side.blind, self._best_observer, self._largest_weight

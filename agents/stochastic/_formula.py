@@ -38,7 +38,7 @@ from typing import Any, overload
 import numpy as np
 
 from bandits.errors import BadParameter, UnsupportedProblem
-from bandits.fast_paths import keeps_compiled_loop
+from bandits.fast_paths import is_built_in, keeps_compiled_loop
 from bandits.numerics.arrays import zeros
 from bandits.numerics.capture import launch
 from bandits.numerics.kernels import inline, kernel, lane_of, unsigned
@@ -176,7 +176,10 @@ class FormulaPolicy(IndexPolicy):
         return self.mean, self.pulls, getattr(self, "variance", self.mean), getattr(self, "square_sum", self.mean)
 
     def index(self, t: int, out: FloatArray) -> None:
-        self._loops[0](self._record, self._scale, self._constants, t, out)
+        mean, pulls, *others = self._record
+        if self._unplayed and not is_built_in(self.formula):  # a user's numba.njit helper raises at a division by 0
+            pulls = np.where(pulls == 0.0, 1.0, pulls)
+        self._loops[0]((mean, pulls, *others), self._scale, self._constants, t, out)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         if self._unplayed or not self._can_skip_index():
@@ -186,6 +189,11 @@ class FormulaPolicy(IndexPolicy):
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
         launch(self._loops[2], self._record, self.reward_sum, *self._rescaling, t, action, reward, lanes)
+
+    def _describe_inconsistency(self, t: int) -> str | None:
+        if self._can_skip_index():  # the fused kernel has left no indices
+            self.index(t, self._index)
+        return super()._describe_inconsistency(t)
 
     def estimate_rewards(self, context: Any = None) -> FloatArray:
         """Return the empirical means in the units of the rewards, (K, B)."""

@@ -15,8 +15,8 @@ from typing import Any
 
 import numpy as np
 
-from bandits.fast_paths import is_built_in
-from bandits.numerics.arrays import empty, zeros
+from bandits.fast_paths import has_user_methods, is_built_in
+from bandits.numerics.arrays import zeros
 from bandits.numerics.capture import launch
 from bandits.numerics.kernels import HUGE, argmax, inline, kernel, lane_of, unsigned
 from bandits.numerics.streams import Streams
@@ -25,7 +25,7 @@ from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem,
 
 from .._capture import CapturedKernels
 from .._estimates import where_observed
-from .._policy import ScorePolicy, Tie
+from .._policy import ScorePolicy, Tie, fill_index
 from ._rewards import need_unit_interval
 
 __all__ = ["CountingPolicy", "IndexPolicy", "Tie", "add_reward", "check_prior", "update_means"]
@@ -124,7 +124,8 @@ class IndexPolicy(ScorePolicy, CapturedKernels):
         self.reward_sum = zeros(shape)
         self.mean = zeros(shape)
         self._needs_every_index = self._tie is not None or problem.absent is not None
-        self._index = empty(shape)
+        self._has_user_methods = has_user_methods(type(self))
+        self._index = zeros(shape)
         self._unplayed = 1
 
     def index(self, t: int, out: FloatArray) -> None:
@@ -132,7 +133,7 @@ class IndexPolicy(ScorePolicy, CapturedKernels):
         raise TypeError(f"{type(self).__name__} does not define index(t, out)")
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        self.index(t, self._index)
+        fill_index(self.index, t, self._index, self.pulls)
         absent = self._problem.absent
         if self._tie is None and isinstance(absent, GrowingArms) and is_built_in(self.largest):
             _largest_present(self._index, self.pulls, absent(t), self._action, self._best)
@@ -149,8 +150,22 @@ class IndexPolicy(ScorePolicy, CapturedKernels):
         launch(update_means, self.mean, self.pulls, self.reward_sum, action, reward, lanes)
 
     def _can_skip_index(self) -> bool:
-        """Return whether a kernel may find the largest index without `index` and `largest`: never a user's."""
-        return not self._needs_every_index and is_built_in(self.index) and is_built_in(self.largest)
+        """Return whether a kernel may find the largest index without `index` and `largest`.
+
+        Not under a user's methods: these may change the arms' statistics, and so outdate the bounds of a lazy kernel.
+        """
+        if self._needs_every_index or self._has_user_methods:
+            return False
+        return is_built_in(self.index) and is_built_in(self.largest)
+
+    def _describe_inconsistency(self, t: int) -> str | None:
+        if np.isnan(self._index[self.pulls > 0]).any() and not self._unplayed:
+            return "an arm's index is NaN, so the choice is arbitrary: look for a root of a negative number"
+        return self._describe_outdated() if is_built_in(self.index) else None
+
+    def _describe_outdated(self) -> str | None:
+        """Return `describe_outdated` of the arrays that `index` reads in place of the pulls."""
+        return None
 
     def _can_capture(self) -> bool:
         return not self._unplayed and self._can_skip_index()

@@ -29,6 +29,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._estimates import describe_outdated
 from ._index import IndexPolicy, Tie
 from ._kl import Evidence
 
@@ -78,3 +79,6 @@ class IMED(IndexPolicy):
     def estimate_rewards(self, context: Any = None) -> FloatArray:
         """Return the maximum likelihood estimates of the mean rewards, (K, B)."""
         return self.evidence.mean_reward(super().estimate_rewards())
+
+    def _describe_outdated(self) -> str | None:
+        return describe_outdated("log_pulls", "log(pulls)", self.log_pulls, np.log(self.pulls), self.pulls)

@@ -27,6 +27,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._estimates import describe_outdated
 from ._index import IndexPolicy, Tie, add_reward
 from ._rewards import twice_sub_gaussian
 
@@ -122,3 +123,9 @@ class MOSS(IndexPolicy):
             launch(anytime_absorb, *record, self.rate, self.log_share, t, action, reward, lanes)
         else:
             launch(horizon_absorb, *record, self.indices, self.share, self.scale, t, action, reward, lanes)
+
+    def _describe_outdated(self) -> str | None:
+        if self.anytime:
+            return describe_outdated("rate", "1 / pulls", self.rate, 1.0 / self.pulls, self.pulls)
+        bonus = self.scale[:, None] * np.sqrt(np.log(np.maximum(self.share / self.pulls, 1.0)) / self.pulls)
+        return describe_outdated("indices", "the index of mean and pulls", self.indices, self.mean + bonus, self.pulls)

@@ -25,7 +25,8 @@ from typing import Any, Literal
 
 import numpy as np
 
-from bandits.fast_paths import keeps_compiled_loop
+from bandits.errors import PlayError
+from bandits.fast_paths import is_built_in, keeps_compiled_loop
 from bandits.numerics.capture import launch
 from bandits.numerics.kernels import copy_vector, kernel, lane_of, log, unsigned
 from bandits.numerics.philox import BERNOULLI_SERIES, Key, uniform_of_round
@@ -161,3 +162,14 @@ class ThompsonBeta(CapturedKernels):
     def estimate_rewards(self, context: Any = None) -> FloatArray:
         """Return the posterior means, (K, B)."""
         return self.mean.copy()
+
+    def _describe_inconsistency(self, t: int) -> str | None:
+        is_present = self.log_norm != NEVER_WINS[-1]
+        a, b = self.shapes[:, is_present]
+        is_exact = np.allclose(self.log_norm[is_present], np.vectorize(log_beta)(a, b), atol=1e-6)
+        if not self._race.thinned or (is_exact and self.shapes.min() >= 1.0):
+            return None
+        message = 'the sampler "thinned" is wrong once a subclass has changed self.shapes: pass sampler="plain"'
+        if is_built_in(self.act):
+            raise PlayError(message)
+        return message  # the subclass may draw its samples itself

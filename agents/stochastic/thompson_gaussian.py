@@ -30,7 +30,7 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._capture import CapturedKernels
-from .._estimates import where_observed
+from .._estimates import describe_outdated, where_observed
 from ._rewards import noise_scale
 
 __all__ = ["ThompsonGaussian"]
@@ -128,3 +128,7 @@ class ThompsonGaussian(CapturedKernels):
     def estimate_rewards(self, context: Any = None) -> FloatArray:
         """Return the empirical means, (K, B)."""
         return where_observed(self.mean, self.pulls)
+
+    def _describe_inconsistency(self, t: int) -> str | None:
+        expected = self.scale[:, None] / np.sqrt(self.pulls)
+        return describe_outdated("width", "scale / sqrt(pulls)", self.width, expected, self.pulls)

@@ -21,6 +21,7 @@ from typing import Any
 import numpy as np
 
 from bandits import checks
+from bandits.agents._estimates import describe_outdated
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.arrays import zeros
 from bandits.numerics.capture import evaluate, launch
@@ -155,6 +156,9 @@ class UCB1(IndexPolicy):
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
         launch(absorb, self.mean, self.pulls, self.reward_sum, self.width, _get_root_table(), t, action, reward, lanes)
+
+    def _describe_outdated(self) -> str | None:
+        return describe_outdated("width", "1 / sqrt(pulls)", self.width, self.pulls**-0.5, self.pulls)
 
 
 @cache

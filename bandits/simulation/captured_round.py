@@ -29,6 +29,10 @@ def is_capturable(holder: object) -> bool:
     return supports(holder, SupportsCapture) and holder.is_capturable()
 
 
+class LastingKernels(RoundKernels):
+    """Kernels that hold for all later rounds, so that the loop need not ask for them at each checkpoint."""
+
+
 class CapturedRound:
     """The four calls of a round as three kernels. It stands for both agent and environment in the compiled loop.
 

@@ -24,7 +24,7 @@ from ..numerics.arrays import FloatArray, IntArray, empty
 from ..numerics.capture import can_call_addresses
 from ..numerics.kernels import count_pulls, inline, kernel
 from ..protocol import Agent, Environment, Feedback, RoundKernels
-from .captured_round import CapturedRound, SupportsCapture, is_capturable
+from .captured_round import CapturedRound, LastingKernels, SupportsCapture, is_capturable
 from .record import Record, Rows, add_round
 from .validation import RoundValidator, first_invalid
 
@@ -90,6 +90,7 @@ class CompiledLoop:
         self._validator = validator
         self._record = record
         self._has_no_step = False
+        self._kernels: RoundKernels | None = None
         self._captured = agent if isinstance(agent, CapturedRound) else None
         self._latest = Feedback(empty(size), empty(size))
         self._most_rounds = max(1, _WORK_OF_A_CALL // (n_arms * size))
@@ -120,7 +121,9 @@ class CompiledLoop:
         if self._has_no_step:
             return t
         last = min(checkpoint, t + self._most_rounds)
-        if (agent := self._agent.round_kernels(last)) is None:
+        if not isinstance(self._kernels, LastingKernels):
+            self._kernels = self._agent.round_kernels(last)
+        if (agent := self._kernels) is None:
             return t
         if (step := self._step_for(agent)) is None:
             self._has_no_step = True  # asking the agent again in every round would cost more than the round

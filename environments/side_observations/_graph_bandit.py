@@ -246,6 +246,12 @@ class GraphBandit(BaseEnvironment):
         launch(draw_along_edges, *state, t, action, out.reward, out.regret)
         return out
 
+    def _describe_inconsistency(self, t: int) -> str | None:
+        means = np.reshape(self.means, (self.problem.n_arms, -1))
+        if np.array_equal(means, self._law.means) and np.allclose(means.max(axis=0) - means, self._law.gaps):
+            return None
+        return "a change of self.means does not reach the rewards and regret of its base class: pass means=..."
+
     def is_capturable(self) -> bool:
         return len(self.graphs) == 1
 

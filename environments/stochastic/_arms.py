@@ -110,6 +110,8 @@ class Arms:
         self._feedback = Feedback(empty(streams.size), empty(streams.size))
         self._noise_ahead = empty((_ROUNDS_AHEAD, streams.size))
         self._first_round_ahead = np.full(1, -_ROUNDS_AHEAD)  # so early that round 1 draws anew
+        self._is_users = not type(self).__module__.startswith("bandits.")
+        self._as_set: tuple[FloatArray, FloatArray] | None = None  # means and gaps, for a user's subclass
         self.sd = sd
         self.set_means(means)
 
@@ -119,22 +121,35 @@ class Arms:
         self.gaps: FloatArray = self.means.max(axis=0) - self.means
         best = np.argmax(self.means, axis=0).astype(np.int64)
         self._best = np.ascontiguousarray(np.broadcast_to(best, self._feedback.reward.shape))
+        if self._is_users:
+            self._as_set = self.means.copy(), self.gaps.copy()
+
+    def _follow_means(self) -> None:
+        """Compute gaps and best arms again, if a user's subclass has changed ``means`` alone, without `set_means`."""
+        if self._as_set is None:
+            return
+        means, gaps = self._as_set
+        if not np.array_equal(self.means, means) and np.array_equal(self.gaps, gaps):
+            self.set_means(np.asarray(self.means, dtype=np.float64).reshape(len(means), -1))
 
     def observe(self, t: int) -> FloatArray | None:
         """There is no context."""
 
     def best_action(self, t: int) -> IntArray:
         """For the oracle: best arm of round t, the lowest of equals, shape (B,)."""
+        self._follow_means()
         return self._best
 
     def gap_of(self, t: int, action: IntArray) -> FloatArray:
         """The gap of each replication's arm to the best mean of round t, (B,)."""
+        self._follow_means()
         instance = np.arange(action.size) if self.gaps.shape[1] > 1 else 0
         gaps: FloatArray = self.gaps[action, instance]
         return gaps
 
     def step(self, t: int, action: IntArray) -> Feedback:
         """Play one round: reward, and regret against the best arm of this round, are float64 of shape (B,)."""
+        self._follow_means()
         out = self._feedback
         if self.sd is None:
             launch(bernoulli_round, self.means, self.gaps, action, self._noise.uniform(t), out.reward, out.regret)
@@ -145,6 +160,7 @@ class Arms:
 
     def round_kernel(self) -> partial[None]:
         """Return `step` as a kernel for the compiled loop."""
+        self._follow_means()
         sd = np.empty(0) if self.sd is None else self.sd
         return partial(
             draw_and_play, self.means, self.gaps, sd, self._noise.key, self._noise_ahead, self._first_round_ahead

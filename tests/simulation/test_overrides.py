@@ -7,11 +7,13 @@ from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
+import numba
 import numpy as np
 import pytest
 
 from bandits import Streams, agent, environment, index_policy, register_agent, register_environment, simulate
-from bandits.agents import UCB1, EpsilonGreedy, LinUCB
+from bandits.agents import IMED, KLUCB, MOSS, UCB1, BayesUCB, EpsilonGreedy, LinUCB, ThompsonBeta, ThompsonGaussian
+from bandits.environments import Bernoulli
 from bandits.errors import BadParameter, PlayError, UsageError
 from bandits.fast_paths import stands_for
 from bandits.neural.agents import TorchAgent
@@ -188,6 +190,67 @@ def test_a_formula_that_is_assigned_later_plays():
     simulate(COINS, mine, horizon=30, replications=2)
     mine.formula = staticmethod(lambda pulls: -pulls)
     assert simulate(COINS, mine, horizon=30, replications=2).summary()["regret"][0] == pytest.approx(3.5)
+
+
+# --- subclasses that change the arrays of their parent
+
+
+def discount(base, *arrays, factor=0.25, **body):
+    def update(self, t, action, feedback):
+        base.update(self, t, action, feedback)
+        for name in arrays if t % 50 == 0 else ():
+            getattr(self, name)[:] *= factor
+
+    return agent(type("Discounted", (base,), {"update": update, **body}))
+
+
+@pytest.mark.parametrize("base", [KLUCB, BayesUCB])
+def test_lazy_indices_do_not_outlive_a_users_discount(base):
+    lazy = play(COINS, discount(base, "pulls", "reward_sum"), compiled=True)
+    eager = discount(base, "pulls", "reward_sum", index=lambda self, t, out: base.index(self, t, out))
+    np.testing.assert_array_equal(lazy, play(COINS, eager, compiled=False))
+
+
+@pytest.mark.parametrize("base", [UCB1, MOSS, IMED, ThompsonGaussian])
+def test_an_array_that_no_longer_follows_the_pulls_gets_a_warning(base):
+    play(COINS, discount(base), compiled=False)
+    with pytest.warns(UserWarning, match="which is no longer"):
+        play(COINS, discount(base, "pulls"), compiled=False)
+
+
+def test_thinning_refuses_posteriors_that_a_subclass_has_changed():
+    play(COINS, discount(ThompsonBeta), compiled=False)
+    player = discount(ThompsonBeta, "shapes", factor=0.9)
+    play(COINS, player.with_parameters(sampler="plain"), compiled=False)
+    with pytest.raises(PlayError, match='pass sampler="plain"'):
+        play(COINS, player, compiled=False)
+
+
+def test_an_index_that_is_returned_is_refused():
+    with pytest.raises(PlayError, match=r"use out\[:\] ="):
+        play(COINS, discount(UCB1, index=lambda self, t, out: self.mean), compiled=False)
+
+
+@pytest.mark.slow
+def test_a_formula_never_sees_zero_pulls_and_is_warned_of_nan():
+    invert = numba.njit(lambda pulls: 1.0 / pulls)
+
+    @index_policy
+    def mine(pulls):
+        return np.sqrt(invert(pulls) - 0.1)
+
+    with pytest.warns(UserWarning, match="index is NaN"):
+        play(COINS, agent(mine), compiled=False)
+
+
+def test_regret_follows_means_that_a_subclass_has_assigned():
+    class Turning(Bernoulli):
+        def observe(self, t):
+            if t == 11:
+                self.means[0] = 0.0
+
+    final = simulate(environment(Turning, means=[1.0, 0.25]), agent("etc", m=15), horizon=30, replications=2).summary()
+    assert final["regret"][0] == 5 * 0.75 + 10 * 0.25
 
 
 # --- a user's own kernels

@@ -64,6 +64,7 @@ class CellInfo:
         declared_as: Labels of its "agent" and "environment" in the run, where `Log.relabel` has replaced them.
         uniform_regret: Expected regret of uniform play in one round; None if unknown, or if the agent stops early.
         own_bounds: Whether each replication has an instance of its own, with its bound in the log.
+        n_arms: Number of arms K.
         instances: The cells that `Log.over` has averaged into this one, by the number of their instance. Their means
             take the place of replications.
     """
@@ -99,6 +100,7 @@ class CellInfo:
     declared_as: Mapping[str, str] = field(default_factory=dict)
     uniform_regret: float | None = None
     own_bounds: bool = False
+    n_arms: int | None = field(default=None, kw_only=True)
     instances: Mapping[int, CellInfo] = field(default_factory=dict)
 
     @property
@@ -207,6 +209,7 @@ def read_facts(table: pa.Table, timing: Mapping[str, Any], run: str = "", stream
                 assignment=tuple(row.get("assignment") or ()),
                 metric=row.get("metric"),
                 uniform_regret=row.get("uniform_regret"),
+                n_arms=row.get("n_arms"),
             )
         )
     return facts

@@ -104,11 +104,11 @@ class Replications:
         self._seed = seed
         self._replication = replication
         self.problem = self._environment.problem
+        self._step = guard_step(self._environment)
         if supports(self._environment, SupportsBegin):
             self._environment.begin(self._horizon)
         if self.problem.box is not None and supports(self._environment, SupportsWatch):
             self._environment.watch(self)
-        self._step = guard_step(self._environment)
         self._validator = RoundValidator(self.problem, MIN_LANES, replication)
         self._t = 1
         self._observe()
