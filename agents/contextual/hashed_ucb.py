@@ -331,8 +331,8 @@ class HashedUCB:
         return True
 
 
-@former_version(1)
+@former_version(1, last_release="0.4.0")
 class _Version1(HashedUCB):
-    """For stored runs and policies: no forced exploration, and every vector is scaled to length 1."""
+    """No forced exploration, and every vector is scaled to length 1."""
 
     _version = 1

@@ -438,20 +438,20 @@ class LinTSAuto(SelfTuning):
 _FIRST_RULE = Rule(fading=math.inf, fewest=1.0, most=1.0, widening=0.25)
 
 
-@former_version(2, of=LinUCBAuto)
+@former_version(2, of=LinUCBAuto, last_release="0.4.0")
 class _LinUCBVersion2(SelfTuningUCB):
-    """For stored runs and policies: exploration ignores what is at stake in a context."""
+    """Exploration ignores what is at stake in a context."""
 
 
-@former_version(1, of=LinUCBAuto)
+@former_version(1, of=LinUCBAuto, last_release="0.3.0")
 class _LinUCBVersion1(SelfTuningUCB):
-    """For stored runs and policies: pooling never fades, and forced exploration ignores the context."""
+    """Pooling never fades, and forced exploration ignores the context."""
 
     rule = _FIRST_RULE
 
 
-@former_version(1)
+@former_version(1, last_release="0.3.0")
 class _LinTSVersion1(LinTSAuto):
-    """For stored runs and policies: pooling never fades, and forced exploration ignores the context."""
+    """Pooling never fades, and forced exploration ignores the context."""
 
     rule = _FIRST_RULE

@@ -108,6 +108,6 @@ class UCBVI(Planner):
         lower_values(self.reward_sum / n, self.moves, bonus, self.values, self.policy)
 
 
-@former_version(1, of=UCBVI)
+@former_version(1, of=UCBVI, last_release="0.1.0")
 class _Version1(PracticalUCBVI):
-    """For stored runs of 0.1.0, where this name meant today's `ucbvi_practical`."""
+    """This name meant today's `ucbvi_practical`."""

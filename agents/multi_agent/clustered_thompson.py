@@ -134,8 +134,8 @@ class ClusteredThompson:
         learners.borrow(borrowed.reshape(learners.own.shape), odds.reshape(-1, own.shape[-1]))
 
 
-@former_version(1)
+@former_version(1, last_release="0.4.0")
 class _Version1(ClusteredThompson):
-    """For stored runs: every learner holds a record of every other one."""
+    """Every learner holds a record of every other one."""
 
     _most_records = None

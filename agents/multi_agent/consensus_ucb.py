@@ -71,8 +71,8 @@ class ConsensusUCB(Consensus):
         return index
 
 
-@former_version(1)
+@former_version(1, last_release="0.3.0")
 class _Version1(ConsensusUCB):
-    """For stored runs: a learner that is cut off counts each of its rewards N times."""
+    """A learner that is cut off counts each of its rewards N times."""
 
     _keeps_unshared_apart = False

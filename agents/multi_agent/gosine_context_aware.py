@@ -108,8 +108,8 @@ class GosineContextAware(Gossip):
         return share
 
 
-@former_version(1)
+@former_version(1, last_release="0.3.0")
 class _Version1(GosineContextAware):
-    """For stored runs: a reply that is handed over counts for the learner that asked."""
+    """A reply that is handed over counts for the learner that asked."""
 
     _charge_asker = True

@@ -135,8 +135,8 @@ class GossipWrapper:
         return self._sticky[arm, np.arange(arm.size)]
 
 
-@former_version(1)
+@former_version(1, last_release="0.3.0")
 class _Version1(GossipWrapper):
-    """For stored runs: all sticky sets have the size that the bandit with the fewest learners needs."""
+    """All sticky sets have the size that the bandit with the fewest learners needs."""
 
     _equal_sets = True

@@ -76,8 +76,8 @@ class EpsilonGreedyLP(PooledPolicy):
         return action
 
 
-@former_version(1)
+@former_version(1, last_release="0.3.0")
 class _Version1(EpsilonGreedyLP):
-    """For stored runs and policies: the opening rounds depend on the numbering of the arms."""
+    """The opening rounds depend on the numbering of the arms."""
 
     _version = 1

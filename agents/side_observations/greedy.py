@@ -47,8 +47,8 @@ class Greedy(PooledPolicy):
         return self._kernels_with(partial(_act, self.mean, self._best))
 
 
-@former_version(1)
+@former_version(1, last_release="0.3.0")
 class _Version1(Greedy):
-    """For stored runs and policies: the opening rounds depend on the numbering of the arms."""
+    """The opening rounds depend on the numbering of the arms."""
 
     _version = 1

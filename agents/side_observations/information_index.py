@@ -187,14 +187,14 @@ class InformationIndex:
         return converted
 
 
-@former_version(1)
+@former_version(1, last_release="0.4.0")
 class _Version1(InformationIndex):
-    """For stored runs and policies: no pending plays, the stated variance of bounded rewards, unlimited distrust."""
+    """No pending plays, the stated variance of bounded rewards, unlimited distrust."""
 
     round_kernels = InformationIndex.round_kernels  # they read the rule
 
-    def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
-        super().__init__(problem, streams, **shared)
+    def __init__(self, problem: Problem, streams: Streams, *, a: float = 1.25, c: float = 8.0) -> None:
+        super().__init__(problem, streams, a=a, c=c)
         del self.concentration, self.pending, self.unanswered  # its saved policies lack them, and its rule reads none
 
     def _make_rule(self) -> Rule:

@@ -178,15 +178,15 @@ class LPThompson(ProgramPolicy):
         launch(resolve_doubts, self._knowledge(), self._version > 1, t, self._leader, self._action)
 
 
-@former_version(2)
+@former_version(2, last_release="0.4.0")
 class _Version2(LPThompson):
-    """For stored runs and policies: the floor on the gaps depends on the unit of the rewards."""
+    """The floor on the gaps depends on the unit of the rewards."""
 
     _version = 2
 
 
-@former_version(1)
+@former_version(1, last_release="0.3.0")
 class _Version1(LPThompson):
-    """For stored runs and policies: the opening rounds depend on the numbering of the arms."""
+    """The opening rounds depend on the numbering of the arms."""
 
     _version = 1

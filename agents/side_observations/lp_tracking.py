@@ -152,16 +152,16 @@ class LPTracking(TrackingPolicy):
         launch(track, lanes, level, targets, self.pulls, self.mean, self.width, self._observers, action)
 
 
-@former_version(2)
+@former_version(2, last_release="0.4.0")
 class _Version2(LPTracking):
-    """For stored runs and policies: it counts on faint edges, and its targets have no margin."""
+    """It counts on faint edges, and its targets have no margin."""
 
     _version = 2
     _track = TrackingPolicy._track
 
 
-@former_version(1, of=LPTracking)
+@former_version(1, of=LPTracking, last_release="0.3.0")
 class _Version1(_Version2):
-    """For stored runs and policies: also, the opening rounds depend on the numbering of the arms."""
+    """As version 2, and the opening rounds depend on the numbering of the arms."""
 
     _version = 1

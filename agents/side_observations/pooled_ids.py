@@ -74,8 +74,8 @@ class PooledIDS(PooledPolicy):
         return self._action
 
 
-@former_version(1)
+@former_version(1, last_release="0.3.0")
 class _Version1(PooledIDS):
-    """For stored runs and policies: the opening rounds depend on the numbering of the arms."""
+    """The opening rounds depend on the numbering of the arms."""
 
     _version = 1

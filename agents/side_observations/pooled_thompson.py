@@ -56,8 +56,8 @@ class PooledThompson(PooledPolicy):
         return self._kernels_with(choose)
 
 
-@former_version(1)
+@former_version(1, last_release="0.3.0")
 class _Version1(PooledThompson):
-    """For stored runs and policies: the opening rounds depend on the numbering of the arms."""
+    """The opening rounds depend on the numbering of the arms."""
 
     _version = 1

@@ -134,8 +134,8 @@ class PooledUCB(PooledPolicy):
         return math.sqrt(2.0 * common_budget(t, self.c))
 
 
-@former_version(1)
+@former_version(1, last_release="0.3.0")
 class _Version1(PooledUCB):
-    """For stored runs and policies: the opening rounds depend on the numbering of the arms."""
+    """The opening rounds depend on the numbering of the arms."""
 
     _version = 1

@@ -59,8 +59,8 @@ class UCBMaxN(UCBN):
         return action
 
 
-@former_version(1)
+@former_version(1, last_release="0.3.0")
 class _Version1(UCBMaxN):
-    """For stored runs and policies: the opening rounds depend on the numbering of the arms."""
+    """The opening rounds depend on the numbering of the arms."""
 
     _version = 1

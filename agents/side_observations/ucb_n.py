@@ -72,8 +72,8 @@ def _in_unit_interval(problem: Problem) -> bool:
     return bounded and graph is not None and bool((graph.sd == 0.5).all())
 
 
-@former_version(1)
+@former_version(1, last_release="0.3.0")
 class _Version1(UCBN):
-    """For stored runs and policies: the opening rounds depend on the numbering of the arms."""
+    """The opening rounds depend on the numbering of the arms."""
 
     _version = 1

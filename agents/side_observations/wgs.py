@@ -78,15 +78,15 @@ class WGS(TrackingPolicy):
         launch(seen_enough, budget, self.mean, self.width, leader, certain)
 
 
-@former_version(2)
+@former_version(2, last_release="0.4.0")
 class _Version2(WGS):
-    """For stored runs and policies: the floor on the gaps depends on the unit of the rewards."""
+    """The floor on the gaps depends on the unit of the rewards."""
 
     _version = 2
 
 
-@former_version(1)
+@former_version(1, last_release="0.3.0")
 class _Version1(WGS):
-    """For stored runs and policies: the opening rounds depend on the numbering of the arms."""
+    """The opening rounds depend on the numbering of the arms."""
 
     _version = 1

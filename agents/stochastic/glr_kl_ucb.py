@@ -303,7 +303,7 @@ class GLRKLUCB(IndexPolicy):
         self._unplayed |= restarts
 
 
-@former_version(1)
+@former_version(1, last_release="0.1.0")
 class _Version1(GLRKLUCB):
     """GLR-klUCB of 0.1.0: the budget of the code, twice the exploration, and K in both formulas with any restart."""
 

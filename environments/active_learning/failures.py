@@ -130,9 +130,8 @@ class Failures(FromTable):
         return {"patterns": n_found}
 
 
-@former_version(0)
+@former_version(0, last_release="0.3.0")
 class _Version0(Failures):
-    """For stored runs up to 0.3.0, in which identifiers and row numbers were features."""
+    """Identifiers and row numbers were features."""
 
-    last_release = "0.3.0"
     _keeps_identifiers = True

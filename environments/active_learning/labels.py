@@ -148,9 +148,8 @@ class Labels(FromTable):
         return {"error": (off**2).sum(axis=0) / (self._labels**2).sum()}
 
 
-@former_version(0)
+@former_version(0, last_release="0.3.0")
 class _Version0(Labels):
-    """For stored runs up to 0.3.0, in which identifiers and row numbers were features."""
+    """Identifiers and row numbers were features."""
 
-    last_release = "0.3.0"
     _keeps_identifiers = True

@@ -168,9 +168,8 @@ class Classification(TableRows):
         return gap
 
 
-@former_version(0)
+@former_version(0, last_release="0.3.0")
 class _Version0(Classification):
-    """For stored runs up to 0.3.0, in which identifiers and row numbers were features."""
+    """Identifiers and row numbers were features."""
 
-    last_release = "0.3.0"
     _keeps_identifiers = True

@@ -357,16 +357,15 @@ class Collaborative(BaseEnvironment):
         return bernoulli_lai_robbins(means.T).T
 
 
-@former_version(1)
+@former_version(1, last_release="0.4.0")
 class _Version1(Collaborative):
-    """For stored runs of 0.4.0: it plays as today's, but under the keys of version 0."""
+    """The same numbers as version 2, under other keys."""
 
 
-@former_version(0)
+@former_version(0, last_release="0.3.0")
 class _Version0(Collaborative):
-    """For stored runs up to 0.3.0: random graphs connect each bandit's learners, and a message under way arrives."""
+    """Random graphs connect each bandit's learners, and a message under way arrives."""
 
-    last_release = "0.3.0"
     _always_connects_bandits = True
     _cuts_in_transit = False
 
