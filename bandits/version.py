@@ -2,6 +2,8 @@
 
 __version__ = "0.6.0"
 
+RELEASES = ("0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0")  # that an experiment can be pinned to
+
 # a release, and the earliest one with the same rewards and regrets for each key
 _SAME_NUMBERS = {"0.3.0": "0.2.0", "0.4.0": "0.2.0", "0.5.0": "0.2.0", "0.6.0": "0.2.0"}
 

@@ -21,6 +21,7 @@ import snippets
 
 from bandits import registry
 from bandits.cli import main
+from bandits.io.plugins import callables
 from bandits.io.plugins import files as plugins
 from bandits.numerics.compile_notice import notice
 from bandits.runs import provenance, run
@@ -81,6 +82,7 @@ def copy_the_registry(patch):
     for kind in ("agent", "environment", "experiment", "recipe"):
         registry.load_builtin(kind)
     patch.setattr(registry, "_entries", {kind: dict(found) for kind, found in registry._entries.items()})
+    patch.setattr(callables, "_declared", dict(callables._declared))
 
 
 @pytest.fixture(autouse=True, scope="module")

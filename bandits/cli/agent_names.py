@@ -79,10 +79,10 @@ def _matching(specs: Sequence[Spec], name: str, parameters: dict[str, Any]) -> l
         hint = f"{suggest(name, dict.fromkeys(names, '') | others)} It has: {', '.join(names)}"
         raise BadParameter(f"this experiment has no {specs[0].kind} '{name}'.{hint}{more}")
     for parameter, wanted in parameters.items():
-        own = {key for spec in named for key in spec.parameters}
+        own = {key for spec in named for key in _settings(spec)}
         if parameter not in own:
             raise BadParameter(f"--agents: '{name}' has no parameter '{parameter}'.{did_you_mean(parameter, own)}")
-        values = [(spec, plain(spec.parameters[parameter])) for spec in named if parameter in spec.parameters]
+        values = [(spec, plain(_settings(spec)[parameter])) for spec in named if parameter in _settings(spec)]
         named = [spec for spec, value in values if _has_value(value, wanted)]
         if not named:
             known = ", ".join(dict.fromkeys(v.label if isinstance(v, Spec) else str(v) for _, v in values))
@@ -90,12 +90,17 @@ def _matching(specs: Sequence[Spec], name: str, parameters: dict[str, Any]) -> l
     return named
 
 
+def _settings(spec: Spec) -> dict[str, Any]:
+    """Return all that may stand in the brackets behind its name."""
+    return {"version": spec.entries[0].version} | spec.parameters
+
+
 def _has_value(value: Any, wanted: Any) -> bool:
     """Return whether a parameter has the wanted value; for an agent, the wanted name and parameters."""
     if not isinstance(value, Spec):
         return bool(value == wanted)
     name, parameters = _call(str(wanted), "--agents")
-    return name == value.name and all(_has_value(plain(value.parameters.get(key)), v) for key, v in parameters.items())
+    return name == value.name and all(_has_value(plain(_settings(value).get(key)), v) for key, v in parameters.items())
 
 
 def _words(spec: Spec) -> set[str]:

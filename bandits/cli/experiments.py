@@ -64,6 +64,7 @@ def _changed_agents(declared: Experiment, changes: Changes, settings: Settings) 
         raise BadParameter("--full works only with neural experiments; others always run at full size")
     if neural := changes.typed("model", "images", "text", "keep"):
         raise BadParameter(f"--{next(iter(neural))} works only with neural experiments")
+    declared = declared.replace(**changes.typed("release"))
     declared = declared.smoked() if changes.smoke else declared
     declared = adjust(declared, **changes.typed("horizon", "replications", "seed", "checkpoints", "every"))
     if changes.environment:

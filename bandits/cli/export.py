@@ -13,6 +13,7 @@ import numpy as np
 from ..analysis.results import pairs, summaries
 from ..analysis.results.log import Log
 from ..analysis.results.trials import summaries as trial_summaries
+from ..analysis.results.versions import list_releases
 from ..analysis.statistics.comparison import LARGER_IS_BETTER
 from ..errors import BadParameter, RunFolderError, did_you_mean
 from ..text.csv_cells import csv_cell
@@ -83,7 +84,8 @@ def write_table(
     if isinstance(opened, Log) and name == PAPER:
         results = opened.table(against, at, column=column, label=label)
         if format_ in ("latex", "markdown"):
-            return _written(results.to_latex(math=math) if format_ == "latex" else results.to_markdown(), out)
+            text = results.to_latex(math=math) if format_ == "latex" else results.to_markdown()
+            return _written(text + _comment_on_releases(opened, format_), out)
         table = results.to_pandas()
         table = table.set_axis([" ".join(head) for head in table.columns], axis="columns").reset_index()
     else:
@@ -93,8 +95,18 @@ def write_table(
     if format_ == "parquet":
         return _written(_plain(table).to_parquet(index=False), out)
     if format_ == "latex":
-        return _written(as_latex(name, table), out)
+        return _written(as_latex(name, table) + _comment_on_releases(opened, format_), out)
     return _written(as_csv(table) if format_ == "csv" else as_markdown(table), out)
+
+
+def describe_releases(opened: Log | NeuralLog) -> list[str]:
+    """Return a line for each release that has played the runs, with the setting that gives its numbers again."""
+    releases = sorted({release for folder in opened.folders for release in list_releases(folder.facts())})
+    return [f'To get these numbers with a later bandits, pin the study: release="{release}"' for release in releases]
+
+
+def _comment_on_releases(opened: Log | NeuralLog, format_: str) -> str:
+    return "".join(f"% {line}\n" for line in describe_releases(opened)) if format_ == "latex" else ""
 
 
 def _format_of(asked: str | None, out: Path | None) -> str:

@@ -71,7 +71,7 @@ def list_(
 
 
 def _explain(entry: Entry, as_json: bool) -> None:
-    """Print the docstrings of a built-in entry's module and of its class, and its parameters."""
+    """Print the docstrings of a built-in entry's module and of its class, its parameters and its versions."""
     documented: list[object] = []
     defaults = {}
     if entry.origin.startswith("bandits."):
@@ -82,13 +82,30 @@ def _explain(entry: Entry, as_json: bool) -> None:
             if p.kind is p.KEYWORD_ONLY:
                 defaults[p.name] = "needed" if p.default is p.empty else repr(p.default)
     text = "\n\n".join(inspect.getdoc(each) or "" for each in documented if each is not None).strip() or entry.summary
+    versions = _describe_versions(entry)
     if as_json:
-        print_json(_record(entry) | {"text": text, "parameters": defaults})
+        print_json(_record(entry) | {"text": text, "parameters": defaults, "versions": versions})
         return
     for line in text.splitlines():
         say(line)
     if defaults:
         print_table("", ["parameter", "default"], [*defaults.items()], right=())
+    if len(versions) > 1:
+        say(f"Versions, as in {entry.name}(version={versions[1]['version']}):")
+        for row in versions:
+            until = f", up to release {row['last_release']}" if row["last_release"] else ""
+            say(f"  version {row['version']}{until}: {row['summary']}")
+
+
+def _describe_versions(entry: Entry) -> list[dict[str, object]]:
+    """Return the number, the last release and the difference of each version, the newest first."""
+    from ..simulation.classes import former_versions
+
+    rows: list[dict[str, object]] = [{"version": entry.version, "last_release": None, "summary": "The default."}]
+    for version, former in sorted(former_versions(entry.target).items(), reverse=True):
+        summary = (former.__doc__ or "").strip().partition("\n")[0]
+        rows.append({"version": version, "last_release": vars(former).get("last_release"), "summary": summary})
+    return rows
 
 
 def _record(entry: Entry) -> dict[str, str]:

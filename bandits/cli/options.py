@@ -176,6 +176,10 @@ class Changes(TrialChanges):
         ),
     ] = field(default_factory=list)
     trace: Annotated[bool, Option("--trace", help="Record the action of every round, with its probability.")] = False
+    release: Annotated[
+        str | None,
+        Option(metavar="X.Y.Z", help="Play built-in agents and environments in the versions of this release."),
+    ] = None
 
     def typed(self, *names: str) -> dict[str, Any]:
         """Return the values of the named options, as far as the user gave them."""

@@ -227,7 +227,7 @@ def export(
 
     Example: bandits export results/quickstart-20260101T000000Z --table paper --out table.tex
     """
-    from .export import PAPER, write_table
+    from .export import PAPER, describe_releases, write_table
 
     out = None if str(out) == "-" else out
     table = table or ("summary" if against is None else PAPER)
@@ -241,6 +241,8 @@ def export(
         _note_stopped(opened, at)
     _name_damaged(opened)
     _print_run_notes(opened, remark)
+    for line in describe_releases(opened) if out else ():
+        remark(line)
     hand_over(written) if out is None else say(written)
 
 

@@ -26,7 +26,7 @@ from ..registry import entries
 from ..scheduler.gpus import DEFAULT_KERNELS
 from ..simulation.cell import LeftOut
 from ..simulation.sizes import MAX_REPLICATIONS, common, declared, whole
-from ..simulation.specs import Spec, alike, key_of, only_known, written
+from ..simulation.specs import Spec, alike, key_of, only_known
 from ..simulation.sweeps import check_targets, expanded, rows_of
 from . import NOISE_VERSION
 from .trials.cells import Training, TrainingCell, TrialCell, properties_of
@@ -159,7 +159,7 @@ class NeuralExperiment:
         def changed(specs: Sequence[Spec]) -> list[Spec]:
             """Set the values. Trials that differed in these parameters alone become one."""
             new = expanded(specs, rows)
-            return list({key_of({spec.name: written(spec.parameters)}): spec for spec in new}.values())
+            return list({key_of({spec.name: spec.identity}): spec for spec in new}.values())
 
         chosen: dict[str, Sequence[Spec]] = dict.fromkeys(_CHOSEN, ())  # a sweep leaves no single trial to mark
         if len(rows) == 1:

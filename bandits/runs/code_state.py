@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any, NamedTuple, cast
 
 from ..errors import PlayError, PluginError, UsageError
+from ..io.plugins.callables import Reference, find_code
 from ..io.plugins.files import plugins
 from ..io.plugins.fingerprint import Fingerprint, fingerprint
 from ..io.plugins.sources import Source, is_installed, loaded_modules, local_sources, module_sources
@@ -22,6 +23,7 @@ from ..scheduler.declaration import Declaration
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell
 from ..simulation.specs import Spec
+from ..simulation.typed_values import list_references
 
 Name = tuple[str, str]  # kind and name of a definition
 
@@ -81,7 +83,7 @@ def specs_of(cell: AnyCell) -> list[Spec]:
 
 
 def definitions_in(specs: Iterable[Spec]) -> dict[Name, UserDefinition]:
-    """Return the user's agents and environments among specifications, and the classes that their parameters name.
+    """Return the user's agents and environments among specifications, and the code that their parameters name.
 
     Names that are not registered, and wrong parameters, are left to the plan, which says what the mistake is.
     """
@@ -98,7 +100,18 @@ def definitions_in(specs: Iterable[Spec]) -> dict[Name, UserDefinition]:
         for word in _words(spec):
             if cls := _user_class(word):
                 definitions[_CLASS, word] = UserDefinition(cls, cls.__module__)
+        for reference in _references(spec):
+            with suppress(ValueError):  # the plan says that it is missing
+                code = find_code(reference)
+                if not is_installed(module := getattr(code, "__module__", None) or "builtins"):
+                    definitions[_CLASS, f"{reference.module}.{reference.label}"] = UserDefinition(code, module)
     return definitions
+
+
+def _references(spec: Spec) -> Iterator[Reference]:
+    """Yield the references to the functions and classes that were given as parameters."""
+    for name, value in spec.given.items():
+        yield from _references(value) if isinstance(value, Spec) else list_references(spec.types.get(name))
 
 
 def _declared_specs(experiment: Declaration) -> list[Spec]:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -22,6 +21,7 @@ from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell
 from ..scheduler.progress import Progress
 from ..simulation.classes import former_versions
+from ..simulation.releases import find_version, versions_differ
 from ..simulation.specs import Spec, SpecKind
 from ..version import __version__
 
@@ -173,26 +173,27 @@ def _in_stored_versions(experiment: Any, folder: RunFolder, release: str) -> Dec
 
 
 def _versions(spec: Spec, release: str) -> list[Spec]:
-    """Return the specification, and a copy for each former version that this release may have stored.
+    """Return the specification in each version that a run may have stored, that of the run's release first.
 
-    One with a ``last_release`` comes first, for it shares its keys with a later version.
+    The order decides between versions that share a key.
     """
-    entry = find(spec.kind, spec.name) if spec.version is None else None
-    target = entry and entry.target
-    with suppress(UsageError):  # whoever plays it says what is wrong
-        if (differs := getattr(target, "differs_between_versions", None)) and not differs(spec.parameters):
-            return [spec]
+    if (entry := find(spec.kind, spec.name)) is None:
+        return [spec]
+    release = spec.release or release
     candidates = [spec]
-    for version, former in sorted(former_versions(target).items()):
-        if not hasattr(former, "last_release"):
-            candidates.append(replace(spec, version=version))
-        elif _numbers_of(release) <= _numbers_of(former.last_release):
-            candidates.insert(0, replace(spec, version=version))
+    if spec.version is None:
+        candidates += [replace(spec, version=version) for version in sorted(former_versions(entry.target))]
+
+    with suppress(UsageError):  # whoever plays it says what is wrong
+        version = find_version(entry, release) if spec.version is None else spec.version
+        then = replace(spec, release=release, version=version)
+        if not versions_differ(entry, then.parameters):
+            return [spec]
+        if spec.release or then.entries != spec.entries:
+            candidates = [then, replace(then, former_key=True), *candidates]
+        if spec.release:  # as a rule, a pinned declaration says all
+            candidates.insert(0, spec)
     return candidates
-
-
-def _numbers_of(release: str) -> list[int]:
-    return [int(number) for number in re.findall(r"\d+", release)]
 
 
 def _add_defaults(declared: dict[str, Any], folder: RunFolder) -> None:

@@ -152,7 +152,7 @@ def settings_by_agent(study: Experiment) -> list[list[Spec]]:
     groups: dict[Hashable, list[Spec]] = {}
     for spec in study.agents:
         title = spec.title and spec.title.removesuffix(f"({inside(spec.changed)})")
-        names = tuple(entry.name for entry in spec.entries)  # gossip on UCB1 is not gossip on KL-UCB
+        names = tuple((entry.name, entry.version) for entry in spec.entries)  # also of the learner in gossip
         groups.setdefault((names, title, spec.groups), []).append(spec)
     return list(groups.values())
 

@@ -29,6 +29,7 @@ def simulate(
     checkpoints: int | Iterable[int] = 200,
     extras: str | Iterable[str] = (),
     shuffle_arms: bool = False,
+    release: str | None = None,
 ) -> Log:
     """Simulate every agent on every environment in this process, and return the log.
 
@@ -46,6 +47,7 @@ def simulate(
         extras: "pulls" records how often each arm was played; "trace" the action of every round with its probability;
             "learners" writes one row per learner (multi-agent).
         shuffle_arms: Put the arms in a new random order in every replication, so that no agent gains from their order.
+        release: Play all built-in agents and environments in the versions of this release, such as "0.5.0".
 
     Returns:
         A `Log` in memory, with the same methods as the log that `load` reads from a run folder.
@@ -79,6 +81,7 @@ def simulate(
         checkpoints=checkpoints,  # type: ignore[arg-type]  # any list is a tuple there
         extras=extras,  # type: ignore[arg-type]  # as above
         shuffle_arms=shuffle_arms,
+        release=release,
     )
     return play_here(experiment)
 

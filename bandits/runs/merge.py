@@ -7,8 +7,11 @@ single seed gives these numbers, so a pooled run can be read, but not resumed or
 
 from __future__ import annotations
 
+import json
 import warnings
+from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from operator import attrgetter
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -16,15 +19,19 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from ..analysis.results.cells import CellInfo, read_facts
+from ..analysis.results.grouping import grouped
 from ..analysis.results.several_runs import facts_together, joined, plugin_hashes, release_of, union
+from ..analysis.results.versions import get_release, infer_versions
 from ..errors import RunFolderError
 from ..io.store.parts import encode, facts_of, identity, missing_ranges, without_overlaps
 from ..io.store.run_folder import RunFolder
 from ..scheduler.run_jobs import total_timing
+from ..simulation.parameters import form_in_key
 from ..simulation.specs import key_of
 from .code_record import copy_sources
 
-_MAY_DIFFER = {"agents", "environments", "replications", "seed", "summary"}
+_MAY_DIFFER = {"agents", "environments", "replications", "seed", "summary", "release"}
+_VERSIONS = pa.schema([("environment_versions", pa.string()), ("agent_versions", pa.string())])  # old runs lack them
 _BOUNDS = ("bound_name", "bound_constants", "bound_starts", "bound_allocation", "more_bounds", "fewest_samples")
 
 
@@ -61,9 +68,14 @@ def merge(places: Sequence[str | Path], out: str | Path, say: Callable[[str], ob
     runs = {folder: folder.facts() for folder in _started(places, say)}
     _check(runs)
     tables = [folder.cells() for folder in runs]
-    cells = joined(cell for table in tables for cell in read_facts(table, {}))
+    parts = [cell for folder, table in zip(runs, tables, strict=True) for cell in read_facts(table, {}, folder.place)]
+    by_place = {folder.place: facts for folder, facts in runs.items()}
+    parts = infer_versions(parts, by_place)
+    _warn_of_unknown_parents(parts, by_place, say)
+    cells = joined(parts)
     declared = sorted((facts["experiment"]["seed"], facts["experiment"]["replications"]) for facts in runs.values())
     sizes = {str(seed): replications for seed, replications in declared}  # the most of each seed
+    _check_versions(cells)
     _check_cells(runs, cells, sizes)
     replications = sum(sizes.values())
     seed = "+".join(sizes)
@@ -73,7 +85,7 @@ def merge(places: Sequence[str | Path], out: str | Path, say: Callable[[str], ob
     facts = _facts(list(runs.values()), {source.cell: key for source, key in sources.items()})
     declared_seed = seed if len(sizes) > 1 else int(seed)  # a text such as "0+1" marks a pooled run
     facts["experiment"] |= {"replications": replications, "seed": declared_seed}
-    table = pa.Table.from_pylist(rows, tables[0].schema)
+    table = pa.Table.from_pylist(rows, pa.unify_schemas([tables[0].schema, _VERSIONS]))
     whole = RunFolder.create(out, facts["experiment"]["name"], facts | {"status": "running"}, table)
     with whole.locked():
         for folder in runs:
@@ -133,6 +145,20 @@ def _check(runs: Mapping[RunFolder, Mapping[str, Any]]) -> None:
             )
 
 
+def _warn_of_unknown_parents(
+    cells: Sequence[CellInfo], runs: Mapping[str, Mapping[str, Any]], say: Callable[[str], object]
+) -> None:
+    """Name the user's classes that several releases have played, of which none has recorded their parents."""
+    for kind in ("agent", "environment"):
+        played = {(cell.name_of(kind), get_release(runs[cell.run])) for cell in cells if not cell.versions_of(kind)}
+        for name, releases in sorted(Counter(name for name, _ in played).items()):
+            if releases > 1:
+                say(
+                    f"{releases} releases have played {name}. If it inherits from a built-in {kind}, their rules may "
+                    "differ: check the merged run with 'bandits verify'"
+                )
+
+
 def _have_same_code(runs: Sequence[Mapping[str, Any]]) -> bool:
     """Whether the runs record one fingerprint for each of the user's agents and environments, whatever their files."""
     if not all("user_code" in facts for facts in runs):
@@ -145,6 +171,17 @@ def _settings(facts: Mapping[str, Any]) -> dict[str, Any]:
     """Return the entries of run.json that all runs must have in common."""
     declared = {name: value for name, value in facts["experiment"].items() if name not in _MAY_DIFFER}
     return declared | {"streams": facts["streams"]}
+
+
+def _check_versions(cells: Sequence[CellInfo]) -> None:
+    """Refuse an agent or environment that has one label for several versions."""
+    for kind in ("agent", "environment"):
+        for label, group in grouped(cells, attrgetter(kind)).items():
+            if len({key_of(cell.versions_of(kind)) for cell in group if cell.versions_of(kind)}) > 1:
+                raise RunFolderError(
+                    f"the runs have played {label} in different versions: repeat the later run with --release, or "
+                    "read both side by side with 'bandits show A B'"
+                )
 
 
 def _check_cells(folders: Iterable[RunFolder], cells: Sequence[CellInfo], sizes: Mapping[str, int]) -> None:
@@ -174,6 +211,7 @@ def _check_cells(folders: Iterable[RunFolder], cells: Sequence[CellInfo], sizes:
 
 def _row(row: dict[str, Any], cell: CellInfo, sizes: Mapping[str, int]) -> dict[str, Any]:
     """The row of cells.parquet for a cell, from that of its first seed. Bounds go where seeds have different ones."""
+    row = row | {name: json.dumps(getattr(cell, name)) for name in _VERSIONS.names}
     if len(sizes) == 1:
         return row
     if (row["bound_constants"] and not cell.bound) or row.get("fewest_samples") != cell.fewest_samples:
@@ -187,7 +225,9 @@ def _row(row: dict[str, Any], cell: CellInfo, sizes: Mapping[str, int]) -> dict[
 def _facts(runs: Sequence[Mapping[str, Any]], merged_key: Mapping[str, str]) -> dict[str, Any]:
     """Combine the run.json of all runs; ``merged_key`` maps the keys of their cells to those of the whole."""
     together = facts_together(runs, finished=False)
-    declared = {name: union(facts["experiment"][name] for facts in runs) for name in ("environments", "agents")}
+    declared = {name: _join_specs(runs, name) for name in ("environments", "agents")}
+    if len({facts["experiment"].get("release") for facts in runs}) > 1:  # each agent and environment has its own
+        together["experiment"].pop("release", None)
     latest_calls = [(facts.get("resumed") or [facts])[-1] for facts in runs]
     own = ("part", "resumed", "sources", "user_code", "role")
     kept = {name: value for name, value in together.items() if name not in own}
@@ -205,6 +245,19 @@ def _facts(runs: Sequence[Mapping[str, Any]], merged_key: Mapping[str, str]) -> 
             "wall_s": max(facts.get("wall_s", 0.0) for facts in runs),
         }
     )
+
+
+def _join_specs(runs: Sequence[Mapping[str, Any]], name: str) -> list[dict[str, Any]]:
+    """Return the "agents" or "environments" of all runs, each once. Those of another release are pinned to it."""
+    specs: dict[str, dict[str, Any]] = {}
+    for facts in runs:
+        pin = {} if get_release(facts) == get_release(runs[0]) else {"release": get_release(facts)}
+        for spec in facts["experiment"][name]:
+            apart = ("types", "release", "version") if "release" in spec else ("types",)
+            shared = {field: value for field, value in spec.items() if field not in apart}
+            forms = {parameter: form for parameter, form in spec.get("types", {}).items() if form_in_key(form)}
+            specs.setdefault(key_of(shared | {"types": forms}), pin | spec)
+    return list(specs.values())
 
 
 def _code_record(runs: Sequence[Mapping[str, Any]]) -> dict[str, Any]:

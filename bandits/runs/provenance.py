@@ -98,13 +98,21 @@ def machine() -> dict[str, Any]:
 
 
 def commit() -> str | None:
-    """Commit of the checkout that bandits runs from, with a mark if it has changes; None elsewhere."""
+    """Commit of the checkout that bandits runs from, with a mark if it has changes; or of an install from git."""
     root = Path(__file__).resolve().parents[2]
     if not (root / ".git").exists():
-        return None
+        return _read_installed_commit(root)
     command = ["git", "-C", str(root), "describe", "--always", "--dirty", "--abbrev=40"]
     try:
         described = subprocess.run(command, capture_output=True, text=True, timeout=10, check=True)
     except (OSError, subprocess.SubprocessError):
         return None
     return described.stdout.strip()
+
+
+def _read_installed_commit(folder: Path) -> str | None:
+    """Return the commit that pip recorded when it installed the package into a folder from a git URL (PEP 610)."""
+    for distribution in metadata.distributions(name="bandits-engine", path=[str(folder)]):
+        with suppress(ValueError, KeyError, TypeError):  # it came from an index, an archive or a folder
+            return str(json.loads(distribution.read_text("direct_url.json") or "")["vcs_info"]["commit_id"])
+    return None

@@ -5,6 +5,7 @@ from __future__ import annotations
 import dataclasses
 import json
 import math
+from collections import Counter
 from collections.abc import Sequence
 from functools import cached_property
 from typing import Any
@@ -24,7 +25,7 @@ from ..numerics.streams import Streams
 from ..protocol import Bound, Traits
 from ..registry import lookup
 from .cell import Cell
-from .specs import Spec
+from .specs import Spec, key_of
 
 
 def describe(cells: Sequence[Cell]) -> tuple[list[dict[str, Any]], pa.Schema]:
@@ -81,6 +82,8 @@ def _row(cell: Cell, instance: _Instance, agent_label: str) -> dict[str, Any]:
         "environment_parameters": instance.parameters,
         "agent_name": cell.agent.name,
         "agent_parameters": json.dumps(cell.agent.declared),
+        "environment_versions": json.dumps(cell.environment.versions),
+        "agent_versions": json.dumps(cell.agent.versions),
         "n_arms": environment.problem.n_arms,
         "horizon": cell.horizon,
         "replications": cell.replications,
@@ -208,9 +211,15 @@ def _written_bound(bound: Bound) -> dict[str, Any]:
 def _labels(specs: Sequence[Spec]) -> list[str]:
     """Return a label for each spec: the short ones, or all in full if two short ones would be equal."""
     objects = {id(spec): spec for spec in specs}  # many cells share each
-    distinct = {(spec.name, json.dumps(spec.declared)): spec for spec in objects.values()}
+    keys = {address: key_of({"spec": spec.identity}) for address, spec in objects.items()}
+    distinct = {keys[address]: spec for address, spec in objects.items()}
     short = len({spec.label for spec in distinct.values()}) == len(distinct)
-    labels = {key: spec.label if short else spec.full_label for key, spec in objects.items()}
+    labels = {address: spec.label if short else spec.full_label for address, spec in objects.items()}
+
+    uses = Counter(labels[id(spec)] for spec in distinct.values())
+    for address, label in labels.items():
+        if uses[label] > 1:  # equal data of different types, such as a graph and its directed twin
+            labels[address] = f"{label} [{keys[address][1:7]}]"
     return [labels[id(spec)] for spec in specs]
 
 
@@ -244,5 +253,7 @@ _CELLS = pa.schema(
         ("note", pa.string()),
         ("metric", pa.string()),
         ("uniform_regret", pa.float64()),
+        ("environment_versions", pa.string()),
+        ("agent_versions", pa.string()),
     ]
 )

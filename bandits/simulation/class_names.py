@@ -10,7 +10,8 @@ from typing import Literal
 
 from ..protocol import method
 from ..registry import Entry, entries, find, register_agent, register_environment
-from .plain_methods import has_plain_methods
+from .plain_methods import has_plain_methods, positional_names
+from .wrappers.binding import is_name_of
 from .wrappers.external_agent import external_agent
 from .wrappers.external_environment import external_environment
 from .wrappers.plain_learner import register_learner
@@ -79,10 +80,16 @@ def _register_agent(name: str, cls: type) -> None:
     """Register a learner, a plain class or an agent on arrays, as its methods say."""
     if method(cls, "send") and method(cls, "receive") and not getattr(cls, "plays_population", False):
         register_learner(name)(cls)
-    elif has_plain_methods(cls):
+    elif has_plain_methods(cls) or _has_plain_constructor(cls):
         external_agent(name, cls)
     else:
         register_agent(name)(cls)
+
+
+def _has_plain_constructor(cls: type) -> bool:
+    """Whether a constructor takes the number of arms, where an agent on arrays takes the problem and the streams."""
+    names = positional_names(cls)
+    return bool(names) and is_name_of("n_arms", names[0]) and "streams" not in names
 
 
 def _register_environment(name: str, cls: type) -> None:

@@ -7,26 +7,88 @@ import typing
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import cache
+from types import FunctionType
 from typing import Any
 
+from .hints import options
 
-@cache
+
 def keywords(target: Any) -> dict[str, inspect.Parameter]:
-    """Keyword-only arguments of a constructor: its parameters."""
+    """Return the keyword-only arguments of a constructor: its parameters.
+
+    A user's class is read each time, for a notebook's ``%autoreload`` changes functions in place.
+    """
+    if _is_built_in(target):
+        return _read_built_in_keywords(target)
+    parameters = _read_keywords(target)
+    for function in reversed(_list_wrapped_functions(target)):
+        for name, default in _read_defaults(function).items():
+            if name in parameters:
+                parameters[name] = parameters[name].replace(default=default)
+    return parameters
+
+
+def _is_built_in(target: object) -> bool:
+    return str(getattr(target, "__module__", "")).startswith("bandits.")
+
+
+def _read_keywords(target: Any) -> dict[str, inspect.Parameter]:
     return {p.name: p for p in inspect.signature(target).parameters.values() if p.kind is p.KEYWORD_ONLY}
 
 
-@cache
-def type_hints(target: Any) -> dict[str, Any]:
-    """Annotations of a constructor."""
-    return typing.get_type_hints(target.__init__)
+_read_built_in_keywords = cache(_read_keywords)
+
+
+def _list_wrapped_functions(target: Any) -> list[FunctionType]:
+    """Return the user's functions from which the signature of a class was copied, the decisive one first."""
+    if hasattr(target, "__signature__"):  # it wraps a plain class or a learner
+        make: Any = getattr(getattr(target, "factory", target), "make", None)
+        functions = [getattr(make, "__init__", None), make]
+    elif hasattr(target.__init__, "__signature__"):  # a formula, or a constructor with **shared
+        bases = [base for base in target.__mro__ if not _is_built_in(base)]
+        functions = [vars(base).get("formula") or vars(base).get("__init__") for base in bases]
+    else:
+        return []
+    return list(filter(inspect.isfunction, map(inspect.unwrap, filter(None, functions))))
+
+
+def _read_defaults(function: FunctionType) -> dict[str, Any]:
+    """Return the present defaults of a function, whatever its ``__signature__`` says."""
+    code = function.__code__
+    positional = code.co_varnames[: code.co_argcount]
+    keyword_only = code.co_varnames[code.co_argcount :][: code.co_kwonlyargcount]
+    defaults = dict(zip(reversed(positional), reversed(function.__defaults__ or ()), strict=False))
+    return defaults | dict.fromkeys(keyword_only, inspect.Parameter.empty) | (function.__kwdefaults__ or {})
+
+
+def inherited_keywords(target: Any) -> set[str]:
+    """Return the names of the parameters that the built-in base classes of a class have."""
+    return {name for base in getattr(target, "__mro__", ()) if _is_built_in(base) for name in keywords(base)}
 
 
 def known_hints(target: Any) -> dict[str, Any]:
-    """Return the `type_hints` of a constructor, or an empty dict if they cannot be evaluated."""
+    """Return the annotations of a constructor, or an empty dict if they cannot be evaluated."""
     with suppress(NameError, TypeError, AttributeError):  # a hint may name what is not there, or not yet
-        return type_hints(target)
+        return _evaluate_hints(target.__init__, "" if _is_built_in(target) else repr(target.__init__.__annotations__))
     return {}
+
+
+@cache
+def _evaluate_hints(constructor: FunctionType, state: str) -> dict[str, Any]:
+    """Evaluate the annotations of a constructor, once for each ``state`` of them."""
+    return typing.get_type_hints(constructor)
+
+
+def list_hinted(target: Any, cls: type) -> list[str]:
+    """Return the parameters of a constructor that are annotated with a class, alone or in a union."""
+    return _list_hinted_built_in(target, cls) if _is_built_in(target) else _list_hinted(target, cls)
+
+
+def _list_hinted(target: Any, cls: type) -> list[str]:
+    return [name for name, hint in known_hints(target).items() if cls in options(hint)]
+
+
+_list_hinted_built_in = cache(_list_hinted)
 
 
 def constructor_advice(kind: str, target: Any, arguments: Sequence[Any], parameters: Mapping[str, Any]) -> str:
@@ -43,5 +105,5 @@ def constructor_advice(kind: str, target: Any, arguments: Sequence[Any], paramet
 
 
 def former_versions(target: Any) -> dict[int, Any]:
-    """The classes that play its lower versions for stored runs. A subclass does not inherit them."""
+    """The classes that play its lower versions. A subclass does not inherit them."""
     return dict(vars(target).get("former_versions", {})) if inspect.isclass(target) else {}

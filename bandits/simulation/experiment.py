@@ -25,9 +25,10 @@ from ..registry import lookup
 from .blocks import block_of
 from .cell import Cell, LeftOut, kind_of_problem
 from .declarations import ignored_abilities, ignored_traits
+from .releases import check_release, warn_of_corrections
 from .sizes import MAX_HORIZON, MAX_REPLICATIONS, common, declared, log_spaced, read_checkpoints, whole
 from .specs import Spec, alike, only_known, written
-from .sweeps import but_for, check_pairs, check_targets, expanded, in_step, rows_of
+from .sweeps import but_for, check_pairs, check_targets, expanded, in_step, rows_of, write_row
 from .unbatched import build_batched
 
 if TYPE_CHECKING:
@@ -67,6 +68,8 @@ class Experiment:
         summary: One line that says what the experiment shows.
         figures: A function of the `Log` that yields pairs of a name and a matplotlib figure. ``bandits run`` writes
             them into the run's folder ``figures``.
+        release: Play all built-in agents and environments in the versions of this release, such as "0.5.0", so that a
+            later release gives the same numbers. An agent's or environment's own ``version`` goes before it.
 
     Example:
         >>> from bandits import Experiment, agent, environment
@@ -96,6 +99,7 @@ class Experiment:
     smoke: Mapping[str, Any] = field(default_factory=dict)
     summary: str = ""
     figures: Callable[[Any], Iterable[tuple[str, Any]]] | None = field(default=None, compare=False)
+    release: str | None = None
 
     def __post_init__(self) -> None:
         """Check the fields and bring them into their plain form; the declaration is frozen from then on."""
@@ -115,8 +119,12 @@ class Experiment:
             checkpoints=read_checkpoints(self.checkpoints),
             extras=extras,
             block=whole("block", self.block, 1, MAX_REPLICATIONS),
-            tied=tuple(tuple(written(row) for row in rows) for rows in self.tied),
         )
+        specs = [*self.environments, *self.agents]
+        vars(self)["tied"] = tuple(tuple(write_row(row, specs) for row in rows) for rows in self.tied)
+        if self.release is not None:
+            check_release(self.release)
+            vars(self).update(self._pin_specs(self.release))
         if over := self.replications % self.block:
             less = self.replications - over
             nearest = " or ".join(f"{n:,}" for n in (less, less + self.block) if n)
@@ -125,8 +133,18 @@ class Experiment:
                 f"use {nearest}"
             )
 
+    def _pin_specs(self, release: str | None) -> dict[str, Any]:
+        """Return the fields ``environments`` and ``agents``, pinned to a release."""
+
+        def pin(spec: Spec) -> Spec:
+            return spec if spec.release == release else dataclasses.replace(spec, release=release, former_key=False)
+
+        return {"environments": tuple(map(pin, self.environments)), "agents": tuple(map(pin, self.agents))}
+
     def replace(self, **changes: Any) -> Experiment:
         """Return a copy with some fields replaced."""
+        if "release" in changes and changes["release"] is None:
+            changes = self._pin_specs(None) | changes
         return dataclasses.replace(self, **changes)
 
     def smoked(self) -> Experiment:
@@ -238,6 +256,7 @@ class Experiment:
         from .footprint import check_memory
 
         self._check_size()
+        warn_of_corrections(self.release)
         forget_outdated_code()
         cells: dict[str, Cell] = {}
         left_out = []
@@ -338,7 +357,7 @@ class Experiment:
         extras = tuple(declared["extras"])
         shuffled = declared.get("shuffle_arms", False)
         block = declared.get("block", 1)
-        now = self.replace(**sizes, extras=extras, block=block).as_json()
+        now = self.replace(**sizes, extras=extras, block=block, release=declared.get("release")).as_json()
         parts = ("environments", "agents", "checkpoints", "tied")
         if not all(alike(now.get(part), declared.get(part)) for part in parts):
             return None
@@ -353,7 +372,8 @@ class Experiment:
 
     def as_json(self) -> dict[str, Any]:
         """Return the complete declaration as plain data, for `from_json`."""
-        optional = {name: written(value) for name in ("shuffle_arms", "tied") if (value := getattr(self, name))}
+        names = ("shuffle_arms", "tied", "release")
+        optional = {name: written(value) for name in names if (value := getattr(self, name))}
         if self.block > 1:  # defaults are left out, so that earlier releases can read the declaration
             optional["block"] = self.block
         return optional | {
@@ -372,7 +392,7 @@ class Experiment:
     def from_json(data: Mapping[str, Any]) -> Experiment:
         """Read the output of `as_json`."""
         fields = {name: data[name] for name in ("name", "summary", "horizon", "replications", "seed")}
-        others = ("environments", "agents", "checkpoints", "extras", "shuffle_arms", "block", "tied")
+        others = ("environments", "agents", "checkpoints", "extras", "shuffle_arms", "block", "tied", "release")
         only_known(data, (*fields, *others), "the experiment")
         return Experiment(
             **fields,
@@ -383,6 +403,7 @@ class Experiment:
             shuffle_arms=data.get("shuffle_arms", False),
             block=data.get("block", 1),
             tied=data.get("tied", ()),
+            release=data.get("release"),
         )
 
 

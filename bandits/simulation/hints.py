@@ -32,6 +32,12 @@ def options(hint: Any) -> tuple[Any, ...]:
     return typing.get_args(hint) if union else (hint,)
 
 
+def asks_for_tuple(hint: Any) -> bool:
+    """Whether a hint names a tuple or a `Sequence`, and no other collection."""
+    collections = {typing.get_origin(member) or member for member in options(hint)} - {*_WORDS, Literal}
+    return bool(collections) and collections <= {tuple, Sequence}
+
+
 def _converted(value: Any, hint: Any) -> Any:
     """The value as the first type of the hint that it fits, or `_WRONG`. Anything fits a hint of another kind."""
     number = isinstance(value, int | float) and not isinstance(value, bool)
@@ -57,6 +63,8 @@ def _converted(value: Any, hint: Any) -> Any:
     if _fits_as_it_is(value, item_hint):
         return value
     items = [_converted(item, item_hint) for item in value]
+    if _WRONG in items and len(arguments) == len(value) and ... not in arguments:  # as in tuple[int, str]
+        items = list(map(_converted, value, arguments))
     return _WRONG if _WRONG in items else items
 
 

@@ -15,14 +15,15 @@ import re
 import tomllib
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import fields
+from dataclasses import fields, replace
 from pathlib import Path
 from typing import Any
 
 from ..errors import BadParameter, UsageError, did_you_mean
 from .experiment import Experiment
 from .hints import coerced
-from .specs import Spec, SpecKind, from_text
+from .releases import check_release
+from .specification import Spec, SpecKind, from_text
 from .sweeps import check_count
 from .toml_lines import KeyPath, find_line
 
@@ -93,6 +94,9 @@ class _StudyFile:
     def build_experiment(self) -> Experiment:
         """Return the experiment, with its sweeps expanded."""
         self._reject_dates(self._data, ())
+        if "release" in self._data:  # first, for it decides which parameters there are
+            with self._locate_errors("release"):
+                check_release(self._data["release"])
         given = self._read_fields(self._data, (), allowed=[*_FIELDS, "sweep"])
         for key, example in _REQUIRED.items():
             if key not in given:
@@ -143,6 +147,8 @@ class _StudyFile:
         """Read and check one agent or environment. In a table, an error names the line of its parameter."""
         try:
             spec = read_spec(kind, value)
+            if "release" in self._data:
+                spec = replace(spec, release=self._data["release"])
             self._check_parameters(spec)
         except UsageError as error:
             table = value if isinstance(value, dict) else {}

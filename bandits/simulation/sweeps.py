@@ -8,6 +8,7 @@ from itertools import islice, product
 from typing import Any
 
 from ..errors import BadParameter, did_you_mean
+from .parameters import outline_value
 from .specs import Spec, written
 
 MAX_CELLS = 20_000  # each has a file, and a row in every table
@@ -118,7 +119,7 @@ def but_for(specs: Sequence[Spec], targets: Sequence[str]) -> list[Spec]:
     for spec in specs:
         if spec.name in swept:
             rest = {name: value for name, value in spec.given.items() if f"{spec.name}.{name}" not in targets}
-            key = (spec.name, spec.groups, _hashable(rest))
+            key = (spec.name, spec.groups, _hashable(rest), _hashable([spec.types.get(name) for name in sorted(rest)]))
             if key in seen:
                 continue
             seen.add(key)
@@ -129,12 +130,22 @@ def but_for(specs: Sequence[Spec], targets: Sequence[str]) -> list[Spec]:
 def _hashable(value: Any) -> Hashable:
     """Return a stand-in that is equal for equal values, so that duplicates are found in linear time."""
     if isinstance(value, Spec):
-        return (value.name, value.title, value.version, value.groups, _hashable(value.given))
+        return (value.name, value.title, value.version, value.groups, _hashable([value.given, value.types]))
     if isinstance(value, Mapping):
         return frozenset((key, _hashable(item)) for key, item in value.items())
     if isinstance(value, list | tuple):
         return tuple(map(_hashable, value))
     return value if isinstance(value, Hashable) else id(value)
+
+
+def write_row(row: Mapping[str, Any], specs: Sequence[Spec]) -> dict[str, Any]:
+    """Return a row of a joint sweep as the data that its agents and environments store, for `in_step`."""
+    data = dict(row)
+    for target, value in row.items():
+        name, _, parameter = target.partition(".")
+        if any(spec.name == name and spec.types.get(parameter) for spec in specs):
+            data[target] = outline_value(value)
+    return dict(written(data))
 
 
 def in_step(tied: Sequence[Sequence[Mapping[str, Any]]], environment: Spec, agent: Spec) -> bool:

@@ -21,8 +21,8 @@ from ..text.wording import shortened
 
 MAX_DEPTH = 32  # lists, tables and calls in each other, in a value or in its text
 
-_SCALARS = frozenset({int, float, str, bool, type(None)})
-_TOO_DEEP = f"a parameter is nested more than {MAX_DEPTH} levels deep: use a flatter one"
+SCALARS = frozenset({int, float, str, bool, type(None)})
+TOO_DEEP = f"a parameter is nested more than {MAX_DEPTH} levels deep: use a flatter one"
 # a quoted string, which stays as it is, or else all that stands between two delimiters
 _STRING_OR_VALUE = re.compile(r"""'(?:[^'\\]|\\.)*+'|"(?:[^"\\]|\\.)*+"|(?<=[=\[,])[^=,()\[\]{}'"]++(?=[,)\]])""")
 _PATH_OR_LABEL = re.compile(r"[\w.~/](?:[\w.~/\\@ -]|:(?=[/\\]))*+")
@@ -39,13 +39,13 @@ def plain(value: Any) -> Any:
 
 def _plain(value: Any, depth: int) -> Any:
     if depth > MAX_DEPTH:
-        raise BadParameter(_TOO_DEEP)
-    if type(value) in _SCALARS:
+        raise BadParameter(TOO_DEEP)
+    if type(value) in SCALARS:
         return value
     if type(value) is list and depth < MAX_DEPTH:  # short cuts for long lists
         if depth + 1 < MAX_DEPTH and _is_edge_list(value):
             return list(map(list, value))
-        return [v if type(v) in _SCALARS else _plain(v, depth + 1) for v in value]
+        return [v if type(v) in SCALARS else _plain(v, depth + 1) for v in value]
     if hasattr(value, "to_numpy"):
         value = value.to_numpy()
     if isinstance(value, np.ndarray):
@@ -84,7 +84,7 @@ def _written(value: Any) -> Any:
         return {k: _written(v) for k, v in value.items()}
     if isinstance(value, float):
         return str(value) if math.isinf(value) else value
-    is_registered = type(value) not in _SCALARS and written.dispatch(type(value)) is not written.dispatch(object)
+    is_registered = type(value) not in SCALARS and written.dispatch(type(value)) is not written.dispatch(object)
     return written(value) if is_registered else value
 
 
@@ -121,6 +121,8 @@ def short(value: Any) -> str:
             return f"[{len(value)} x {max(widths)}]"
         shown = [*value[:2], "...", value[-1]] if len(value) > 4 else value
         return "[" + ", ".join(map(short, shown)) + "]"
+    if isinstance(value, dict) and all(isinstance(value.get(part), list) for part in ("nodes", "edges")):
+        return f"[{len(value['nodes'])} nodes, {len(value['edges'])} edges]"
     return shortened(value, 100) if isinstance(value, str) else str(value)
 
 
@@ -134,17 +136,17 @@ def parse(text: str) -> ast.expr:
     try:
         tree = ast.parse(text, mode="eval").body
     except (RecursionError, MemoryError):  # the parser's own limits
-        raise BadParameter(_TOO_DEEP) from None
+        raise BadParameter(TOO_DEEP) from None
     except SyntaxError as error:
         if "too many nested" in error.msg:
-            raise BadParameter(_TOO_DEEP) from None
+            raise BadParameter(TOO_DEEP) from None
         raise
     level: list[ast.AST] = [tree]
     for _ in range(MAX_DEPTH):
         children = (child for node in level for child in ast.iter_child_nodes(node))
         level = [child.value if isinstance(child, ast.keyword) else child for child in children]
     if level:
-        raise BadParameter(_TOO_DEEP)
+        raise BadParameter(TOO_DEEP)
     return tree
 
 

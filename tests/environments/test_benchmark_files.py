@@ -237,7 +237,7 @@ def test_identifiers_are_features_only_in_stored_runs_of_their_time(name, roles)
     declared = new.with_parameters(digest=digest_of(text.encode()))
     stored = _versions(declared, "0.3.0")[0]
     assert stored.identity == declared.identity != new.identity
-    assert _versions(declared, "0.4.0") == [declared]
+    assert _versions(declared, "0.4.0")[0] == declared
 
     def features(spec):
         world = spec.build(Streams(0, 2))

@@ -89,16 +89,16 @@ def test_a_declaration_survives_json():
     assert [cell.key for cell in read.cells()] == [cell.key for cell in declared.cells()]
 
 
-def test_a_default_that_is_not_plain_data_is_refused():
-    @register_agent("lambda_default")
-    class LambdaDefault:
-        """Takes a function."""
+def test_a_default_that_cannot_be_stored_is_refused():
+    @register_agent("odd_default")
+    class OddDefault:
+        """Takes an object."""
 
-        def __init__(self, problem, streams, *, rule=lambda x: x):
+        def __init__(self, problem, streams, *, rule=NotImplemented):
             self.rule = rule
 
-    with pytest.raises(BadParameter, match="parameters must be numbers, strings"):
-        experiment(agents=[agent("lambda_default")]).cells()
+    with pytest.raises(BadParameter, match="rule: cannot store an object of type"):
+        experiment(agents=[agent("odd_default")]).cells()
 
 
 def test_override_changes_the_named_parameter_only():
@@ -177,7 +177,7 @@ def test_a_sweep_that_cannot_be_is_refused(target, values, says):
         ({"agents": []}, "has no agents"),
         ({"environments": []}, "has no environments"),
         ({"agents": [1]}, "must be declared with agent"),
-        ({"agents": [ENVIRONMENT]}, "must be declared with agent"),
+        ({"agents": [ENVIRONMENT]}, "expected an agent, got environment"),
         ({"every": 0}, "every must be"),
         ({"extras": ("pull",)}, "extras may contain"),
     ],

@@ -10,6 +10,7 @@ from typing import Any
 from ...errors import BanditsError
 from ...registry import find
 from ...text.html import Html, html, joined
+from ..results.versions import list_releases, pin_declaration
 from .tables import facts_table
 
 
@@ -23,7 +24,7 @@ def again(facts: Mapping[str, Any], path: str) -> list[Html]:
             "<section id=again><h2>How to run it again</h2>{lines}"
             "<details><summary>Declaration</summary><pre class=wrapped>{declaration}</pre></details></section>",
             lines=joined(html("<p>{what}:</p><pre>{how}</pre>", what=w, how=h) for w, h in commands(facts, path)),
-            declaration=json.dumps(facts.get("tuned", {}).get("declared", facts["experiment"])),
+            declaration=json.dumps(facts.get("tuned", {}).get("declared", pin_declaration(facts))),
         ),
         html(
             "<details><summary>Provenance</summary>{provenance}<h3>Versions</h3>{versions}<h3>Machine</h3>{machine}</details>",
@@ -66,8 +67,9 @@ def commands(facts: Mapping[str, Any], path: str) -> list[tuple[str, str]]:
         what = f"This run pools the seeds {seeds}. Play the declaration below with each of them, and then"
         return [*steps, (what, "bandits merge RUNS --out FOLDER")]
     tuned = facts.get("tuned")
-    if not tuned and (command := _by_name(facts["experiment"])):
-        steps.append(("The same numbers again", command))
+    pins = [f"--release {release}" for release in list_releases(facts)]
+    if not tuned and len(pins) <= 1 and (command := _by_name(facts["experiment"])):
+        steps.append(("The same numbers again", " ".join([command, *pins])))
     plugins = [plugin["path"] for plugin in facts["plugins"]]
     steps.append(("The same numbers from the declaration below, saved as declaration.json", _from_file(plugins, tuned)))
     steps.append(("Replay a sample and compare every bit", f"bandits verify {shlex.quote(path)}"))

@@ -66,6 +66,8 @@ class CellInfo:
         own_bounds: Whether each replication has an instance of its own, with its bound in the log.
         instances: The cells that `Log.over` has averaged into this one, by the number of their instance. Their means
             take the place of replications.
+        environment_versions, agent_versions: Versions of the class, of its built-in parent and of the agents in it, by
+            name; empty if the run does not say.
     """
 
     cell: str
@@ -100,6 +102,8 @@ class CellInfo:
     uniform_regret: float | None = None
     own_bounds: bool = False
     instances: Mapping[int, CellInfo] = field(default_factory=dict)
+    environment_versions: Mapping[str, int] = field(default_factory=dict)
+    agent_versions: Mapping[str, int] = field(default_factory=dict)
 
     @property
     def sources(self) -> tuple[Source, ...]:
@@ -126,7 +130,8 @@ class CellInfo:
     @property
     def environment_identity(self) -> tuple[str, str]:
         """The environment without its title. Cells with the same value and seed play the same instance."""
-        return self.environment_name, json.dumps(self.environment_parameters, sort_keys=True)
+        later = {f"version of {name}": number for name, number in self.environment_versions.items() if number != 1}
+        return self.environment_name, json.dumps({**self.environment_parameters, **later}, sort_keys=True)
 
     def name_of(self, kind: str) -> str:
         """Return the registered name of the "agent" or the "environment"."""
@@ -135,6 +140,10 @@ class CellInfo:
     def parameters_of(self, kind: str) -> Mapping[str, Any]:
         """Return the parameters of the "agent" or the "environment"."""
         return self.agent_parameters if kind == "agent" else self.environment_parameters
+
+    def versions_of(self, kind: str) -> Mapping[str, int]:
+        """Return the versions of the "agent" or the "environment"."""
+        return self.agent_versions if kind == "agent" else self.environment_versions
 
     def checkpoint(self, at: int | None) -> int:
         """Return the given round, by default the horizon.
@@ -207,9 +216,36 @@ def read_facts(table: pa.Table, timing: Mapping[str, Any], run: str = "", stream
                 assignment=tuple(row.get("assignment") or ()),
                 metric=row.get("metric"),
                 uniform_regret=row.get("uniform_regret"),
+                environment_versions=json.loads(row.get("environment_versions") or "{}"),
+                agent_versions=json.loads(row.get("agent_versions") or "{}"),
             )
         )
-    return facts
+    return _show_versions(_show_versions(facts, "agent"), "environment")
+
+
+def _show_versions(cells: list[CellInfo], kind: str) -> list[CellInfo]:
+    """Add ``version`` to the parameters of each agent or environment that plays one setting in several versions."""
+    by_name = grouped(cells, lambda cell: cell.name_of(kind))
+    compared = {name for name, group in by_name.items() if _compares_versions(group, kind)}
+
+    def show(cell: CellInfo) -> CellInfo:
+        parameters = {"version": _get_version(cell, kind), **cell.parameters_of(kind)}
+        if kind == "agent":
+            return replace(cell, agent_parameters=parameters)
+        return replace(cell, environment_parameters=parameters)
+
+    return [show(cell) if cell.name_of(kind) in compared else cell for cell in cells]
+
+
+def _get_version(cell: CellInfo, kind: str) -> int | None:
+    return cell.versions_of(kind).get(cell.name_of(kind))
+
+
+def _compares_versions(cells: Sequence[CellInfo], kind: str) -> bool:
+    if len({_get_version(cell, kind) for cell in cells} - {None}) < 2:
+        return False
+    settings = grouped(cells, lambda cell: json.dumps(cell.parameters_of(kind), sort_keys=True)).values()
+    return any(len({_get_version(cell, kind) for cell in group}) > 1 for group in settings)
 
 
 def seconds_each(timing: Mapping[str, Any], cell: str) -> float:
@@ -233,7 +269,7 @@ def contradictions(recorded: pa.Table, declared: pa.Table, *, same_code: bool) -
     metrics, and without the ``same_code`` what theory says of an environment. Bounds may differ by rounding: other
     versions of a solver computed them.
     """
-    known_better = READINGS if same_code else (*READINGS, *_THEORY)
+    known_better = READINGS if same_code else (*READINGS, *_THEORY, "agent_versions", "environment_versions")
     then = {row["cell"]: row for row in recorded.to_pylist()}
     lines = {}
     for row in declared.to_pylist():

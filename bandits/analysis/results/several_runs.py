@@ -16,9 +16,11 @@ from typing import Any
 
 import numpy as np
 
+from ...errors import RunFolderError
 from ...version import _first_with_its_numbers
 from .cells import CellInfo, Source
 from .grouping import grouped
+from .versions import infer_versions
 
 
 def as_one_run(cells: Iterable[CellInfo], runs: Mapping[str, Mapping[str, Any]] | None = None) -> list[CellInfo]:
@@ -36,7 +38,7 @@ def as_one_run(cells: Iterable[CellInfo], runs: Mapping[str, Mapping[str, Any]] 
             return facts.cell
         return setups.get(facts.run, facts.run)
 
-    labelled = _with_environment_labels(joined(cells, setup))
+    labelled = _with_environment_labels(joined(infer_versions(list(cells), runs or {}), setup))
     alike = grouped(labelled, lambda facts: (facts.environment, facts.agent))
     return [_with_agent_label(facts, alike[facts.environment, facts.agent]) for facts in labelled]
 
@@ -47,14 +49,30 @@ def joined(cells: Iterable[CellInfo], setup: Callable[[CellInfo], str] = lambda 
     Args:
         cells: Cells of all runs.
         setup: Tells cells apart whose seeds must not be pooled.
+
+    Raises:
+        RunFolderError: Two versions of a parent class have played one cell.
     """
     once: dict[str, CellInfo] = {}
     for facts in cells:
         first = once.setdefault(facts.cell, facts)
+        _check_parents(first, facts)
         once[facts.cell] = replace(first, replications=max(first.replications, facts.replications))
     environments = grouped(once.values(), lambda facts: facts.environment_identity).values()
     pooled = {facts.cell: facts for group in environments for facts in _over_seeds(group, setup)}
     return [pooled[key] for key in once if key in pooled]
+
+
+def _check_parents(first: CellInfo, second: CellInfo) -> None:
+    """Refuse two parts of a cell that different rules have played: old keys of subclasses lack the parent's version."""
+    for kind in ("agent", "environment"):
+        for name, version in first.versions_of(kind).items():
+            other = second.versions_of(kind).get(name, version)
+            if name != first.name_of(kind) and other != version:
+                raise RunFolderError(
+                    f"{first.name_of(kind)} builds on version {version} of {name} in {first.run}, and on version "
+                    f"{other} in {second.run}: read the runs one by one, or complete one with 'bandits resume'"
+                )
 
 
 def facts_together(runs: Sequence[Mapping[str, Any]], *, finished: bool) -> dict[str, Any]:
@@ -103,7 +121,7 @@ def _over_seeds(cells: Sequence[CellInfo], setup: Callable[[CellInfo], str]) -> 
     """
 
     def identity(facts: CellInfo) -> Any:
-        agent = facts.agent_name, json.dumps(facts.agent_parameters, sort_keys=True)
+        agent = facts.agent_name, json.dumps([facts.agent_parameters, facts.agent_versions], sort_keys=True)
         return agent, facts.checkpoints.tobytes(), facts.block, facts.streams, setup(facts)
 
     groups = [{facts.seed: facts for facts in group} for group in grouped(cells, identity).values()]

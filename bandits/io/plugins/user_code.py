@@ -16,6 +16,7 @@ from pathlib import Path
 
 from ...errors import PluginError, UnknownName, in_one_line
 from ...registry import PLUGIN_MODULE, Entry, Kind, offer, registered
+from .callables import Reference, pack_declared_code, receive_code
 from .files import Plugin, load_plugin, make_importable, plugins
 from .sources import Source, is_installed, loaded_modules
 
@@ -62,6 +63,7 @@ class UserCode:
         modules: Local modules that definitions may need.
         folder: The current folder, where relative names of files begin.
         optional: Paths of the plug-ins that register nothing to play, such as the file of a study.
+        callables: The functions and classes among parameters, pickled.
     """
 
     plugins: tuple[Plugin, ...] = ()
@@ -69,10 +71,11 @@ class UserCode:
     modules: tuple[Source, ...] = ()
     folder: str = "."
     optional: frozenset[str] = frozenset()
+    callables: tuple[tuple[Reference, bytes], ...] = ()
 
     def __bool__(self) -> bool:
         """Whether there is any."""
-        return bool(self.plugins or self.definitions)
+        return bool(self.plugins or self.definitions or self.callables)
 
     @property
     def travels(self) -> bool:
@@ -83,6 +86,7 @@ class UserCode:
     def state(self) -> str:
         """Hash of it; empty where there is none."""
         parts = [plugin.module for plugin in self.plugins] + [repr(definition) for definition in self.definitions]
+        parts += map(repr, self.callables)
         return hashlib.sha256("".join(parts).encode()).hexdigest() if parts else ""
 
     def load(self) -> None:
@@ -105,6 +109,7 @@ class UserCode:
                     raise
                 _log.info("going on without a plug-in that registers nothing to play: %s", error)
         make_importable(self.modules)
+        receive_code(self.callables)
         # A pool's worker runs the script that defines them, too.
         known = {(entry.kind, entry.name) for entry in registered() if not entry.built_in}
         for definition in self.definitions:
@@ -120,9 +125,10 @@ _loaded = NOTHING
 def user_code() -> UserCode:
     """Collect the plug-ins and definitions of this process, for its workers."""
     defined = tuple(_packed(entry) for entry in definitions())
-    modules = loaded_modules() if defined else ()
+    callables = pack_declared_code()
+    modules = loaded_modules() if defined or callables else ()
     optional = frozenset(plugin.path for plugin in plugins() if not _registers_players(plugin))
-    return UserCode(plugins(), defined, modules, str(Path.cwd()), optional)
+    return UserCode(plugins(), defined, modules, str(Path.cwd()), optional, callables)
 
 
 def _registers_players(plugin: Plugin) -> bool:

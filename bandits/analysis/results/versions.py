@@ -1,0 +1,79 @@
+"""The releases and versions that have played stored runs, found without constructing anything."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any, Literal
+
+from ...registry import find
+from ...simulation.releases import find_version, list_versions, versions_differ
+from ...version import RELEASES
+from .cells import CellInfo
+
+_LISTS = ("environments", "agents")
+
+
+def list_releases(run: Mapping[str, Any]) -> list[str]:
+    """Return the releases whose versions a run.json has played: one, unless it was merged. A neural run has none."""
+    specs = [spec for name in _LISTS for spec in run["experiment"].get(name, ())]
+    played = [spec.get("release") or get_release(run) for spec in specs]
+    return [release for release in RELEASES if release in played]
+
+
+def get_release(run: Mapping[str, Any]) -> str | None:
+    """Return the release that began a run."""
+    return (run.get("versions") or {}).get("bandits")
+
+
+def pin_declaration(run: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the declaration in a run.json, pinned so that any later release plays the same versions."""
+    declaration = dict(run["experiment"])
+    match list_releases(run):
+        case []:
+            return declaration
+        case [release]:
+            return {"release": release} | declaration
+    return declaration | {name: [{"release": get_release(run)} | spec for spec in declaration[name]] for name in _LISTS}
+
+
+def infer_versions(cells: Sequence[CellInfo], runs: Mapping[str, Mapping[str, Any]]) -> list[CellInfo]:
+    """Fill in the versions that runs up to release 0.5.0 did not record, so that cells of any runs can be compared.
+
+    Args:
+        cells: Cells of several runs.
+        runs: The entries of each run.json, by run folder.
+    """
+    releases = {place: get_release(run) for place, run in runs.items()}
+    recorded = [cell for cell in cells if cell.agent_versions]
+    if not recorded and len(set(releases.values())) <= 1:
+        return list(cells)
+
+    def complete(cell: CellInfo) -> CellInfo:
+        release = releases.get(cell.run)
+        agent = _infer(cell, "agent", release, recorded)
+        return replace(cell, agent_versions=agent, environment_versions=_infer(cell, "environment", release, recorded))
+
+    return [cell if cell.agent_versions else complete(cell) for cell in cells]
+
+
+def _infer(
+    cell: CellInfo, kind: Literal["agent", "environment"], release: str | None, recorded: Sequence[CellInfo]
+) -> dict[str, int]:
+    """Return the versions of a release for the classes that play a cell's agent or environment.
+
+    The parent of a user's class is known from a later run's record, or if the class is registered.
+    """
+    name = cell.name_of(kind)
+    parameters = cell.parameters_of(kind)
+    twins = (other for other in recorded if (other.name_of(kind), other.parameters_of(kind)) == (name, parameters))
+    versions = {}
+    if twin := next(twins, None):
+        versions = dict(twin.versions_of(kind))
+    elif entry := find(kind, name):
+        versions = list_versions(entry, parameters)
+
+    for part in versions:
+        if (entry := find(kind, part)) and entry.built_in and versions_differ(entry, parameters):
+            versions[part] = find_version(entry, release)
+    return versions

@@ -1,0 +1,171 @@
+"""References to the functions and classes among parameters: plain data from which another process finds the code.
+
+A reference may come from a stranger's file. So it leads only to the user's own code that is loaded already, or to a
+short list of mathematical functions and layers.
+"""
+
+from __future__ import annotations
+
+import importlib
+import inspect
+import pickle
+import re
+import sys
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from pathlib import Path
+from types import ModuleType
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from ...registry import PLUGIN_MODULE
+from .files import plugins
+from .sources import is_installed
+
+Code = Callable[..., Any]
+
+_DIGEST_LENGTH = 12
+# By module, the names that a reference may have besides those of NumPy's and SciPy's ufuncs
+_LIBRARY_NAMES = {
+    "builtins": "abs|bool|dict|float|int|len|list|max|min|round|set|sorted|str|sum|tuple",
+    "math": r"[a-z]\w*",
+    "statistics": "f?mean|median|p?stdev|p?variance",
+    "numpy": r"(nan)?(mean|median|std|var|sum|prod|quantile|(arg)?(min|max))|clip|ones|zeros|(float|u?int)\d+",
+    "scipy.special": "softmax|logsumexp",
+    "torch": "exp|log|relu|sigmoid|softmax|tanh",
+    "torch.nn": r"[A-Z]\w*",
+    "torch.nn.functional": r"\w*(lu|_loss|cross_entropy\w*)|sigmoid|softmax|softplus|tanh",
+    "torch.optim": r"[A-Z]\w*",
+}
+
+
+class Reference(NamedTuple):
+    """The stored form of a function or class.
+
+    Attributes:
+        module: Name of its module; for a script or plug-in, the name of the file without its ending.
+        name: Its qualified name.
+        digest: The beginning of its fingerprint, which tells lambdas and closures apart; empty for a library's code.
+    """
+
+    module: str
+    name: str
+    digest: str = ""
+
+    @property
+    def label(self) -> str:
+        """Its name in tables. Many lambdas and closures share a name, so they also show their digest."""
+        if "<" not in self.name:
+            return self.name
+        return f"{self.name.rpartition('.')[2].strip('<>')}_{self.digest[:6]}".rstrip("_")
+
+
+_declared: dict[Reference, Code] = {}  # the user's code that parameters of this process refer to
+_received: dict[Reference, bytes] = {}  # the same of the driver, unpickled when it is asked for
+
+
+def is_code(value: object) -> bool:
+    """Whether a value is a function or class, perhaps compiled or cached, and not an object with a state."""
+    if inspect.ismethod(value) or not callable(value):
+        return False
+    return isinstance(value, np.ufunc) or hasattr(value, "__qualname__")
+
+
+def declare_code(code: Code) -> Reference:
+    """Return the reference to a function or class, and keep the code for `find_code` and for workers.
+
+    Raises:
+        ValueError: No other process could find it.
+    """
+    from .fingerprint import fingerprint  # here, for it loads the compiler
+
+    if not _is_users(code):
+        for module in _LIBRARY_NAMES:
+            if module in sys.modules and _find_in_library(module, code.__name__) is code:
+                return Reference(module, code.__name__)
+        raise ValueError(f"cannot store {code.__name__} of an installed package: pass your own function that calls it")
+
+    digest = fingerprint(code).digest or ""
+    if not digest and "<" in code.__qualname__:
+        raise ValueError(f"cannot store {code.__name__} with the objects that it uses: define it at the top of a file")
+    reference = Reference(_name_module(code.__module__), code.__qualname__, digest[:_DIGEST_LENGTH])
+    _declared[reference] = code
+    return reference
+
+
+def find_code(reference: Reference) -> Code:
+    """Return the code that was declared under a reference, or else the code that has its name now.
+
+    Raises:
+        ValueError: There is no such code in this process.
+    """
+    if reference in _received:
+        _declared[reference] = pickle.loads(_received.pop(reference))
+    if code := _declared.get(reference) or _find_in_library(reference.module, reference.name):
+        return code
+
+    for module in _list_modules(reference.module):
+        if code := _find_in_module(module, reference):
+            _declared[reference] = code
+            return code
+    remedy = "import its file, or load it with --plugin"
+    if "<" in reference.name:
+        remedy = "declare the same parameter in this process first, or use a function with a name"
+    raise ValueError(f"{reference.name} of {reference.module} is not known in this process: {remedy}")
+
+
+def pack_declared_code() -> tuple[tuple[Reference, bytes], ...]:
+    """Pickle the declared code for workers."""
+    packed = []
+    for reference, code in _declared.items():
+        import cloudpickle
+
+        with suppress(Exception):  # whatever its objects raise; a worker then looks for the name
+            packed.append((reference, cloudpickle.dumps(code)))
+    return tuple(packed)
+
+
+def receive_code(packed: Iterable[tuple[Reference, bytes]]) -> None:
+    """Let `find_code` find the result of the driver's `pack_declared_code`."""
+    _received.update(packed)
+
+
+def _is_users(code: object) -> bool:
+    return not is_installed(getattr(code, "__module__", None) or "builtins")
+
+
+def _find_in_library(module: str, name: str) -> Code | None:
+    if module not in _LIBRARY_NAMES:
+        return None
+    found = vars(importlib.import_module(module)).get(name)
+    is_allowed = isinstance(found, np.ufunc) or re.fullmatch(_LIBRARY_NAMES[module], name)
+    return found if is_allowed and is_code(found) else None
+
+
+def _name_module(module: str) -> str:
+    """Return a name that is the same whether a file is imported, run as a script, or loaded as a plug-in."""
+    file = getattr(sys.modules.get(module), "__file__", None)
+    if file and module.startswith(("__main__", "__mp_main__", PLUGIN_MODULE)):
+        return Path(file).stem
+    return module
+
+
+def _list_modules(name: str) -> list[ModuleType]:
+    """Return the user's loaded modules that have this name in references."""
+    unnamed = [*(plugin.module for plugin in reversed(plugins())), "__main__"]
+    candidates = [*(module for module in unnamed if _name_module(module) == name), name]
+    return [sys.modules[module] for module in candidates if module in sys.modules and not is_installed(module)]
+
+
+def _find_in_module(module: ModuleType, reference: Reference) -> Code | None:
+    """Find a function or class by its name; a lambda or closure, among the module's variables, by its digest."""
+    if "<" in reference.name:
+        own = [value for value in vars(module).values() if is_code(value) and _is_users(value)]
+        namesakes = [code for code in own if code.__qualname__ == reference.name]
+        return next((code for code in namesakes if declare_code(code) == reference), None)
+
+    found: Any = module
+    for name in reference.name.split("."):
+        found = getattr(found, name, None)
+    return found if is_code(found) and _is_users(found) else None

@@ -1,0 +1,264 @@
+"""The parameters of a specification on their way to the constructor: stored as data, checked, completed, restored.
+
+Built-in classes get plain data, with a tuple for the outermost list. That is the meaning of a parameter without a form,
+and so of all that releases up to 0.5.0 stored. A user's class gets each value as it was given: see `typed_values`.
+"""
+
+from __future__ import annotations
+
+import inspect
+import json
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
+from functools import cached_property
+from typing import Any
+
+import numpy as np
+
+from ..errors import BadParameter, did_you_mean
+from ..interfaces import SupportsResolve, supports
+from ..io.plugins.callables import Code, Reference
+from ..registry import Entry
+from .classes import inherited_keywords, keywords, known_hints
+from .delays.schedule import Arrivals
+from .hints import asks_for_tuple, coerced
+from .typed_values import Form, Typed, copy_value, join_value, list_references, split_value
+from .values import plain, written
+
+_LIST = {"type": "list"}
+_TUPLE = {"type": "tuple"}
+_OF_DEFAULT = "a former default"  # in place of a module, in the reference to code that is a default
+
+
+class Resolved:
+    """The complete parameters of a specification. Every cell asks for them several times.
+
+    Attributes:
+        values: Data and form of each parameter.
+        data: The data alone.
+        is_final: Whether the class is built in. A notebook may register a user's class anew, or change its defaults.
+    """
+
+    def __init__(self, entry: Entry, values: dict[str, Typed]) -> None:
+        self.values = values
+        self.data = {name: value.data for name, value in values.items()}
+        self.is_final = entry.built_in
+        self._definition = _list_definition(entry)
+        _check_writable(entry, self.data)
+
+    def is_current(self, entry: Entry) -> bool:
+        """Whether the class and its defaults are still the objects that the parameters were completed from."""
+        return list(map(id, self._definition)) == list(map(id, _list_definition(entry)))
+
+    @cached_property
+    def written(self) -> dict[str, Any]:
+        """The data as JSON holds it."""
+        return dict(written(self.data))
+
+    def __getstate__(self) -> dict[str, Any]:
+        """Travel to workers without a second copy of the data."""
+        return {name: value for name, value in vars(self).items() if name != "written"}
+
+
+def _list_definition(entry: Entry) -> list[object]:
+    return [] if entry.built_in else [entry.target, *(p.default for p in keywords(entry.target).values())]
+
+
+def store_given(entry: Entry, given: Mapping[str, Any], forms: Mapping[str, Form]) -> dict[str, Typed]:
+    """Apply the class's ``resolve``, if it has one, and turn the given values into data.
+
+    Args:
+        entry: The class.
+        given: The parameters that were given.
+        forms: The forms of the parameters that are data already.
+
+    Raises:
+        BadParameter: A file cannot be read, or a value cannot be stored.
+    """
+    own = keywords(entry.target)
+    typed = {name: Typed(value, forms[name]) for name, value in given.items() if forms.get(name)}
+    values = dict(given) | {name: restore_value(entry, name, value) for name, value in typed.items()}
+    try:
+        resolved = entry.target.resolve(dict(values)) if supports(entry.target, SupportsResolve) else values
+        if entry.kind == "environment" and "delay" not in own:  # else the name means something of its own
+            resolved = Arrivals.resolve(resolved)
+    except (ValueError, TypeError, OverflowError) as error:
+        raise BadParameter(f"{entry.kind} '{entry.name}': {error}") from error
+
+    stored = {}
+    for name, value in resolved.items():
+        is_plain = entry.built_in or name not in own or (name in forms and name not in typed)
+        with _naming(entry, name):
+            if name in typed and value is values[name]:
+                stored[name] = typed[name]
+            elif is_plain:
+                stored[name] = Typed(plain(value))
+            else:
+                stored[name] = _store_value(_adapt_sequence(entry, name, value))
+    return stored
+
+
+def _store_value(value: object) -> Typed:
+    """Split a value. If it cannot be stored, the reason stands for it, until the parameters are checked."""
+    try:
+        return _mark_outer_list(split_value(value))
+    except ValueError as error:
+        return Typed(type(value).__name__, {"type": "refused", "reason": str(error)})
+
+
+def _adapt_sequence(entry: Entry, name: str, value: Any) -> Any:
+    """Turn a list or array into a tuple where the constructor, or that of its built-in parent, asks for one."""
+    is_array = (isinstance(value, np.ndarray) and value.ndim > 0) or hasattr(value, "to_numpy")
+    if not is_array and type(value) not in (list, tuple, range):
+        return value
+    if name in inherited_keywords(entry.target):
+        return tuple(plain(value))
+
+    hints = known_hints(entry.target)
+    parameter = keywords(entry.target)[name]
+    if asks_for_tuple(hints.get(name, parameter.annotation)):
+        return tuple(plain(value) if is_array else value)
+    if type(value) is list and type(parameter.default) is tuple:
+        return tuple(value)
+    return value
+
+
+def _mark_outer_list(value: Typed) -> Typed:
+    """Give a list a form, and a tuple none: a parameter without a form arrives as a tuple."""
+    if value.form is None and isinstance(value.data, list):
+        return Typed(value.data, _LIST)
+    return Typed(value.data) if value.form == _TUPLE else value
+
+
+def form_in_key(form: Form) -> Form:
+    """Return a form as it counts in a cell's key. Lists and infinite numbers keep the keys of earlier releases."""
+    return None if form in (_LIST, {"type": "float"}) else form
+
+
+def complete_parameters(entry: Entry, given: Mapping[str, Typed], defaults: Mapping[str, Typed]) -> dict[str, Typed]:
+    """Check the given parameters against the constructor's keyword-only ones, and fill in the others.
+
+    Args:
+        entry: The class.
+        given: The parameters that were given.
+        defaults: Defaults of an earlier time, which replace the constructor's.
+
+    Raises:
+        BadParameter: A parameter is unknown, missing, or of the wrong type.
+    """
+    accepted = keywords(entry.target)
+    hints = known_hints(entry.target)
+    if entry.kind == "environment":  # arrivals are listed only where they are given: other cells keep their keys
+        late = {name: p for name, p in keywords(Arrivals).items() if name not in accepted and name in given}
+        accepted = accepted | late
+        hints = known_hints(Arrivals) | hints
+    for name in given:
+        if name not in accepted:
+            raise _describe_unknown(entry, name, list(accepted))
+
+    later = getattr(entry.target, "later_parameters", ())  # listed only where they change something, too
+    complete = {}
+    for name, parameter in accepted.items():
+        value = given.get(name) or defaults.get(name)
+        if value is None and parameter.default is parameter.empty:
+            message = f"{entry.kind} '{entry.name}' needs the parameter '{name}'"
+            raise BadParameter(message, parameter=name, missing=True)
+        if value is None and name in later:
+            continue
+
+        if value is None:
+            value = _store_default(entry, parameter)
+        elif name not in given and _is_default(entry, parameter, value):
+            value = value if value.form else Typed(plain(parameter.default))  # a file has "inf" for infinity
+        else:
+            where = f"{entry.kind} '{entry.name}': {name}"
+            value = Typed(coerced(value.data, hints.get(name, Any), where, name), value.form)
+        if name not in later or not _is_default(entry, parameter, value):
+            complete[name] = value
+    return complete
+
+
+def _check_writable(entry: Entry, parameters: Mapping[str, Any]) -> None:
+    """Refuse a parameter that JSON cannot hold."""
+    for name, value in parameters.items():
+        try:
+            json.dumps(written(value))
+        except (TypeError, ValueError) as error:
+            expected = "a number, a string, a boolean, null or a list of them"
+            message = f"{entry.kind} '{entry.name}': {name} must be {expected} ({error})"
+            raise BadParameter(message, parameter=name) from error
+
+
+def _describe_unknown(entry: Entry, name: str, accepted: list[str]) -> BadParameter:
+    known = f"It has: {', '.join(accepted) or 'none'}."
+    if name in inspect.signature(entry.target).parameters.keys() - {"problem", "streams"}:
+        known = f"Write it after a star, as in __init__(self, ..., *, {name}): parameters are keyword-only."
+    message = f"{entry.kind} '{entry.name}' has no parameter '{name}'.{did_you_mean(name, accepted)} {known}"
+    return BadParameter(message, parameter=name)
+
+
+def _store_default(entry: Entry, parameter: inspect.Parameter) -> Typed:
+    if entry.built_in:
+        return Typed(plain(parameter.default))
+    with _naming(entry, parameter.name):
+        if isinstance(parameter.default, Iterator):
+            raise ValueError("its default is an iterator, which can be read only once: use a tuple")
+        return _mark_outer_list(split_value(parameter.default, _refer_to_default))
+
+
+def _refer_to_default(code: Code) -> Reference:
+    """Name a function or class in a default. The default travels with its constructor, so nothing need find it."""
+    return Reference(_OF_DEFAULT, code.__name__)
+
+
+def _is_default(entry: Entry, parameter: inspect.Parameter, value: Typed) -> bool:
+    """Whether a value is the constructor's present default."""
+    if isinstance(parameter.default, Iterator):
+        return False
+    with suppress(BadParameter, TypeError):  # a default that cannot be stored equals no stored value
+        default = _store_default(entry, parameter) if value.form else Typed(plain(parameter.default))
+        return value.form == default.form and bool(written(value.data) == written(default.data))
+    return False
+
+
+def make_arguments(entry: Entry, parameters: Mapping[str, Typed]) -> dict[str, Any]:
+    """Return the keyword arguments for one call of the constructor. A user's class gets new objects each time."""
+    arguments = {}
+    for name, parameter in keywords(entry.target).items():
+        value = parameters.get(name)
+        if value is None:
+            if isinstance(parameter.default, list | dict | set | np.ndarray):
+                arguments[name] = copy_value(parameter.default)
+        elif _has_code_of_default(value) and _is_default(entry, parameter, value):
+            arguments[name] = copy_value(parameter.default)
+        else:
+            arguments[name] = restore_value(entry, name, value)
+    return arguments
+
+
+def _has_code_of_default(value: Typed) -> bool:
+    return any(reference.module == _OF_DEFAULT for reference in list_references(value.form))
+
+
+def restore_value(entry: Entry, name: str, value: Typed) -> Any:
+    """Return a stored parameter as its constructor gets it."""
+    with _naming(entry, name):
+        restored = value.data if entry.built_in else join_value(*value)
+    return tuple(restored) if value.form is None and isinstance(restored, list) else restored
+
+
+def outline_value(value: object) -> Any:
+    """Return the data that a user's class would store for a value; a text if it cannot be stored."""
+    try:
+        return split_value(value).data
+    except ValueError:  # it is refused where it is a parameter
+        return type(value).__name__
+
+
+@contextmanager
+def _naming(entry: Entry, name: str) -> Iterator[None]:
+    """Put the class and the parameter before the errors that a value, or its stored form, raises inside."""
+    try:
+        yield
+    except (ValueError, TypeError, LookupError, OverflowError) as error:
+        raise BadParameter(f"{entry.kind} '{entry.name}': {name}: {error}", parameter=name) from error

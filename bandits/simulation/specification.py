@@ -1,0 +1,521 @@
+"""The class `Spec`: a registered name with its parameters and version, its label, its key and its stored form."""
+
+from __future__ import annotations
+
+import dataclasses
+import json
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any, Literal
+
+from ..errors import BadParameter, BanditsError, UsageError, location_of, with_location
+from ..interfaces import SupportsLogExport, SupportsRecommendation, supports
+from ..numerics.streams import Streams
+from ..registry import Entry, find, lookup
+from . import releases
+from .classes import constructor_advice, keywords, known_hints, list_hinted
+from .delays.schedule import Arrivals
+from .hints import options
+from .library_values import CODECS, Codec
+from .parameters import (
+    Resolved,
+    complete_parameters,
+    form_in_key,
+    make_arguments,
+    outline_value,
+    restore_value,
+    store_given,
+)
+from .spec_texts import advise_on_attribute, format_call, format_value
+from .typed_values import Form, Typed, list_forms, split_value
+from .values import inside, plain, read_call, short, written
+
+SpecKind = Literal["agent", "environment", "trial"]
+
+MAX_NESTING = 8  # agents in each other: the text of each level in a cell's key doubles the escapes of those inside
+
+
+@dataclass(frozen=True, repr=False)
+class Spec:
+    """An agent, environment or trial with its parameters.
+
+    Attributes:
+        kind, name: Its kind and its registered name.
+        given: Parameters that were given, as plain data; also ``version``, if one was asked for.
+        title: Name in tables and figures, if it has one; see `named`.
+        changed: Parameters that were changed since then, which the title ends with.
+        defaults: Of a declaration that was read from a file, the defaults of that time, as `written`. None stands for
+            those of today.
+        version: Of a declaration that was read from a file, one of the ``former_versions`` of its class. None stands
+            for that of today.
+        groups: Groups of an experiment that it belongs to; see `in_group`.
+        types: The forms that restore the values of ``given`` and ``defaults`` for a user's class.
+        release: The release whose versions and defaults it plays; see `Experiment`.
+        former_key: Whether a stored run has it under a key that lacks the version of its parent class.
+    """
+
+    kind: SpecKind
+    name: str
+    given: Mapping[str, Any]
+    title: str | None = None
+    changed: Mapping[str, Any] = field(default_factory=dict, compare=False)
+    defaults: Mapping[str, Any] | None = field(default=None, compare=False)
+    version: int | None = None
+    groups: tuple[str, ...] = ()
+    types: Mapping[str, Form] = field(default_factory=dict)
+    release: str | None = None
+    former_key: bool = False
+
+    def __post_init__(self) -> None:
+        """Replace files and third-party objects by their contents, now, whatever becomes of them.
+
+        What fails is reported once the parameters are needed: a worker, or ``resume``, loads an experiment's file
+        without the files that it names, and has its parameters from elsewhere.
+
+        Raises:
+            BadParameter: Agents are nested more than `MAX_NESTING` deep.
+        """
+        if find(self.kind, self.name) is not None:  # a trial may be declared before its own file is imported
+            with suppress(UsageError):
+                self._store_given()
+        if _nesting(self) > MAX_NESTING:
+            raise BadParameter(f"{self.kind} '{self.name}' nests agents more than {MAX_NESTING} deep: use fewer")
+
+    def __repr__(self) -> str:
+        """Return the call that makes it."""
+        values = [f"{name}={format_value(data, self.types.get(name))}" for name, data in self.given.items()]
+        if self.version is not None and "version" not in self.given:
+            values.append(f"version={self.version}")
+        text = f"{self.kind}({', '.join([repr(self.name), *values])})"
+        if self.title is not None:
+            text += f".named({self.title!r})"
+        if self.groups:
+            text += f".in_group({', '.join(map(repr, self.groups))})"
+        return text
+
+    if not TYPE_CHECKING:  # a type checker would accept any attribute
+
+        def __getattr__(self, name: str) -> object:
+            """Say what to do if it is taken for the agent or environment that it describes."""
+            if advice := advise_on_attribute(vars(self).get("kind"), name):
+                raise AttributeError(advice)
+            return object.__getattribute__(self, name)
+
+    def __getstate__(self) -> dict[str, Any]:
+        """Travel to workers as data. Each process reads the defaults of a user's class itself."""
+        self._store_new_values()
+        resolved = vars(self).get("_last_resolved")
+        return vars(self) | {"_last_resolved": resolved if resolved and resolved.is_final else None}
+
+    def _store_given(self) -> None:
+        """Turn the given values into data and forms, and the agents among them into specifications."""
+        entry = self._entry
+        agents = {name: _as_agent(entry, name, self.given[name]) for name in _agent_keywords(entry, self.given)}
+        stored = store_given(entry, {**self.given, **agents}, {**self.types, **dict.fromkeys(agents)})
+        vars(self)["given"] = {name: value.data for name, value in stored.items()}
+        vars(self)["types"] = {**self.types, **{name: value.form for name, value in stored.items()}}
+
+    def _store_new_values(self) -> None:
+        """Store the values of a user's class that was registered after the declaration, or raise what is wrong."""
+        if self.given.keys() - self.types.keys() and self._is_users:
+            self._store_given()
+
+    @property
+    def _is_users(self) -> bool:
+        entry = find(self.kind, self.name)
+        return entry is not None and not entry.built_in
+
+    @property
+    def parameters(self) -> dict[str, Any]:
+        """All parameters, checked against the constructor of the class that is registered now, defaults filled in.
+
+        Raises:
+            UnknownName, BadParameter: There is no such agent or environment, or it has no such parameter.
+        """
+        return self._resolved.data
+
+    @property
+    def _resolved(self) -> Resolved:
+        """All parameters with their forms. They are kept while the class and its defaults stay the same."""
+        entry = self._entry
+        resolved: Resolved | None = vars(self).get("_last_resolved")
+        if resolved is None or not resolved.is_current(entry):
+            self._store_new_values()
+            self._store_given()  # which restores each value once, as a check
+            resolved = vars(self)["_last_resolved"] = Resolved(entry, self._complete_parameters(entry))
+        return resolved
+
+    def _complete_parameters(self, entry: Entry) -> dict[str, Typed]:
+        given = dict(self.given)
+        if self._asks_for_version:
+            del given["version"]
+        defaults = {}
+        if self.release is not None:
+            defaults = releases.find_former_defaults(entry, self.release)
+            if isinstance(given.get("digest"), str):
+                given["digest"] = releases.digest_in_release(given["digest"], self.release)
+        if self.defaults is not None:  # a declaration from a file goes on with the defaults of its time
+            defaults = {**getattr(entry.target, "former_defaults", {}), **self.defaults}
+
+        complete = complete_parameters(entry, self._with_forms(given), self._with_forms(defaults))
+        for name, value in complete.items():
+            if self.release is not None and list_forms(value.form, "spec"):
+                complete[name] = split_value(_pin_specs(restore_value(entry, name, value), self.release))
+        for name in _agent_keywords(entry, complete):
+            if inner := _as_agent(entry, name, complete[name].data):
+                if self.release is not None:
+                    inner = dataclasses.replace(inner, release=self.release, former_key=self.former_key)
+                _ = inner.parameters  # its mistakes show with those of the outer one
+                complete[name] = Typed(inner)
+        return complete
+
+    def _with_forms(self, values: Mapping[str, Any]) -> dict[str, Typed]:
+        return {name: Typed(data, self.types.get(name)) for name, data in values.items()}
+
+    def takes(self, parameter: str) -> bool:
+        """Whether it has this parameter: `parameters` lacks later ones that have their defaults."""
+        return parameter in keywords(self._entry.target)
+
+    @property
+    def declared(self) -> dict[str, Any]:
+        """Its `parameters` as `written`, without those that later versions have added."""
+        known = self._resolved.written | {name: _spelt_out(inner) for name, inner in self._inner.items()}
+        if self.defaults is None:
+            return known
+        then = {name: value for name, value in self.defaults.items() if name not in self.given}
+        return {name: value for name, value in known.items() if name in self.given or name in then} | then
+
+    @property
+    def _declared_forms(self) -> dict[str, Form]:
+        """The forms of the `declared` parameters that have one."""
+        forms = {name: value.form for name, value in self._resolved.values.items() if value.form}
+        return {name: form for name, form in forms.items() if self.defaults is None or name in self.types}
+
+    @property
+    def identity(self) -> list[Any]:
+        """Its part of a cell's key: name, parameters, versions and types."""
+        identity: list[Any] = [self.name, self._without_names(self.declared)]
+        versions = [entry.version for entry in self.entries]
+        if not releases.versions_differ(self._entry, self.parameters) or self.version == versions[0] == 0:
+            versions[0] = 1  # all versions play these parameters alike, or a stored run has version 0 under this key
+        if set(versions) != {1}:  # so that cells of the first version keep their keys
+            identity += versions
+        if details := self._key_details:
+            identity.append(details)
+        return identity
+
+    @property
+    def _key_details(self) -> dict[str, Any]:
+        """The part of `identity` that only users' classes have: types of parameters, and the parent's version."""
+        forms = self._without_names(self._declared_forms)
+        details: dict[str, Any] = {name: form_in_key(form) for name, form in forms.items()}
+        details |= {name: inner._key_details or None for name, inner in self._inner.items()}
+        if not self.former_key and releases.versions_differ(self._entry, self.parameters):
+            details["parent version"] = releases.parent_in_key(self._entry)
+        return {name: detail for name, detail in details.items() if detail is not None}
+
+    @property
+    def versions(self) -> dict[str, int]:
+        """The versions that it plays, by name: of its class, of a built-in parent, and of the agents in it."""
+        inner = {name: version for spec in self._inner.values() for name, version in spec.versions.items()}
+        return inner | releases.list_versions(self._entry, self.parameters)
+
+    def _without_names(self, parameters: Mapping[str, Any]) -> dict[str, Any]:
+        """Leave out the ``naming_parameters`` of its class."""
+        naming = self._class_attribute("naming_parameters")
+        return {name: value for name, value in parameters.items() if name not in naming}
+
+    def _class_attribute(self, name: str) -> tuple[str, ...]:
+        """Return a list of parameters that its class declares; empty also if the class is not registered yet."""
+        entry = find(self.kind, self.name)
+        return tuple(getattr(entry and entry.target, name, ()))
+
+    @property
+    def entries(self) -> list[Entry]:
+        """Its registry entry, followed by those of the agents among its parameters."""
+        return [self._entry, *(entry for inner in self._inner.values() for entry in inner.entries)]
+
+    @property
+    def _entry(self) -> Entry:
+        """Its registry entry; of a former version, with the class that plays that one today."""
+        asked = plain(self.given["version"]) if self._asks_for_version else None
+        version = self.version if asked is None else asked
+        return releases.select_version(lookup(self.kind, self.name), version, self.release)
+
+    @property
+    def _asks_for_version(self) -> bool:
+        """Whether ``version`` was given, and is no parameter of the constructor."""
+        return "version" in self.given and "version" not in keywords(lookup(self.kind, self.name).target)
+
+    @property
+    def _inner(self) -> dict[str, Spec]:
+        """The agents among its parameters, by the names of these."""
+        names = list_hinted(self._entry.target, Spec)
+        return {name: value for name in names if isinstance(value := self.parameters.get(name), Spec)}
+
+    @property
+    def arrivals(self) -> Arrivals | None:
+        """The delays of an environment's feedback; None if it is immediate."""
+        own = keywords(self._entry.target)
+        others = {name: value for name, value in self.parameters.items() if name not in own}
+        return Arrivals.of(others) if others else None
+
+    @property
+    def built_in(self) -> bool:
+        """True if it comes with the package; False if it, or an agent in it, comes from a plug-in or script."""
+        return all(entry.origin.startswith("bandits.") for entry in self.entries)
+
+    @property
+    def gives_answers(self) -> bool:
+        """Whether it is a best-arm identification agent, which stops and recommends an arm."""
+        return supports(self._entry.target, SupportsRecommendation)
+
+    @property
+    def label(self) -> str:
+        """The title, or the name with the parameters that were given: ``ucb1(c=4)``."""
+        if self.title is not None:
+            return self.title
+        shown = self._without_names(self.given)
+        return f"{self.name}({inside(shown)})" if shown else self.name
+
+    @property
+    def full_label(self) -> str:
+        """Like `label`, with every number of every list."""
+        if self.title is not None:
+            return self.title
+        shown = self._without_names(self.given)
+        return format_call(self.name, {name: _in_full(value) for name, value in shown.items()})
+
+    def named(self, title: str) -> Spec:
+        """Return a copy with a title for tables, figures and reports: ``environment(...).named("E12")``.
+
+        The title changes no key and no number.
+
+        Raises:
+            BadParameter: The title is empty, or longer than one line.
+        """
+        if not isinstance(title, str) or not title.strip() or not title.isprintable():
+            raise BadParameter(f"a title must be one line of text, got {title!r}")
+        return dataclasses.replace(self, title=title.strip(), changed={})
+
+    def in_group(self, *groups: str) -> Spec:
+        """Return a copy that belongs to these groups, to give the environments of an experiment their own agents.
+
+        An agent plays the environments that share a group with it. An agent without a group plays every environment,
+        and an environment without one is played by every agent. Groups change no key and no number.
+
+        Raises:
+            BadParameter: No group is given, or one is not a name.
+
+        Example:
+            >>> from bandits import Experiment, agent, environment
+            >>> arms = environment("bernoulli", means=[0.3, 0.6]).named("arms").in_group("plain")
+            >>> users = environment("linear", n_arms=3, n_features=2).named("users").in_group("contextual")
+            >>> agents = [agent("ucb1").in_group("plain"), agent("linucb").in_group("contextual")]
+            >>> study = Experiment(name="two", environments=[arms, users], agents=agents, horizon=100, replications=2)
+            >>> [cell.label for cell in study.cells()]
+            ['ucb1 on arms', 'linucb on users']
+        """
+        if not groups or not all(isinstance(group, str) and group for group in groups):
+            raise BadParameter(f"in_group needs one or more names, as in in_group('a', 'b'), got {list(groups)!r:.80}")
+        return dataclasses.replace(self, groups=groups)
+
+    def meets(self, other: Spec) -> bool:
+        """Whether the groups of an agent and an environment let them play: see `in_group`."""
+        if not self.groups or not other.groups:
+            return True
+        return not set(self.groups).isdisjoint(other.groups)
+
+    def with_parameters(self, **changes: Any) -> Spec:
+        """Return a copy with other parameters. The title shows them, as in ``E12(sigma=2)``.
+
+        A parameter among the ``alternatives`` of the class replaces the others of these.
+        """
+        alternatives = set(self._class_attribute("alternatives"))
+        replaced = alternatives if alternatives & changes.keys() else set()
+        kept = {name: value for name, value in self.given.items() if name not in replaced}
+        types = {name: form for name, form in self.types.items() if name not in {*changes, *replaced}}
+        copy = dataclasses.replace(self, given={**kept, **changes}, types=types)
+
+        if self._is_users:
+            changes = {name: outline_value(value) for name, value in changes.items()}
+        vars(copy)["changed"] = {**self.changed, **changes}
+        if self.title:
+            vars(copy)["title"] = self.title.removesuffix(f"({inside(self.changed)})") + f"({inside(copy.changed)})"
+        return copy
+
+    def late(self, **arrivals: Any) -> Spec:
+        """Return a copy with delayed feedback, as given by these parameters of `Arrivals`.
+
+        Raises:
+            BadParameter: One of them is a parameter of the environment itself, and means something else.
+        """
+        own = keywords(self._entry.target)
+        for name in arrivals:
+            if name in own:
+                raise BadParameter(
+                    f"rewards of {self.label} cannot be delayed: it has its own parameter '{name}'. To change that, "
+                    f"use --set {self.name}.{name}={arrivals[name]}"
+                )
+        return self.with_parameters(**arrivals)
+
+    def build(self, *arguments: Any) -> Any:
+        """Construct the agent ``(problem, streams)``, the environment ``(streams)`` or the trial ``()``.
+
+        Raises:
+            BadParameter: The constructor refused a parameter's value, or ran out of memory.
+            UnsupportedProblem: The agent cannot play the environment.
+        """
+        entry = self._entry
+        parameters = make_arguments(entry, self._resolved.values)
+        try:
+            return entry.target(*arguments, **parameters)
+        except BanditsError as error:
+            raise type(error)(f"{self.kind} {self.label}: {error}") from error
+        except (ValueError, TypeError) as error:
+            where = "" if entry.origin.startswith("bandits.") else location_of(error)
+            remedy = constructor_advice(self.kind, entry.target, arguments, parameters)
+            raise BadParameter(f"{self.kind} {self.label}: {error}{where}{remedy}") from error
+        except MemoryError as error:
+            raise BadParameter(
+                f"{self.kind} {self.label} needs more memory than is available: use fewer arms, features or learners"
+            ) from error
+        except (Exception, SystemExit) as error:
+            if self.kind == "agent":
+                raise  # costs its own cells only, and is reported with them
+            raise BadParameter(f"{self.kind} {self.label}: {with_location(error)}") from error
+
+    def bandit_feedback(self) -> dict[str, Any]:
+        """Export the log of an environment such as ``logged`` in the format of the package ``obp``."""
+        built = self.build(Streams()) if self.kind == "environment" else None
+        if not supports(built, SupportsLogExport):
+            raise BadParameter(f"{self.kind} {self.label} has no log to export: use environment('logged', data=...)")
+        return dict(built.bandit_feedback())
+
+    def as_json(self) -> dict[str, Any]:
+        """The declaration as plain data, for `from_json`."""
+        self._store_new_values()
+        types = {name: form for name, form in self.types.items() if form}
+        declared: dict[str, Any] = {"name": self.name, "parameters": written(self.given)}
+        with suppress(UsageError):  # the mistake is reported when it is played
+            declared["defaults"] = {name: v for name, v in self.declared.items() if name not in self.given}
+            types |= {name: form for name, form in self._declared_forms.items() if form}
+        optional = {
+            "title": self.title,
+            "version": self.version,
+            "groups": list(self.groups) or None,
+            "types": types or None,
+            "release": self.release,
+        }
+        return declared | {name: value for name, value in optional.items() if value is not None}
+
+    @staticmethod
+    def from_json(kind: SpecKind, data: Mapping[str, Any]) -> Spec:
+        """Read back what `as_json` wrote. Defaults that have changed since then stay as they were."""
+        as_they_are = ("defaults", "version", "release")
+        only_known(data, ("name", "parameters", "title", "groups", "types", *as_they_are), f"{kind} '{data['name']}'")
+        if "release" in data:
+            releases.check_release(data["release"])
+
+        types = dict.fromkeys(data["parameters"]) | data.get("types", {})
+        optional = {name: data[name] for name in as_they_are if name in data}
+        spec = Spec(kind, data["name"], data["parameters"], types=types, **optional)
+        if data.get("groups"):
+            spec = spec.in_group(*data["groups"])
+        return spec if data.get("title") is None else spec.named(data["title"])
+
+
+written.register(Spec, Spec.as_json)
+short.register(Spec, lambda spec: spec.label)
+CODECS["spec"] = Codec(  # for parameters that are not annotated as `Spec`, and for lists of agents
+    accepts=lambda value: isinstance(value, Spec),
+    take_apart=lambda spec: (spec.label, spec.kind, spec.as_json()),
+    assemble=lambda _, kind, data: Spec.from_json(kind, data),
+)
+
+
+def only_known(data: Mapping[str, Any], known: Iterable[str], what: str) -> None:
+    """Refuse a declaration that says more than this version understands: it would play something else.
+
+    Args:
+        data: The stored declaration.
+        known: The fields that this version reads.
+        what: Its subject, for the message.
+
+    Raises:
+        BadParameter: It has another field.
+    """
+    if unknown := sorted(data.keys() - set(known)):
+        raise BadParameter(f"{what} has '{unknown[0]}', which this version does not know")
+
+
+def from_text(kind: SpecKind, text: str) -> Spec | None:
+    """Read a specification such as ``ucb1(c=1)``; return None if the text has another form.
+
+    Raises:
+        BadParameter: It is nested too deeply.
+    """
+    try:
+        name, parameters = read_call(text)
+    except BadParameter:
+        raise
+    except ValueError:
+        return None
+    return Spec(kind, name, parameters)
+
+
+def _nesting(spec: Spec) -> int:
+    """Return the largest number of specifications in each other, this one included."""
+    return 1 + max((_nesting(value) for value in spec.given.values() if isinstance(value, Spec)), default=0)
+
+
+def _pin_specs(value: Any, release: str) -> Any:
+    """Return a value whose specifications, also those in lists, tuples and dicts, are pinned to a release."""
+    if isinstance(value, Spec):
+        return dataclasses.replace(value, release=release)
+    if type(value) is dict:
+        return {key: _pin_specs(item, release) for key, item in value.items()}
+    if type(value) in (list, tuple):
+        return type(value)(_pin_specs(item, release) for item in value)
+    return value
+
+
+def _agent_keywords(entry: Entry, among: Mapping[str, object]) -> list[str]:
+    """Return the names of those parameters that take agents."""
+    return [name for name in list_hinted(entry.target, Spec) if name in among]
+
+
+def _as_agent(outer: Entry, parameter: str, value: Any) -> Spec | None:
+    """Return the value of a parameter that takes an agent.
+
+    Args:
+        outer: The class that has the parameter.
+        parameter: Its name.
+        value: A `Spec`, a text, a class, or the output of `Spec.as_json`; None if the parameter is optional.
+    """
+    optional = type(None) in options(known_hints(outer.target)[parameter])
+    if (value is None and optional) or (isinstance(value, Spec) and value.kind == "agent"):
+        return value
+    if isinstance(value, type):
+        from .class_names import name_class  # here, for the wrappers that it imports are seldom needed
+
+        return Spec("agent", name_class("agent", value), {})
+    if isinstance(value, Mapping) and {"name", "parameters"} <= value.keys():
+        return Spec.from_json("agent", value)
+    if isinstance(value, str) and (inner := from_text("agent", value)):
+        return inner
+    got = f"the {value.kind} {value.label}" if isinstance(value, Spec) else f"{value!r:.200}"
+    raise BadParameter(
+        f"{outer.kind} '{outer.name}': {parameter} must be an agent, such as ucb1(c=1.0), got {got}",
+        parameter=parameter,
+    )
+
+
+def _in_full(value: Any) -> str:
+    return value.full_label if isinstance(value, Spec) else json.dumps(written(value))
+
+
+def _spelt_out(spec: Spec) -> str:
+    """Return an agent with all its parameters, as text that `read_call` reads."""
+    return format_call(spec.name, {name: repr(value) for name, value in sorted(spec.declared.items())})

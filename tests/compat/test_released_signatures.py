@@ -1,0 +1,58 @@
+"""Pinned to a release, every agent and environment has the version, the parameters and the defaults that it had then.
+
+Run this file as a script to add the present release to signatures.jsonl.
+"""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from bandits.registry import entries, lookup
+from bandits.simulation.classes import former_versions, keywords
+from bandits.simulation.releases import find_former_defaults, select_version
+from bandits.version import RELEASES, __version__
+
+TABLE = Path(__file__).with_name("signatures.jsonl")
+ROWS = [json.loads(line) for line in TABLE.read_text().splitlines()]
+
+
+def list_built_in():
+    return [entry for kind in ("agent", "environment") for entry in entries(kind) if entry.built_in]
+
+
+def read_defaults(entry):
+    return {name: None if p.default is p.empty else repr(p.default) for name, p in keywords(entry.target).items()}
+
+
+@pytest.mark.parametrize("release", RELEASES[:-1])
+def test_a_pin_gives_the_released_signatures(release):
+    rows = [row for row in ROWS if release in row["releases"]]
+    assert len(rows) > 100
+    for row in rows:
+        entry = select_version(lookup(row["kind"], row["name"]), None, release)
+        former = {name: repr(value) for name, value in find_former_defaults(entry, release).items()}
+        defaults = read_defaults(entry) | former
+        assert max(entry.version, 1) == row["version"], entry.name  # version 0 was released under the number 1
+        for name, default in row["defaults"].items():
+            assert name in defaults, entry.name
+            assert default in (None, defaults[name]), f"{entry.name}.{name}"
+
+
+def test_every_former_version_names_its_last_release_and_its_difference():
+    assert RELEASES[-1] == __version__
+    for entry in list_built_in():
+        for former in former_versions(entry.target).values():
+            assert vars(former).get("last_release") in RELEASES[:-1], entry.name
+            assert former.__doc__, entry.name
+
+
+if __name__ == "__main__":
+    for entry in list_built_in():
+        now = {"kind": entry.kind, "name": entry.name, "version": entry.version, "defaults": read_defaults(entry)}
+        same = next((row for row in ROWS if now.items() <= row.items()), None)
+        if same is None:
+            ROWS.append(now | {"releases": [__version__]})
+        elif __version__ not in same["releases"]:
+            same["releases"].append(__version__)
+    TABLE.write_text("".join(sorted(f"{json.dumps(row)}\n" for row in ROWS)))
