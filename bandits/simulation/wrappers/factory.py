@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import functools
 import inspect
-import math
 import re
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
@@ -19,6 +18,7 @@ from ...io.plugins.sources import is_installed
 from ...numerics.global_generators import GeneratorSwitch, GlobalGenerators, torch_generator
 from ...numerics.random_module import redirection_for
 from ...protocol import method
+from ..typed_values import copy_parameters
 from .binding import Call, by_position, is_name_of, is_required, named_roles, parameters_of, written_call
 from .seed_names import may_be_seed
 
@@ -129,7 +129,7 @@ class Factory:
         generators = GlobalGenerators(seed)
         before = generators.position()
         with generators:
-            made = self._construct(call.without(missing), {**facts, "seed": seed}, parameters)
+            made = self._construct(call.without(missing), {**facts, "seed": seed}, copy_parameters(parameters))
             # Many classes set up their state in reset(). The documented form never had it called, and keeps its bits.
             if not is_documented and (reset := method(made, "reset")) and not parameters_of(reset, ()):
                 reset()
@@ -282,20 +282,12 @@ def _may_be_count(parameter: Parameter) -> bool:
 
 
 def _can_be_set(parameter: Parameter, reserved: Collection[str]) -> bool:
-    """Return whether a parameter without a role can be one of a `Spec`, whose values are plain data."""
+    """Return whether a parameter without a role can be one of a `Spec`."""
     if parameter.kind is parameter.KEYWORD_ONLY:
         return True
     if parameter.kind is parameter.POSITIONAL_ONLY or parameter.name in ("problem", "streams"):
         return False
-    return is_required(parameter) or (parameter.name not in reserved and _is_plain(parameter.default))
-
-
-def _is_plain(value: Any) -> bool:
-    if isinstance(value, list | tuple):
-        return all(map(_is_plain, value))
-    if isinstance(value, float):
-        return not math.isnan(value)
-    return isinstance(value, int | str | None)
+    return is_required(parameter) or parameter.name not in reserved
 
 
 def _module_of(make: Callable[..., Any]) -> str:

@@ -20,6 +20,7 @@ from ...errors import BadParameter, UnsupportedProblem
 from ...numerics.streams import Streams
 from ...protocol import Feedback, IntArray, Problem, method
 from ...registry import register_agent
+from ..typed_values import copy_parameters
 from .learner_messages import Arm, pack
 
 T = TypeVar("T", bound=type)
@@ -107,7 +108,7 @@ class _Population:
             for i, links in enumerate(self._links):
                 rng = np.random.default_rng(np.random.SeedSequence(streams.seed, spawn_key=(replication, i)))
                 view = LocalView(i, n_learners, problem.n_arms, tuple(links), problem.reward_range, noise_sd, rng)
-                self._learners[i, lane] = type(self).make(view, **parameters)
+                self._learners[i, lane] = type(self).make(view, **copy_parameters(parameters))
         self._action = np.zeros((n_learners, streams.size), dtype=np.int64)
         self._under_way: dict[int, list[_Message]] = {}  # by round of arrival
 
