@@ -502,7 +502,7 @@ def _as_agent(outer: Entry, parameter: str, value: Any) -> Spec | None:
 
         return Spec("agent", name_class("agent", value), {})
     if isinstance(value, Mapping) and {"name", "parameters"} <= value.keys():
-        return Spec.from_json("agent", value)
+        return Spec.from_json("agent", plain(value))  # which limits the depth
     if isinstance(value, str) and (inner := from_text("agent", value)):
         return inner
     got = f"the {value.kind} {value.label}" if isinstance(value, Spec) else f"{value!r:.200}"

@@ -175,8 +175,11 @@ def _files_of(name: str, beside: Path | None, importer: Path) -> Iterator[tuple[
         raise PluginError(
             f"{importer} imports '{name}', which lies beside it, but Python has found another in {folder}: rename one"
         )
-    for path in [*files, *sorted(Path(file) for package in packages for file in _code_below(str(package)))]:
+    for path in files:
         yield folder, path
+    for package in packages:  # a namespace package may lie in several folders
+        for path in sorted(map(Path, _code_below(str(package)))):
+            yield package.parent, path
 
 
 def _code_below(folder: str) -> Iterator[os.DirEntry[str]]:
