@@ -13,6 +13,7 @@ from ..interfaces import supports
 from ..numerics.philox import Key
 from ..numerics.streams import Stream, Streams
 from ..protocol import Problem
+from .library_values import is_opaque
 
 
 class Leaf(NamedTuple):
@@ -59,7 +60,7 @@ def leaves(
         if isinstance(value, _CONSTANT) or callable(value):
             continue
         here = (*path, name)
-        closed = isinstance(value, _CLOSED)
+        closed = isinstance(value, _CLOSED) or is_opaque(value)
         if closed or not _is_open(value):
             yield Leaf(holder, name, value, here)
         if not closed and id(original) not in seen:

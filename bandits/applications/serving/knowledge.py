@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
+from enum import Enum
 from typing import Any
 
 import numpy as np
@@ -20,6 +21,7 @@ from ...numerics.streams import Stream, Streams
 from ...protocol import Agent
 from ...registry import lookup
 from ...simulation.classes import former_versions
+from ...simulation.library_values import is_table
 from ...simulation.specs import Spec
 from ...simulation.state import Leaf, leaves
 
@@ -149,7 +151,12 @@ def _same(a: Any, b: Any) -> bool:
     if isinstance(a, np.ndarray) and isinstance(b, np.ndarray):
         if _kind(a) == _kind(b) and a.dtype == np.float64:  # fast in any memory order
             return np.array_equal(_bits(a), _bits(b))
+        if a.dtype.hasobject:
+            return _kind(a) == _kind(b) and all(map(_same, a.flat, b.flat))
         return _kind(a) == _kind(b) and a.tobytes() == b.tobytes()
+    if is_table(a):
+        return bool(a.equals(b))
+    a, b = (value.value if isinstance(value, Enum) else value for value in (a, b))  # a file has only the value
     return type(a) is type(b) and bool(a == b or (a != a and b != b))
 
 
