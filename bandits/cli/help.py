@@ -18,7 +18,7 @@ COMMAND_GROUPS = {
 OPTION_GROUPS = {  # in the order of the help
     "Search": "--budget --metric --goal --by --items",
     "Experiment": "--environment --agents --horizon --replications --seed --set --sweep --tune --shuffle-arms "
-    "--smoke --plugin",
+    "--release --smoke --plugin",
     "Output": "--out --report --json --quiet --verbose",
     "Log": "--checkpoints --every --pulls --trace --per-learner --log",
     "Delayed feedback": "--delay --batch-every --missing --window",

@@ -55,8 +55,8 @@ def _take_graph_apart(graph: nx.Graph) -> tuple[Any, ...]:
     edges = _list_edges_in_order(graph)
     if graph.is_multigraph():
         edges = [[u, v, key] for u, v in edges for key in graph[u][v]]
-    content: dict[str, Any] = {"edges": edges, "nodes": list(graph)}
-    attributes = {"edge_data": [graph.edges[edge] for edge in edges], "node_data": list(graph.nodes.values())}
+    content: dict[str, Any] = {"graph_edges": edges, "graph_nodes": list(graph)}
+    attributes = {"of_edges": [graph.edges[edge] for edge in edges], "of_nodes": list(graph.nodes.values())}
     content |= {name: rows for name, rows in attributes.items() if any(rows)}
     return content, type(graph).__name__, graph.graph
 
@@ -83,14 +83,14 @@ def _assemble_graph(content: dict[str, Any], kind: str, attributes: dict[Hashabl
 
     graph = {name: getattr(nx, name) for name in _GRAPHS}[kind]()
     graph.graph.update(attributes)
-    for node in content["nodes"]:
+    for node in content["graph_nodes"]:
         graph.add_node(node)
-    for edge in content["edges"]:
+    for edge in content["graph_edges"]:
         graph.add_edge(*edge)
 
-    for node, data in zip(content["nodes"], content.get("node_data", ()), strict=False):
+    for node, data in zip(content["graph_nodes"], content.get("of_nodes", ()), strict=False):
         graph.nodes[node].update(data)
-    for edge, data in zip(content["edges"], content.get("edge_data", ()), strict=False):
+    for edge, data in zip(content["graph_edges"], content.get("of_edges", ()), strict=False):
         graph.edges[edge].update(data)
     return graph
 

@@ -147,9 +147,8 @@ class _StudyFile:
         """Read and check one agent or environment. In a table, an error names the line of its parameter."""
         try:
             spec = read_spec(kind, value)
-            if "release" in self._data:
-                spec = replace(spec, release=self._data["release"])
-            self._check_parameters(spec)
+            release = self._data.get("release")
+            self._check_parameters(replace(spec, release=release) if release else spec)
         except UsageError as error:
             table = value if isinstance(value, dict) else {}
             parameter = error.parameter if isinstance(error, BadParameter) else None

@@ -121,8 +121,8 @@ def short(value: Any) -> str:
             return f"[{len(value)} x {max(widths)}]"
         shown = [*value[:2], "...", value[-1]] if len(value) > 4 else value
         return "[" + ", ".join(map(short, shown)) + "]"
-    if isinstance(value, dict) and all(isinstance(value.get(part), list) for part in ("nodes", "edges")):
-        return f"[{len(value['nodes'])} nodes, {len(value['edges'])} edges]"
+    if isinstance(value, dict) and all(isinstance(value.get(part), list) for part in ("graph_nodes", "graph_edges")):
+        return f"[{len(value['graph_nodes'])} nodes, {len(value['graph_edges'])} edges]"
     return shortened(value, 100) if isinstance(value, str) else str(value)
 
 

@@ -57,6 +57,7 @@ def test_a_file_has_all_that_an_experiment_has(tmp_path):
         extras = ["pulls"]
         shuffle_arms = true
         block = 5
+        release = "0.5.0"
         tied = [[{"ucb1.c" = 1.0, "bernoulli.delay" = 0}]]
         smoke = {horizon = 9, agents = ["uniform"]}
         agents = ["ucb1", "gossip(learner=ucb1(c=1))", {name = "gossip", learner = {name = "ucb1", c = 2}}]
@@ -70,6 +71,7 @@ def test_a_file_has_all_that_an_experiment_has(tmp_path):
         "every": 20, "extras": ("pulls",), "shuffle_arms": True, "block": 5, "environments": [COINS.named("coins")],
         "tied": [[{"ucb1.c": 1.0, "bernoulli.delay": 0}]], "smoke": {"horizon": 9, "agents": [agent("uniform")]},
         "agents": [agent("ucb1"), *(agent("gossip", learner=agent("ucb1", c=c)) for c in (1, 2))],
+        "release": "0.5.0",
     }  # fmt: skip
     assert expected.keys() == {field.name for field in fields(Experiment)} - {"figures"}, "a file has no code"
     assert read_study(study(text, tmp_path)) == Experiment(**expected)

@@ -11,7 +11,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from bandits import Experiment, agent, environment
+from bandits import Experiment, __version__, agent, environment
 from bandits.analysis.plots.bands import thinned
 from bandits.analysis.plots.heights import height_of
 from bandits.analysis.plots.theory import bound_name
@@ -324,7 +324,7 @@ def test_the_page_says_how_to_run_it_again_and_it_does(bandits, tmp_path, monkey
     bandits("run", "quickstart", "--horizon", 50, "--replications", 4, "--out", "r", "--quiet", "--backend", "serial")
     bandits("report", "r")
     page = (tmp_path / "r/report.html").read_text()
-    assert "<pre>bandits run quickstart --horizon 50 --replications 4 --seed 1</pre>" in page
+    assert f"<pre>bandits run quickstart --horizon 50 --replications 4 --seed 1 --release {__version__}</pre>" in page
     declaration = unescape(page.split("<pre class=wrapped>")[1].split("</pre>")[0])
     (tmp_path / "declaration.json").write_text(declaration)
     code = unescape(page.split("<pre>import json")[1].split("</pre>")[0])

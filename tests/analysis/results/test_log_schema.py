@@ -108,10 +108,14 @@ def test_what_is_always_in_cells_parquet_is_never_null(full_runs):
 
 BROKEN = """
 import beside
-from bandits import register_agent
+from bandits import register_agent, register_environment
+from bandits.environments import Bernoulli
+@register_environment("coins")
+class Coins(Bernoulli):
+    def __init__(self, streams, *, chances={0.5, 0.6}): super().__init__(streams, means=sorted(chances))
 @register_agent("broken")
 class Broken:
-    def __init__(self, problem, streams): pass
+    def __init__(self, problem, streams, *, arms={0}): pass
     def act(self, t, context=None): raise RuntimeError("broken on purpose")
     def update(self, t, action, feedback): pass
 """
@@ -137,11 +141,11 @@ def make_runs(bandits, plugin):
     )
     small = ("--smoke", "--horizon", 50, "--backend", "serial", "--quiet")
     chosen = ("--only", "ucb1", "--only", "thompson_beta")
-    broken = ("--plugin", mine, "--agent", "broken", "--only", "broken")
+    broken = ("--plugin", mine, "--agent", "broken", "--only", "broken", "--environment", "gaussian,coins")
     assert bandits("run", "quickstart", *small, *chosen, *broken, "--pulls", "--out", "failed").code == 1
     assert bandits("run", study, "--quiet", "--until-separated", "--max-replications", 200, "--out", "titled").code == 0
     assert bandits("run", "collaborative_quick", *small, "--per-learner", "--part", "1/1", "--out", "gossip").code == 0
-    joint = ("--shuffle-arms", "--sweep", "gaussian.sd,ucb1.c=[1,2]")
+    joint = ("--release", "0.5.0", "--shuffle-arms", "--sweep", "gaussian.sd,ucb1.c=[1,2]")
     blocks = ("--replications", 400, "--log", "summary")
     assert bandits("run", "quickstart", *small, *chosen, *joint, *blocks, "--report", "--out", "damaged").code == 0
     damaged = next(Path("damaged/log").glob("*/*.parquet"))
@@ -170,7 +174,7 @@ def facts_of(value, key: str = ""):
     if isinstance(value, list):
         for item in value:
             yield from facts_of(item, f"{key}[]")
-    elif isinstance(value, dict) and key.rpartition(".")[2] not in ("parameters", "defaults", "tied[][]"):
+    elif isinstance(value, dict) and key.rpartition(".")[2] not in ("parameters", "defaults", "types", "tied[][]"):
         for name, item in value.items():
             name = {"timing": "<cell>", "versions": "<name>"}.get(key, name)
             yield from facts_of(item, f"{key}.{name}" if key else name)
