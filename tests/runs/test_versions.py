@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from bandits import Experiment, Policy, agent, environment, load, simulate
-from bandits.agents import LinUCBAuto, LPTracking
+from bandits.agents import UCBVI, LPTracking
 from bandits.analysis.results.versions import pin_declaration
 from bandits.errors import BadParameter, RunFolderError
 from bandits.io.store.run_folder import RunFolder
@@ -114,11 +114,11 @@ def test_a_pin_gives_a_subclass_its_former_parent_and_another_key():
 
 
 def test_a_parent_that_cannot_be_replaced_is_refused():
-    class House(LinUCBAuto):
+    class House(UCBVI):
         pass
 
-    with pytest.raises(BadParameter, match=r"derive it from LinUCBAuto.former_versions\[2\]"):
-        simulate("wheel", House, release="0.4.0", horizon=2)
+    with pytest.raises(BadParameter, match=r"derive it from UCBVI.former_versions\[1\]"):
+        STUDY.replace(agents=[House], release="0.1.0").agents[0].build()
 
 
 def test_halves_with_different_parents_are_not_joined(tmp_path):
