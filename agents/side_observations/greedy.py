@@ -36,8 +36,8 @@ class Greedy(PooledPolicy):
         return self.largest(t, self.mean)
 
 
-@former_version(1)
+@former_version(1, last_release="0.3.0")
 class _Version1(Greedy):
-    """For stored runs and policies: the opening rounds depend on the numbering of the arms."""
+    """The opening rounds depend on the numbering of the arms."""
 
     _version = 1
