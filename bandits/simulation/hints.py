@@ -38,6 +38,11 @@ def asks_for_tuple(hint: Any) -> bool:
     return bool(collections) and collections <= {tuple, Sequence}
 
 
+def asks_for_list(hint: Any) -> bool:
+    """Whether a hint names a list."""
+    return any((typing.get_origin(member) or member) is list for member in options(hint))
+
+
 def _converted(value: Any, hint: Any) -> Any:
     """The value as the first type of the hint that it fits, or `_WRONG`. Anything fits a hint of another kind."""
     number = isinstance(value, int | float) and not isinstance(value, bool)

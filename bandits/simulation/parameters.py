@@ -21,7 +21,7 @@ from ..io.plugins.callables import Code, Reference
 from ..registry import Entry
 from .classes import inherited_keywords, keywords, known_hints
 from .delays.schedule import Arrivals
-from .hints import asks_for_tuple, coerced
+from .hints import asks_for_list, asks_for_tuple, coerced
 from .typed_values import Form, Typed, copy_value, join_value, list_references, split_value
 from .values import plain, written
 
@@ -107,7 +107,11 @@ def _store_value(value: object) -> Typed:
 
 
 def _adapt_sequence(entry: Entry, name: str, value: Any) -> Any:
-    """Turn a list or array into a tuple where the constructor, or that of its built-in parent, asks for one."""
+    """Turn a list or array into a tuple where the constructor, or that of its built-in parent, asks for one.
+
+    Earlier releases promised a tuple for a list, and classes hash it or index arrays with it. So the outermost list
+    stays a list only if the annotation or the default is one.
+    """
     is_array = (isinstance(value, np.ndarray) and value.ndim > 0) or hasattr(value, "to_numpy")
     if not is_array and type(value) not in (list, tuple, range):
         return value
@@ -116,9 +120,10 @@ def _adapt_sequence(entry: Entry, name: str, value: Any) -> Any:
 
     hints = known_hints(entry.target)
     parameter = keywords(entry.target)[name]
-    if asks_for_tuple(hints.get(name, parameter.annotation)):
+    hint = hints.get(name, parameter.annotation)
+    if asks_for_tuple(hint):
         return tuple(plain(value) if is_array else value)
-    if type(value) is list and type(parameter.default) is tuple:
+    if type(value) is list and type(parameter.default) is not list and not asks_for_list(hint):
         return tuple(value)
     return value
 

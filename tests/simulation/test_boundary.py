@@ -5,10 +5,12 @@ import time
 import numpy as np
 import pytest
 
-from bandits import Bound, Experiment, Feedback, Problem, Streams, environment, run, simulate
+from bandits import Bound, Experiment, Feedback, Problem, Streams, agent, environment, run, simulate
 from bandits.errors import BadParameter, PlayError
 from bandits.io.store.run_folder import RunFolder
 from bandits.scheduler.settings import Settings
+from bandits.simulation.cell import Cell
+from bandits.simulation.job import SimulationJob
 
 MEANS = np.array([0.1, 0.5, 0.9])
 EDGES = np.eye(3) + np.roll(np.eye(3), 1, axis=1) > 0
@@ -178,3 +180,20 @@ def test_a_plain_environment_is_told_of_a_method_that_does_not_count(body, messa
 def test_a_helper_with_the_name_of_an_optional_method_is_to_be_renamed(world, player):
     with pytest.raises((BadParameter, PlayError), match="your own helper, rename it"):
         play(world, player)
+
+
+def test_a_stored_log_without_the_columns_of_a_plain_environment_still_replays():
+    world = environment(vary(Plain, log=lambda self: {"spent": self.spent}))
+    job = SimulationJob(Cell(world, agent("uniform"), 0, (5,), 2))
+    assert job.replay(job.rows(0, 2).drop_columns("spent"), 0).same
+
+
+@pytest.mark.parametrize(("factor", "is_same"), [(1 + 1e-15, True), (1 + 1e-9, False)])
+def test_a_replay_allows_for_the_rounding_of_an_lp_in_the_bound(factor, is_same):
+    world = environment("gaussian_side_observations", n_arms=4, prior="uniform", graph="cycle", sigma=1.0)
+    job = SimulationJob(Cell(world, agent("uniform"), 0, (5,), 2))
+    rows = job.rows(0, 2)
+    rows = rows.drop_columns("bound_constant").append_column(
+        "bound_constant", [rows["bound_constant"].to_numpy() * factor]
+    )
+    assert job.replay(rows, 0).same == is_same

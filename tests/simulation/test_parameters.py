@@ -57,7 +57,7 @@ def halve(x):
 
 
 class Keeper:
-    def __init__(self, problem, streams, *, value=None):
+    def __init__(self, problem, streams, *, value: object | list = None):
         self.value = value
         self.streams = streams
 
@@ -163,7 +163,7 @@ def test_a_saved_policy_has_its_parameters(tmp_path):
 def test_a_trial_gets_its_parameters():
     @register_trial("keeps")
     class Keeps:
-        def __init__(self, *, value):
+        def __init__(self, *, value: list):
             self.value = value
 
     assert describe(through_json(trial("keeps", value=OBJECTS)).build().value) == describe(OBJECTS)
@@ -217,9 +217,9 @@ def test_a_declaration_without_types_plays_as_it_did_under_the_same_key():
     assert stored.identity == fresh.identity == ["keeper", {"value": [[1, 2]]}]
 
 
-def test_a_constructor_can_ask_for_tuples():
+def test_a_list_arrives_as_a_tuple_unless_the_constructor_asks_for_a_list():
     class Asks(Keeper):
-        def __init__(self, problem, streams, *, a: Sequence[float], b=(), c: list[tuple[int, str]]):
+        def __init__(self, problem, streams, *, a: Sequence[float], b=None, c: list[tuple[int, str]]):
             self.value = [a, b, c]
 
     check_round_trip(agent(Asks, a=np.array([1, 2]), b=[3], c=[(1, "x")]), [(1.0, 2.0), (3,), [(1, "x")]])
