@@ -152,7 +152,7 @@ class Factory:
 
     def _construct(self, call: Call, values: Mapping[str, Any], parameters: Mapping[str, Any]) -> Any:
         if "rng" in call.names:
-            with suppress(TypeError):  # it may want a number under this name, as in random.Random(rng)
+            with suppress(TypeError, ValueError):  # it may want a number under this name, as in random.Random(rng)
                 return call(self.make, {**values, "rng": np.random.default_rng(values["seed"])}, **parameters)
         return call(self.make, {**values, "rng": values["seed"]}, **parameters)
 
