@@ -29,6 +29,7 @@ from bandits.errors import BadParameter, BanditsError
 from bandits.numerics.random_module import redirection_for
 from bandits.simulation.cell import Cell
 from bandits.simulation.job import SimulationJob
+from bandits.simulation.wrappers.binding import bind_method
 from bandits.simulation.wrappers.external_agent import seeds_of
 
 COINS = environment("bernoulli", means=[0.2, 0.5, 0.8])
@@ -471,3 +472,16 @@ def test_register_agent_names_the_line_that_a_plain_class_needs(cls):
     register_agent("mine")(cls)
     with pytest.raises(BadParameter, match=r'use external_agent\("mine", Mine\)'):
         simulate(COINS, agent("mine"), horizon=5, replications=2)
+
+
+@pytest.mark.parametrize(
+    ("function", "order"),
+    [
+        (lambda index, reward, k=1: (index, reward), ("arm", "reward")),
+        (lambda arm, gain, value=1: (arm, gain), ("arm", "reward")),
+        (lambda j, x, a=0.1: (j, x), ("arm", "reward")),
+        (lambda k, u: (k, u), ("t", "arm")),
+    ],
+)
+def test_the_documented_order_outweighs_an_accidental_name(function, order):
+    assert bind_method(function, order)(function, {role: role for role in order}) == order

@@ -47,6 +47,7 @@ _NAMES = {
     "value": r"[yf]|fx|fval|value|loss|cost|objective",
     "maximised": r"reward",
 }
+_CONTROL_THEORY = {"k": "t", "u": "arm"}
 
 
 @dataclass(frozen=True)
@@ -140,6 +141,7 @@ def bind_method(function: Callable[..., Any], order: Sequence[str], others: Sequ
     roles = named_roles(parameters, [*order, *others])
     positional = by_position(parameters)
     if len(positional) >= len(order):
+        roles = _without_namesakes(roles, positional, order)
         for parameter, role in zip(positional, order, strict=False):
             is_open = roles.get(parameter.name) in (None, "features")  # the x of update(arm, x) is the reward
             if is_open and role not in roles.values():
@@ -152,6 +154,27 @@ def bind_method(function: Callable[..., Any], order: Sequence[str], others: Sequ
                 f"default, or one of the names {known}"
             )
     return Call.of(parameters, roles)
+
+
+def _without_namesakes(
+    roles: Mapping[str, str], positional: Sequence[Parameter], order: Sequence[str]
+) -> dict[str, str]:
+    """Return the roles without those that a parameter has only by the accident of its name.
+
+    In ``update(index, reward, k=1)``, the option ``k`` is not the arm, since ``index`` would then get no value. In
+    ``step(k, u)`` of control theory, ``k`` is the round.
+    """
+    documented = dict(zip(order, positional, strict=False))
+    if {p.name: role for role, p in documented.items()} == _CONTROL_THEORY:
+        return dict(_CONTROL_THEORY)
+
+    required = {p.name for p in positional if is_required(p)}
+    unfilled = {role for role, p in documented.items() if p.name in required and p.name not in roles}
+    return {
+        name: role
+        for name, role in roles.items()
+        if name in required or role not in unfilled or re.search("arm|action|reward", name, re.IGNORECASE)
+    }
 
 
 def parameters_of(function: Callable[..., Any], order: Sequence[str]) -> list[Parameter]:
