@@ -3,16 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from functools import lru_cache
 from typing import Any
 
 import numpy as np
 
-from bandits.io.tables.files import read_table, with_digest
+from bandits.errors import BadParameter
+from bandits.io.tables.files import content_of, read_table, with_digest
+from bandits.io.tables.first_line import find_doubtful_names, list_positions
 from bandits.io.tables.identifiers import counts_up, is_identifier, is_key
 from bandits.io.tables.layout import numbers_rows
+from bandits.io.tables.revisions import REVISED, is_former
 from bandits.io.tables.table import Table
 from bandits.protocol import FloatArray
+from bandits.text.wording import shortened
 
 __all__ = ["checked_interval", "reward_columns", "reward_range", "with_reward_table"]
 
@@ -22,7 +27,32 @@ def with_reward_table(parameters: Mapping[str, Any]) -> dict[str, Any]:
     data: Any = parameters.get("data")
     if hasattr(data, "iloc") and data.ndim == 2 and not parameters.get("columns"):
         parameters = {**parameters, "data": data.reset_index(drop=True)}
-    return with_digest(parameters)
+    given = with_digest(parameters)
+    digest = given.get("digest")
+    if digest is None or parameters.get("digest") is not None or given.get("columns"):
+        return given
+
+    if not is_former(digest):
+        _ask_about_first_line(given["data"])
+        return given
+    with suppress(BadParameter):  # it is reported when the table is played
+        table = read_table(given["data"], digest, given.get("decimal"))
+        if len(table) > 2 and any(is_key(table, name) for name in table.frame.columns):
+            given["digest"] = f"{digest}{REVISED}"  # stored runs, which have played such a column, keep the bare one
+    return given
+
+
+def _ask_about_first_line(path: str) -> None:
+    """Refuse a first line that is like the rewards below it, but also like a list of prices or doses."""
+    names = find_doubtful_names(content_of(path))
+    numbers = [*map(int, names)]
+    is_sorted = len(numbers) > 2 and sorted(numbers) in (numbers, numbers[::-1])
+    is_round = len(numbers) > 1 and all(number % 5 == 0 for number in numbers)
+    if is_sorted or is_round:
+        raise ValueError(
+            f"the first line of {path} may name the arms or hold rewards: pass columns={shortened(str(names), 60)} if "
+            f"it names them, or else columns={shortened(str(list_positions(names)), 60)}"
+        )
 
 
 @lru_cache(maxsize=4)
@@ -32,7 +62,11 @@ def reward_columns(
     """The named columns of a table, or all, (n, K), and a note that names the arms; ``empty`` fills empty cells."""
     table = read_table(data, digest, decimal)
     names = [*map(table.find, columns)] or list(table.frame.columns)
-    if not columns and len(table) > 2 and (counters := [name for name in names if _may_number_rows(table, name)]):
+    if (
+        not columns
+        and len(table) > 2
+        and (counters := [name for name in names if _may_number_rows(table, name, digest)])
+    ):
         raise ValueError(f"column '{counters[0]}' may number the rows: name the columns of the arms with columns=[...]")
     values = np.stack([table.numbers(name, "rewards", empty=empty) for name in names], axis=1)
     if (blank := np.flatnonzero(np.isnan(values).all(axis=0))).size:
@@ -41,9 +75,11 @@ def reward_columns(
     return values, " ".join(filter(None, (table.note, f"The arms are the columns {', '.join(shown)}.")))
 
 
-def _may_number_rows(table: Table, name: str) -> bool:
+def _may_number_rows(table: Table, name: str, digest: str | None) -> bool:
+    if not is_former(digest) and is_key(table, name):
+        return True
     column = table.frame[name]
-    return numbers_rows(column) or counts_up(column) or is_identifier(table, name) or is_key(table, name)
+    return numbers_rows(column) or counts_up(column) or is_identifier(table, name)
 
 
 def checked_interval(interval: Sequence[float]) -> tuple[float, float]:

@@ -13,7 +13,7 @@ from typing import Any
 import numpy as np
 
 from ...errors import BadParameter
-from ...io.tables.files import read_table
+from ...io.tables.files import choose_digest, read_table
 from ...numerics.streams import Streams
 from ...protocol import IntArray, Problem
 from ...simulation.specs import agent
@@ -151,7 +151,8 @@ def failures(
     """
     if next < 0:
         raise BadParameter(f"next must be at least 0, got {next}")
-    guesses = read_guesses(read_table(data, decimal=decimal), label, guess, right, features)
+    table = read_table(data, choose_digest(data, [label, guess, right, features]), decimal)
+    guesses = read_guesses(table, label, guess, right, features)
     checked = np.flatnonzero(guesses.checked)
     return FailureResult(
         answers=len(guesses.wrong),

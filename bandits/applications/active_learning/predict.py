@@ -14,7 +14,7 @@ from typing import Any
 import numpy as np
 
 from ...errors import BadParameter
-from ...io.tables.files import read_table
+from ...io.tables.files import choose_digest, read_table
 from ...numerics.leverage import chances, leverages, pivotal, polynomials, tree_order
 from ...numerics.streams import Streams
 from ...protocol import FloatArray
@@ -121,7 +121,7 @@ def predict(
         >>> result.known, round(result.predicted[50])
         (10, 2500)
     """
-    table = read_table(data, decimal=decimal)
+    table = read_table(data, choose_digest(data, [label, features]), decimal)
     labels = np.full(len(table), np.nan)
     if label is not None:
         labels = table.numbers(label, "labels", empty=np.nan)

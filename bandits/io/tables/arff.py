@@ -28,6 +28,7 @@ ATTRIBUTE = re.compile(rf"^[ \t]*+@attribute\s+({QUOTED}|[^\s{{]+)[ \t]*(.*)", r
 COMMENT = re.compile(rf"(?<![^\s,{{])({QUOTED})|(?<![^\s'\"}}])%.*")  # but not the sign in 50%
 CELL = re.compile(rf"\s*+({QUOTED}|[^,]*+)\s*+,")
 SPARSE_CELL = re.compile(rf"\s*+(\d{{1,9}})\s++({QUOTED}|[^,}}]++)\s*+,")
+FORMER_SPARSE_CELL = re.compile(rf"(?<!\d)(\d++)\s++({QUOTED}|[^,}}]++)")
 SPARSE_ROW = re.compile(rf"(?:{SPARSE_CELL.pattern})*+[\s,]*+")
 QUOTED_CELL = re.compile(rf"(?:^|(?<=,))\s*+({QUOTED})")
 ESCAPES = {"n": "\n", "r": "\r", "t": "\t"}
@@ -80,8 +81,7 @@ def read_arff(content: bytes, *, former: bool = False) -> tuple[Any, dict[str, S
     if not body or not attributes:
         raise ValueError("it begins as an ARFF file, but lacks the lines @attribute or @data: check that it is whole")
     lines = [line for line in map(str.strip, body[0].split("\n")) if line and not line.startswith("%")]
-    if not former:
-        lines = [*map(_without_comment, lines)]
+    lines = [*map(_only_sparse_cells if former else _without_comment, lines)]
     dense = attributes
     sparse: dict[str, SparseColumn] = {}
     if any(line.startswith("{") for line in lines):
@@ -103,7 +103,11 @@ def read_arff(content: bytes, *, former: bool = False) -> tuple[Any, dict[str, S
         columns=tuple(attribute.name for attribute in attributes),
         numbered=not former,
     )
-    return _frame(lines, dense), sparse, schema
+    frame = _frame(lines, dense)
+    for attribute in dense:
+        if attribute.categories and not former:
+            _check_categories(attribute, frame[attribute.name])
+    return frame, sparse, schema
 
 
 def _attributes_in(header: str) -> list[Attribute]:
@@ -123,6 +127,14 @@ def _without_comment(line: str) -> str:
     if "%" not in line:
         return line
     return COMMENT.sub(r"\1", line).strip()
+
+
+def _only_sparse_cells(line: str) -> str:
+    """Return a sparse row as release 0.4.0 read it: without a weight, and with the last cell of each index."""
+    if not line.startswith("{"):
+        return line
+    cells = dict(FORMER_SPARSE_CELL.findall(line))
+    return "{" + ",".join(f"{index} {cell}" for index, cell in cells.items()) + "}"
 
 
 def _cells_by_attribute(lines: Sequence[str], n_attributes: int) -> list[Cells]:
@@ -178,7 +190,7 @@ def _as_sparse(attribute: Attribute, cells: Cells, n_rows: int) -> SparseColumn 
 
 
 def _frame(lines: Sequence[str], attributes: Sequence[Attribute]) -> Any:
-    """Parse rows of CSV, and check their categories."""
+    """Parse rows of CSV."""
     import pandas as pd
 
     if not attributes:
@@ -198,9 +210,6 @@ def _frame(lines: Sequence[str], attributes: Sequence[Attribute]) -> Any:
         frame = None
     if frame is None or len(frame) != len(lines):
         raise ValueError("an ARFF row has a quotation mark that none closes: remove it, or put a backslash before it")
-    for attribute in attributes:
-        if attribute.categories:
-            _check_categories(attribute, frame[attribute.name])
     return frame
 
 

@@ -18,6 +18,7 @@ import numpy as np
 from ...errors import BadParameter, in_one_line
 from ..store.driver_files import read_on_driver
 from .columns import cleaned, is_number, is_words, with_plain_types
+from .first_line import names_first_line
 from .formats import Raw, raw_table, unpacked
 from .frames import digest_of, is_frame, keep, pandas_frame, path_in_cache
 from .labels import labels_of
@@ -55,7 +56,15 @@ def with_digest(parameters: Mapping[str, Any]) -> dict[str, Any]:
         data = str(data)
     if not is_file(data) or parameters.get("digest") is not None:
         return {**parameters, "data": data}
-    return {**parameters, "data": data, "digest": revised_digest(content_of(str(data)))}
+    return {**parameters, "data": data, "digest": choose_digest(data, parameters.values())}
+
+
+def choose_digest(data: object, given: Iterable[object]) -> str | None:
+    """Return the digest under which a file has the columns that are among the ``given`` values; None for a frame."""
+    if is_frame(data):
+        return None
+    content = content_of(str(data))
+    return digest_of(content) if names_first_line(content, given) else revised_digest(content)
 
 
 @read_on_driver

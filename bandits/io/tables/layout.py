@@ -75,8 +75,8 @@ def head_of(rows: Sequence[Row], *, former: bool = False) -> Head | None:
     is_data = _is_data(rows[top], below)
     if not is_data and (numbers := _uncounted_numbers(rows[top])):
         is_data = not former and _are_like_rows(numbers, below)
-        if not is_data:
-            remarks.append(f"read the first line, {_shown(rows[top])}, as the names of the columns")
+        role = "data, not as names" if is_data else "the names of the columns"
+        remarks.append(f"read the first line, {_shown(rows[top])}, as {role}")
     if is_data:
         return Head([str(c + 1) for c in range(width)], top, False, tuple(remarks))
     first = top + 1

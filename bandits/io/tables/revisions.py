@@ -4,19 +4,20 @@ A cell's key holds the digest of its file, not what was read from it. So the dig
 been corrected ends in `REVISED`. An older declaration has the bare digest, and the readers then get ``former=True``:
 
 - Numbered classes and actions of ARFF and Vowpal Wabbit are sorted as text: 1, 10, 2.
-- ARFF's comments at the end of a row are part of it, and its sparse rows are written out.
+- ARFF's comments at the end of a row are part of it, its sparse rows are written out, and undeclared values are read.
 - Vowpal Wabbit's features without a name are one feature, and any space of Unicode ends a word.
 - A first row of different whole numbers is a header, and "::" is two separators.
 
-Tables whose identifiers are left out of the features are marked, too. For all other files both readings are the same,
-and their cells keep their keys.
+Tables whose identifiers are left out of the features, or are refused as arms, are marked, too. For all other files both
+readings are the same, and their cells keep their keys. A file whose columns the user calls by a first row of whole
+numbers has the bare digest: see `first_line`.
 """
 
 from __future__ import annotations
 
 import re
 
-from .arff import is_arff
+from .arff import is_arff, read_arff
 from .formats import headers_in, unpacked
 from .frames import digest_of
 from .logs import is_log
@@ -51,7 +52,10 @@ def _may_be_revised(content: bytes) -> bool:
             return False  # binary formats name their columns
         content = in_utf8(content)[0]
         if is_arff(content):
-            return _IN_ARFF.search(content) is not None
+            if _IN_ARFF.search(content):
+                return True
+            read_arff(content)  # it refuses undeclared values
+            return False
         if (is_log(content) or is_labelled(content)) and _IN_WABBIT.search(content.decode()):
             return True
     return headers_in(content, former=True) != headers_in(content, former=False)

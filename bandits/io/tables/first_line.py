@@ -1,0 +1,45 @@
+"""A first line of whole numbers that is like the rows below it: data, as in MovieLens, or names, such as prices.
+
+The readers take such a line as data. The columns that a user names can show that it is the header.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from contextlib import suppress
+
+from .formats import headers_in, unpacked
+from .text_encodings import in_utf8
+from .workbooks import is_workbook
+
+
+def find_doubtful_names(content: bytes) -> list[str]:
+    """Return the cells of such a first line; an empty list for any other file."""
+    with suppress(Exception):  # a file that cannot be read is reported when it is played
+        content = unpacked(content)
+        if not is_workbook(content):
+            content = in_utf8(content)[0]
+        names = headers_in(content, former=True)[0]
+        if names != headers_in(content, former=False)[0] and all(map(str.isdecimal, names)):
+            return names
+    return []
+
+
+def names_first_line(content: bytes, given: Iterable[object]) -> bool:
+    """Whether the user calls columns by such a first line, and not by their positions.
+
+    Args:
+        content: The file.
+        given: Values of parameters, among which are the names of columns, alone or in lists.
+    """
+    values = [each for value in given for each in (value if isinstance(value, list | tuple) else [value])]
+    named = {value for value in values if isinstance(value, str) and value.isdecimal()}
+    if not named:
+        return False
+    names = find_doubtful_names(content)
+    return named <= set(names) and not named <= set(list_positions(names))
+
+
+def list_positions(names: list[str]) -> list[str]:
+    """Return the names that these columns have in a file without a header."""
+    return [str(c + 1) for c in range(len(names))]
