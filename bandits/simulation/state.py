@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
-from abc import abstractmethod
+from abc import ABC, abstractmethod
 from collections.abc import Iterator
+from functools import lru_cache
+from logging import Logger
+from types import ModuleType
 from typing import Any, NamedTuple, Protocol
 
 import numpy as np
 
 from ..feedback_graph import FeedbackGraph
 from ..interfaces import supports
+from ..io.plugins.sources import is_installed
+from ..numerics.global_generators import GlobalGenerators
 from ..numerics.philox import Key
 from ..numerics.streams import Stream, Streams
 from ..protocol import Problem
@@ -23,12 +28,14 @@ class Leaf(NamedTuple):
         name: Its attribute, index or key there.
         value: An array, a number or a text; a source of random numbers; or what hides its contents, such as a file.
         path: The names that lead to it from the agent.
+        holders: The object or container that has each of these names.
     """
 
     holder: Any
     name: Any
     value: Any
     path: tuple[Any, ...]
+    holders: tuple[object, ...] = ()
 
 
 class SupportsStateViews(Protocol):
@@ -40,7 +47,11 @@ class SupportsStateViews(Protocol):
 
 
 def leaves(
-    holder: Any, path: tuple[Any, ...] = (), seen: set[int] | None = None, viewer: SupportsStateViews | None = None
+    holder: Any,
+    path: tuple[Any, ...] = (),
+    seen: set[int] | None = None,
+    viewer: SupportsStateViews | None = None,
+    outer: tuple[object, ...] = (),
 ) -> Iterator[Leaf]:
     """Yield the leaves of an object's state, without code and the problem.
 
@@ -49,22 +60,24 @@ def leaves(
         path: The names that lead to it.
         seen: Ids of the objects that were traversed.
         viewer: The agent around it that shows its state as views, if there is one.
+        outer: The holders that lead to the object.
     """
     if seen is None:
         seen = {id(holder)}
     if supports(holder, SupportsStateViews):
         viewer = holder
+    holders = (*outer, holder)
     for name, original in _parts(holder):
         value = original if viewer is None else viewer.view_of_state(original)
-        if isinstance(value, _CONSTANT) or callable(value):
+        if isinstance(value, _CONSTANT) or _is_code(value):
             continue
         here = (*path, name)
         closed = isinstance(value, _CLOSED)
         if closed or not _is_open(value):
-            yield Leaf(holder, name, value, here)
+            yield Leaf(holder, name, value, here, holders)
         if not closed and id(original) not in seen:
             seen.add(id(original))
-            yield from leaves(value, here, seen, viewer)
+            yield from leaves(value, here, seen, viewer, holders)
 
 
 def is_deterministic(agent: Any) -> bool:
@@ -79,7 +92,22 @@ def part(holder: Any, name: Any) -> Any:
 
 _CONSTANT = (Problem, FeedbackGraph, type)
 _DATA = (np.ndarray, np.generic, str, bytes, int, float, type(None))
-_CLOSED = (*_DATA, Stream, Streams, Key)
+_CLOSED = (*_DATA, Stream, Streams, Key, GlobalGenerators, ModuleType, Logger)
+
+
+def _is_code(value: object) -> bool:
+    """Whether a value is a function, or the globals of a module, from which the whole process can be reached.
+
+    An object of the user's with a method ``__call__``, such as a running mean, is state.
+    """
+    if callable(value):
+        return _is_from_library(value.__class__)
+    return isinstance(value, dict) and "__builtins__" in value
+
+
+@lru_cache(maxsize=1024)
+def _is_from_library(cls: type) -> bool:
+    return any(is_installed(base.__module__) for base in cls.__mro__ if base not in (object, ABC))
 
 
 def _parts(holder: Any) -> list[tuple[Any, Any]]:

@@ -11,10 +11,11 @@ from numpy.typing import NDArray
 
 from ...errors import BadParameter, UnsupportedProblem
 from ...problem_features import Feature
-from ...protocol import BoolArray, Problem
+from ...protocol import Agent, BoolArray, Problem
 from ...simulation.loop import MIN_LANES
 from .batches import each
-from .knowledge import is_array, is_plain, put, take
+from .knowledge import is_array, is_plain, list_changes, put, take
+from .ownership import Owner, Ownership
 
 # Features that need no entry for a new arm.
 _EXTENSIBLE = frozenset(
@@ -145,6 +146,31 @@ def with_more_arms(problem: Problem, n_arms: int) -> Problem:
     if names:
         names = (*names, *(f"arm {k}" for k in range(problem.n_arms, n_arms)))
     return problem.replace(n_arms=int(n_arms), arm_names=names, noise_sd=noise)
+
+
+def transfer_state(agent: Agent, initial: Agent, new: Agent, *, grows: bool) -> None:
+    """Give a new agent for more arms, or for another budget, what an agent has learnt.
+
+    Args:
+        agent: The agent that has learnt.
+        initial: The same agent before its first round. What the user's code has not changed since is a constant.
+        new: The agent for the other problem.
+        grows: Whether arrays grow as the agent learns.
+
+    Raises:
+        UnsupportedProblem: The new agent has no room for a part of the state.
+    """
+    ownership = Ownership(agent)
+    state = take(agent, public=True)
+    at_first = take(initial, public=True)
+    learnt = {path: state[path] for path in list_changes(state, at_first) if ownership.find_owner(path) is Owner.USER}
+    public = {path: value for path, value in state.items() if "/_" not in f"/{path}"}
+
+    put(learnt | with_room(public | learnt, take(new), at_first if grows else None), new)
+    if lost := sorted(learnt.keys() - take(new).keys()):
+        raise UnsupportedProblem(
+            f"the agent's state {lost[0]!r:.60} cannot be moved to another problem: keep what it learns in arrays"
+        )
 
 
 def with_room(

@@ -5,7 +5,8 @@ be moved. Anything else, such as a generator of random numbers, must be as it is
 numbers need not be moved: they are a function of seed, replication and round.
 
 Agents of the package keep what they know in attributes without a leading underscore. These names are a promise, because
-saved policies use them. All else is scratch, or can be computed again. Agents of others may keep it anywhere.
+saved policies use them. All else is scratch, or can be computed again. A user's code may keep state anywhere:
+`ownership` tells the two apart.
 """
 
 from __future__ import annotations
@@ -22,6 +23,7 @@ from ...registry import lookup
 from ...simulation.classes import former_versions
 from ...simulation.specs import Spec
 from ...simulation.state import Leaf, leaves
+from .ownership import Owner, Ownership, join_path
 
 FORMER_NAMES: dict[str, str] = {}  # of attributes that were renamed, by the new name
 FORMER_DEFAULTS: dict[str, dict[str, Any]] = {"glr_kl_ucb": {"budget": "code"}}  # of version 0.1.0, which saved none
@@ -39,11 +41,12 @@ def saved_agent(facts: Mapping[str, Any]) -> Spec:
 
 
 def take(agent: Agent, *, public: bool = False) -> dict[str, Any]:
-    """Return an agent's state, or only the attributes with public names. Arrays are its own, not copies."""
+    """Return an agent's state, with ``public`` only what a policy saves. Arrays are its own, not copies."""
     known = {path: leaf.value for path, leaf in _leaves(agent).items()}
     if not public:
         return known
-    return {path: value for path, value in known.items() if "/_" not in f"/{path}"}
+    ownership = Ownership(agent)
+    return {path: value for path, value in known.items() if ownership.find_owner(path) is not Owner.SCRATCH}
 
 
 def renamed(saved: Mapping[str, Any], there: Iterable[str]) -> dict[str, Any]:
@@ -52,24 +55,9 @@ def renamed(saved: Mapping[str, Any], there: Iterable[str]) -> dict[str, Any]:
     Version 0.1.0 saved everything, and some names that are public today had an underscore.
     """
     known = {f"/{name}".replace("/_", "/")[1:]: value for name, value in saved.items()}
-    known |= {name: value for name, value in saved.items() if "/_" not in f"/{name}"}
+    known |= saved
     former = {path: "/".join(FORMER_NAMES.get(name, name) for name in path.split("/")) for path in there}
     return {path: known[name] for path, old in former.items() for name in (old, path) if name in known}
-
-
-def in_current_layout(saved: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the saved state with the hash table of `hashed_ucb` as it is today.
-
-    Version 0.4.0 had the replication as its second axis, and kept the discarded second one.
-    """
-    known = dict(saved)
-    for path in saved:
-        if f"/{path}".endswith("/weights/keys"):
-            within = path.removesuffix("keys")
-            known[f"{within}slots"] = saved[path][None, :, 0]
-            known[f"{within}values"] = saved[f"{within}table"][None, :, 0]
-            known[f"{within}n_filled"] = saved[f"{within}n_filled"][:1]
-    return known
 
 
 def put(known: Mapping[str, Any], agent: Agent) -> None:
@@ -112,6 +100,11 @@ def wipe(agent: Agent, twin: Agent) -> None:
                 value[leftovers] = 0
 
 
+def list_changes(known: Mapping[str, Any], initial: Mapping[str, Any]) -> list[str]:
+    """Return the paths of the arrays, numbers and texts that differ from those of a new agent."""
+    return [path for path, value in known.items() if _can_move(value) and not _same(value, initial.get(path))]
+
+
 def difference(known: Mapping[str, Any], other: Mapping[str, Any]) -> str | None:
     """The first path where two agents differ in a single bit; None if there is none."""
     paths = (*known, *(other.keys() - known.keys()))
@@ -130,7 +123,7 @@ def is_plain(value: Any) -> bool:
 
 def _leaves(agent: Agent) -> dict[str, Leaf]:
     of_agent = (leaf for leaf in leaves(agent) if not isinstance(leaf.value, Stream | Streams))
-    return {"/".join(map(str, leaf.path)): leaf for leaf in of_agent}
+    return {join_path(leaf.path): leaf for leaf in of_agent}
 
 
 def _free_leaf(holder: Any, name: str) -> Leaf | None:

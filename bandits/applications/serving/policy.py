@@ -27,16 +27,16 @@ from ...numerics.arrays import FloatArray
 from ...numerics.compiled import forget_outdated_code
 from ...numerics.streams import STREAM_VERSION, Streams
 from ...protocol import Abilities, Problem
-from ...simulation.later_state import LaterArray
 from ...simulation.loop import MIN_LANES
 from ...simulation.pairing import match_contexts
 from ...simulation.specs import Spec, as_spec
 from ...version import __version__
-from .arms import absent_mask, absent_masks, is_per_request, with_more_arms, with_room
+from .arms import absent_mask, absent_masks, is_per_request, transfer_state, with_more_arms
 from .batches import Choices, Contexts, Requests, by_index, contexts_of, logged_arms, outcomes_of, rounds_of
 from .chances import Chances
 from .file import read, write
-from .knowledge import difference, in_current_layout, is_array, is_plain, put, renamed, saved_agent, take
+from .knowledge import is_array, is_plain, saved_agent
+from .migration import lacks_noise_estimate, migrate_state, restore_state
 from .observed import arms_of, budgets_of, check_reward, check_whole, observed, repeated, spent
 from .problem import check, check_training, described, of_known_noise, problem_of
 from .rows import Request, has_table_for, with_encoder
@@ -276,8 +276,7 @@ class Policy(ServedAgent):
     def _changed(self, problem: Problem, horizon: int | None) -> Policy:
         """A policy for another problem that knows what this one does."""
         new = Policy(self.spec, problem, horizon=horizon, seed=self.seed, most_waiting=self.most_waiting)
-        former = take(self._new_agent(), public=True) if self._reads_sparse else {}
-        put(with_room(take(self._agent, public=True), take(new._agent, public=True), former), new._agent)
+        transfer_state(self._agent, self._new_agent(), new._agent, grows=self._reads_sparse)
         new.t = self.t
         new._learnt = self._learnt
         new._reminded = True
@@ -425,17 +424,10 @@ class Policy(ServedAgent):
             raise PolicyFileError(saved + in_one_line(error)) from error
         knowledge = {name.removeprefix("agent/"): a[()] for name, a in arrays.items() if name.startswith("agent/")}
         knowledge |= facts["values"]
-        if policy.spec.built_in:
-            current = take(policy._agent, public=True)
-            knowledge = renamed(in_current_layout(knowledge), current)
-            if any("noise/" in key for key in current.keys() - knowledge.keys()):
-                policy = cls(policy.spec, of_known_noise(policy.problem), **facts["options"])
-        put(knowledge, policy._agent)
-        current = take(policy._agent, public=policy.spec.built_in)
-        expected = {key for key, value in current.items() if is_array(value) and not isinstance(value, LaterArray)}
-        if not policy.spec.built_in:  # its numbers and texts may be what it has learnt, not constants
-            expected |= {key for key, value in current.items() if is_plain(value)}
-        key = difference(knowledge, {key: current[key] for key in current if key in knowledge or key in expected})
+        knowledge = migrate_state(knowledge, policy._agent)
+        if lacks_noise_estimate(knowledge, policy._agent):
+            policy = cls(policy.spec, of_known_noise(policy.problem), **facts["options"])
+        key = restore_state(knowledge, policy._agent)
         if facts["streams"] != STREAM_VERSION:
             raise PolicyFileError(f"{saved}the random streams are different")
         if key is not None:

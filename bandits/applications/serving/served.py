@@ -15,6 +15,7 @@ from numpy.typing import NDArray
 from ...errors import BadParameter, PolicyFileError, UnsupportedProblem, UsageError
 from ...interfaces import SupportsEstimate, SupportsPendingPlays, SupportsRewardEstimates, supports
 from ...numerics.arrays import BoolArray, FloatArray, IntArray
+from ...numerics.global_generators import GlobalGenerators
 from ...numerics.sparse_rows import ENTRY
 from ...numerics.streams import Streams
 from ...protocol import Abilities, Feedback, Problem
@@ -254,15 +255,12 @@ class ServedAgent:
         Raises:
             PolicyFileError: The agent keeps something that is neither an array nor a number.
         """
-        knowledge = take(self._agent, public=self.spec.built_in)
+        knowledge = take(self._agent, public=True)
         new = self._new_agent(streams=streams)
         put(knowledge, new)
-        if (path := difference(knowledge, take(new, public=self.spec.built_in))) is not None:
-            raise PolicyFileError(
-                f"agent {self.spec.label} cannot be saved or copied: its attribute '{path}' "
-                f"({type(knowledge.get(path)).__name__}) cannot be restored in a new agent. Keep what it learns in "
-                "arrays, or in tensors that its constructor creates"
-            )
+        if (path := difference(knowledge, take(new, public=True))) is not None:
+            reason = _explain_unsaved(path, knowledge.get(path))
+            raise PolicyFileError(f"agent {self.spec.label} cannot be saved or copied: {reason}")
         return knowledge, new
 
     def _new_agent(self, problem: Problem | None = None, streams: Streams | None = None) -> Any:
@@ -289,3 +287,16 @@ class ServedAgent:
         except UsageError:
             raise refusal from None
         raise UnsupportedProblem(f"{refusal}, or pass the expected number of rounds as horizon=")
+
+
+def _explain_unsaved(path: str, value: object) -> str:
+    """Return why a part of the state cannot be restored in a new agent, with the remedy."""
+    if isinstance(value, GlobalGenerators):
+        return (
+            "its class may draw from the global generators, whose state is not saved. If it draws nothing, give its "
+            "constructor a parameter seed; else write it as an agent on arrays"
+        )
+    return (
+        f"its attribute {path!r:.100} ({type(value).__name__}) cannot be restored in a new agent. Keep what it learns "
+        "in arrays, or in tensors that its constructor creates"
+    )

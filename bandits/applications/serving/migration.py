@@ -1,0 +1,84 @@
+"""Migration of saved state: the package converts its own attributes, whichever class has inherited them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+import numpy as np
+
+from ...protocol import Agent
+from ...simulation.later_state import LaterArray
+from ...simulation.state import Leaf, leaves
+from .knowledge import difference, is_array, is_plain, put, renamed, take
+from .ownership import Owner, Ownership, join_path
+
+
+def migrate_state(saved: Mapping[str, Any], agent: Agent) -> dict[str, Any]:
+    """Return the state from a file with the paths and types of a new agent, and without the package's scratch."""
+    current = take(agent)
+    ownership = Ownership(agent)
+    of_package = [path for path in current if ownership.find_owner(path) is Owner.PACKAGE]
+    state = renamed(_convert_hash_table(saved), of_package)
+
+    for path, value in saved.items():
+        owner = ownership.find_owner(path)
+        if owner is Owner.USER or (owner is not Owner.SCRATCH and path in current):
+            state.setdefault(path, value)
+    return {path: _widen_floats(value, current.get(path)) for path, value in state.items()}
+
+
+def restore_state(state: Mapping[str, Any], agent: Agent) -> str | None:
+    """Put a migrated state into a new agent. Return the first path that is missing or does not fit, or None."""
+    put(state, agent)
+
+    ownership = Ownership(agent)
+    later = {join_path(leaf.path) for leaf in leaves(agent) if _was_not_always_saved(leaf)}
+    expected = {
+        path: value
+        for path, value in take(agent).items()
+        if path in state or (path not in later and _is_required(value, ownership.find_owner(path)))
+    }
+    return difference(state, expected)
+
+
+def lacks_noise_estimate(state: Mapping[str, Any], agent: Agent) -> bool:
+    """Whether the agent learns the noise level, and the state is from version 0.1.0, which did not."""
+    ownership = Ownership(agent)
+    missing = take(agent).keys() - state.keys()
+    return any("noise/" in path and ownership.find_owner(path) is Owner.PACKAGE for path in missing)
+
+
+def _was_not_always_saved(leaf: Leaf) -> bool:
+    """Whether older files lack a leaf, which then stays as it begins. Up to 0.5.0, callable objects counted as code."""
+    return isinstance(leaf.value, LaterArray) or any(map(callable, leaf.holders[1:]))
+
+
+def _is_required(value: object, owner: Owner) -> bool:
+    """Whether a file must have a value. The package learns in arrays; a user's class also in numbers and texts."""
+    if is_array(value):
+        return owner in (Owner.USER, Owner.PACKAGE)
+    return owner is Owner.USER and is_plain(value)
+
+
+def _convert_hash_table(saved: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the saved state with the hash table of `hashed_ucb` as it is today.
+
+    Version 0.4.0 had the replication as its second axis, and kept the discarded second one.
+    """
+    state = dict(saved)
+    for path in saved:
+        within = path.removesuffix("keys")
+        if f"/{path}".endswith("/weights/keys") and {f"{within}table", f"{within}n_filled"} <= saved.keys():
+            state[f"{within}slots"] = saved[path][None, :, 0]
+            state[f"{within}values"] = saved[f"{within}table"][None, :, 0]
+            state[f"{within}n_filled"] = saved[f"{within}n_filled"][:1]
+    return state
+
+
+def _widen_floats(value: object, current: object) -> object:
+    """Convert float32 for a view of a float64 tensor: version 0.4.0 kept all networks and buffers in float32."""
+    is_view = isinstance(current, np.ndarray) and current.dtype == np.float64 and current.base is not None
+    if is_view and isinstance(value, np.ndarray) and value.dtype == np.float32:
+        return value.astype(np.float64)
+    return value

@@ -1,0 +1,57 @@
+"""The names of attributes that code reads or writes, taken from its bytecode, so that no source file is needed."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Iterator
+from functools import cached_property, lru_cache, partial
+from types import CodeType, FunctionType, MethodType
+
+
+def is_package_code(code: type | FunctionType) -> bool:
+    """Whether a class or function comes with the package."""
+    module = code.__module__ if isinstance(code, type) else code.__globals__.get("__name__")
+    return str(module).startswith("bandits.")
+
+
+def list_functions(member: object) -> Iterator[FunctionType]:
+    """Yield the functions behind a function, method, property or partial, and inside their decorators."""
+    if isinstance(member, FunctionType):
+        yield member
+        yield from list_functions(getattr(member, "__wrapped__", None))
+    elif isinstance(member, MethodType | staticmethod | classmethod):
+        yield from list_functions(member.__func__)
+    elif isinstance(member, property):
+        yield from list_functions(member.fget)
+        yield from list_functions(member.fset)
+    elif isinstance(member, partial | cached_property):
+        for part in (member.func, *getattr(member, "args", ())):
+            yield from list_functions(part)
+
+
+@lru_cache(maxsize=4096)
+def list_names(code: CodeType) -> frozenset[str]:
+    """Return the attributes and globals that code names, also in its inner functions, or as text for ``getattr``."""
+    names = set(code.co_names)
+    for constant in code.co_consts:
+        if inspect.iscode(constant):
+            names |= list_names(constant)
+        elif isinstance(constant, str) and constant.isidentifier():
+            names.add(constant)
+    return frozenset(names)
+
+
+def list_reachable_names(function: object, cls: type) -> set[str]:
+    """Return the names in a function, and in the methods of a class and the user's functions that it may call."""
+    names: set[str] = set()
+    waiting = list(list_functions(function))
+    while waiting:
+        caller = waiting.pop()
+        namespaces = [vars(base) for base in cls.__mro__]
+        for name in list_names(caller.__code__) - names:
+            names.add(name)
+            members = [namespace[name] for namespace in namespaces if name in namespace]
+            if name in caller.__globals__ and not is_package_code(caller):
+                members.append(caller.__globals__[name])
+            waiting += [callee for member in members for callee in list_functions(member)]
+    return names
