@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import random
 import warnings
-from copy import deepcopy
+from copy import copy, deepcopy
 from functools import partial
 
 import numpy as np
@@ -153,6 +153,61 @@ class CountingInItsGroup(optim.SGD):
         super().step()
 
 
+class Projected(optim.SGD):
+    """Scales each weight to norm 1 in every fifth step, later than any comparison looks."""
+
+    def __init__(self, weights):
+        super().__init__(weights, lr=0.1)
+        self.steps = 0
+
+    def step(self):
+        super().step()
+        self.steps += 1
+        if self.steps % 5 == 0:
+            for weight in self.param_groups[0]["params"]:
+                weight.data /= weight.norm()
+
+
+def with_attributes(**initial):
+    def construct(self, problem, streams, *, batch_size=32, capacity=10):
+        vars(self).update(deepcopy(initial))
+        ModuleAgent.__init__(self, problem, streams, batch_size=batch_size, capacity=capacity)
+
+    return {"__init__": construct, "initial": initial}
+
+
+def with_count_bonus(self, net, context):
+    bounds = net(context) + 3 / self.counts.sqrt()
+    self.counts.data[bounds.argmax()] += 1
+    return bounds
+
+
+def with_baseline(self, net, context, action, reward):
+    self.calls += 1
+    if self.calls > 2:  # the third call is not compared
+        self.baseline = 0.5 * (self.baseline + reward.mean())
+    return squared_error(self, net, context, action, reward - self.baseline)
+
+
+class Moments:
+    def __init__(self):
+        self.squares = np.ones(1)
+
+    def scale(self, reward):
+        self.squares += reward.square().mean().item()
+        return reward / self.squares[0]
+
+
+def with_scaled_rewards(self, net, context, action, reward):
+    return squared_error(self, net, context, action, self.helpers["moments"].scale(reward))
+
+
+def with_cached_offsets(self, net, context):
+    if self.offsets is None:
+        self.offsets = torch.arange(3.0)
+    return net(context) + self.offsets
+
+
 def attention():
     layer = nn.TransformerEncoderLayer(4, 2, 8, dropout=0.0, batch_first=True)
     return perceptron(nn.Unflatten(1, (2, 4)), layer, nn.Flatten())
@@ -192,8 +247,13 @@ BATCHED = {
     "scheduler": {"make_scheduler": lambda _, it: optim.lr_scheduler.OneCycleLR(it, 0.2, total_steps=12)},
     "parameter groups": {"parameter_groups": lambda _, net: decay_of_matrices(net.parameters())},
     "named parameters": {"parameter_groups": lambda _, net: net[0].named_parameters()},
+    "projection every five steps": optimiser(Projected),
+    "constant cached on self": with_attributes(offsets=None) | {"scores": with_cached_offsets},
 }
 LOOPED = {
+    "counts on self": with_attributes(counts=torch.ones(3)) | {"scores": with_count_bonus, "loss": squared_error},
+    "baseline on self": with_attributes(calls=0, baseline=torch.zeros(())) | {"loss": with_baseline},
+    "helper on self": with_attributes(helpers={"moments": Moments()}) | {"loss": with_scaled_rewards},
     "padding_idx": net(partial(embedding, padding_idx=1)),
     "functional padding": net(functional_padding),
     "max_norm": net(partial(embedding, max_norm=0.5)),
@@ -229,7 +289,8 @@ class Twin:
     """One replication in plain torch, with the seeds and the replayed rounds of the agent's."""
 
     def __init__(self, it, b):
-        self.it = it
+        self.it = copy(it)
+        vars(self.it).update(deepcopy(getattr(it, "initial", {})))
         self.b = b
         with randomness_kept(it.device, it.batch.noise("weights", "network").seeds()[b]):
             self.net = it.network()
@@ -292,6 +353,7 @@ def test_a_replication_equals_its_plain_twin(case):
 
 SAVED = ["tied weights", "scalar weight", "float64", "NAdam", "dampened momentum", "scheduler", "assigned buffer"]
 SAVED += ["counter", "dropout", "Adafactor", "Langevin", "scheduling in a hook"]
+SAVED += ["projection every five steps", "counts on self", "baseline on self", "helper on self"]
 
 
 def serve(policy, contexts):

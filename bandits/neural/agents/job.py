@@ -23,6 +23,7 @@ from ...scheduler.jobs import Estimate, Output, Replayed
 from ...simulation.job import Progress, SimulationJob
 from ...simulation.loop import MIN_LANES
 from ..devices import computing, describe, deterministic, device_for, torch_device
+from .independence import check_independence
 from .placement import Placement, placed
 
 if TYPE_CHECKING:
@@ -33,6 +34,8 @@ if TYPE_CHECKING:
 
 _PILOT_ROUNDS = 32
 _GUESS_S = 1.0  # per replication, where nothing is measured
+
+_independent: set[object] = set()  # the agents and problems that have passed `check_independence` in this process
 
 
 def torch_job(cell: Cell, settings: Settings, gpus: float, at_once: int) -> TorchJob:
@@ -147,8 +150,15 @@ class TorchJob(SimulationJob):
 
     def _probe(self) -> None:
         """Play a user's agent twice, unless the fastest kernels were asked for: two plays may then differ anyway."""
-        if self.kernels.determinism != "off":
-            super()._probe()
+        if self.kernels.determinism == "off":
+            return
+        super()._probe()
+
+        agent = self.cell.agent
+        checked = (agent.entries[0].target, repr(agent.identity), self.cell.environment.name, self.cell.horizon)
+        if not self.built_in and not agent.built_in and checked not in _independent:
+            check_independence(replace(self, cell=replace(self.cell, extras=()))._play, self.cell.horizon)
+            _independent.add(checked)
 
     def _setup(self) -> dict[str, str]:
         """Return the device and the version of torch, on which the last bits depend."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import warnings
+import weakref
 from collections.abc import Callable
 
 from torch import Tensor
@@ -15,18 +16,20 @@ class Loop:
     """The seeds with which an agent's networks and optimisers play in a loop, and the warning that they do.
 
     Args:
-        agent: The name of the agent's class.
+        agent: The agent.
         noise: Random numbers for calls before the first round.
 
     Attributes:
+        agent: A weak reference to the agent, so that the memory of a batch is freed as soon as it ends.
         noise: Random numbers of the present round; the agent replaces them.
         attributes: For all networks that the agent has built, a function that returns their modules' attributes.
     """
 
-    def __init__(self, agent: str, noise: RoundNoise) -> None:
+    def __init__(self, agent: object, noise: RoundNoise) -> None:
         self.noise = noise
         self.attributes: list[Callable[[], State]] = []
-        self._agent = agent
+        self.agent = weakref.ref(agent)
+        self._name = type(agent).__name__
         self._reason: str | None = None
         self._announced = False
 
@@ -46,7 +49,7 @@ class Loop:
         if self._reason is not None and not self._announced:
             self._announced = True
             warnings.warn(
-                f"{self._agent} plays its replications in a loop, as {self._reason}. That is slower than a batch; "
+                f"{self._name} plays its replications in a loop, as {self._reason}. That is slower than a batch; "
                 "vectorised = False in its class turns this note off",
                 stacklevel=1,
             )

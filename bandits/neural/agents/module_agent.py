@@ -201,7 +201,7 @@ class ModuleAgent(TorchAgent):
                 "estimate_rewards(context)"
             )
         nets = self.nets.copy() if self.nets.looped else self.nets  # a call may change such modules
-        with torch.no_grad(), nets.evaluating():
+        with torch.no_grad(), nets.evaluating(), nets.watch_agent(self.scores).rehearsing():
             scores = nets.apply(self.scores, [self._shaped(context)[:, None]], seeds=self.noise(0, "estimate").seeds)
         return np.asarray(scores[:, 0].double().cpu().numpy().T)
 
@@ -241,13 +241,15 @@ class ModuleAgent(TorchAgent):
         """Return `network`, whose lazy layers have seen a context."""
         import torch
 
+        from .attributes import AgentAttributes
         from .networks import has_lazy_layers, in_mode
 
         net = self.network()
         if isinstance(net, torch.nn.Module) and has_lazy_layers(net):
             arms = self._context.shape[1:-1]
             context = torch.zeros(1, *arms, *self.context_shape, dtype=next(net.parameters()).dtype)
-            with torch.no_grad(), in_mode(net.to(self.device), evaluating=True):
+            attributes = AgentAttributes(self, self.scores, self.size)
+            with torch.no_grad(), in_mode(net.to(self.device), evaluating=True), attributes.rehearsing():
                 self.scores(net, context.to(self.device))
         return net
 

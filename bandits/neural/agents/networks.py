@@ -25,9 +25,10 @@ from ...errors import BadParameter, PlayError, in_one_line
 from ..noise import Noise
 from ..randomness import randomness_kept, seed_everything
 from ..training.networks import Holder, Networks, with_tensors
+from .attributes import AgentAttributes
 from .comparison import Result, compare_networks, inspect_module
 from .loop import Loop
-from .shared import build_around
+from .shared import isolate_builds
 from .state import State, StateBuffer, as_tensor, like
 
 Seeds = Callable[[], Sequence[int]]
@@ -61,7 +62,7 @@ class AgentNetworks(Networks):
         self.modules: list[list[nn.Module]] = []
         self._n_members = members or 1
         if shared is not None:
-            build = partial(build_around, shared, build)
+            build = isolate_builds(shared, build)
         super().__init__(build, noise, members=members, shared=shared)
         self.loop = loop
         self.looped = not vectorised
@@ -147,19 +148,10 @@ class AgentNetworks(Networks):
         if not self.looped and self._is_comparison_due(function) and (reason := self._compare(function, inputs)):
             self.use_loop(reason)
         if not self.looped:
-            before = {name: buffer.clone() for name, buffer in self.buffers.items()}
-            try:
-                values = super().each_module(function, *inputs)
-            except torch.OutOfMemoryError:
-                raise
-            except RuntimeError as error:  # in a branch that no comparison has met
-                self.use_loop(f"torch.func.vmap cannot run it ({in_one_line(error, 80)})")
-                self.buffers = before
-            else:
-                if where is not None:
-                    for name, buffer in self.buffers.items():
-                        buffer.data[~where] = before[name][~where]
+            values = self._apply_batched(function, inputs, where)
+            if not self.looped:
                 return values
+
         chosen = range(len(self.modules)) if where is None else where.nonzero()[:, 0].tolist()
         with randomness_kept(self._device):
             values = self._apply_in_loop(function, inputs, chosen, (seeds or self.loop.noise.seeds)())
@@ -169,6 +161,32 @@ class AgentNetworks(Networks):
                 "evaluation mode, or do not share it"
             )
         return values
+
+    def _apply_batched(self, function: Callable[..., Any], inputs: Sequence[Any], where: Tensor | None) -> Any:
+        """Apply a function under vmap. If that fails, undo its effects, change to the loop, and return None."""
+        before = {name: buffer.clone() for name, buffer in self.buffers.items()}
+        attributes = self.watch_agent(function)
+        try:
+            values = super().each_module(function, *inputs)
+            reason = attributes.why_not_batched(skips_some=where is not None)
+        except torch.OutOfMemoryError:
+            raise
+        except (RuntimeError, PlayError) as error:  # in a branch that no comparison has met
+            reason = f"torch.func.vmap cannot run it ({in_one_line(error, 80)})"
+
+        if reason is not None:
+            self.use_loop(reason)
+            self.buffers = before
+            attributes.undo()
+            return None
+        if where is not None:
+            for name, buffer in self.buffers.items():
+                buffer.data[~where] = before[name][~where]
+        return values
+
+    def watch_agent(self, function: Callable[..., Any]) -> AgentAttributes:
+        """Record the attributes of the agent that a function for one replication can change."""
+        return AgentAttributes(self.loop.agent(), function, len(self.modules))
 
     @contextmanager
     def evaluating(self) -> Iterator[None]:
@@ -190,7 +208,7 @@ class AgentNetworks(Networks):
         with torch.enable_grad():  # the function may switch them on
             rows = {name: self._unbind(stack) for name, stack in self.weights.items()}
         results: dict[int, Any] = {}
-        for b in chosen:
+        for b in self.watch_agent(function).visit(chosen):
             if seeds is not None:
                 seed_everything(seeds[b])
             own = tree_map_only(Tensor, itemgetter(b), list(inputs))
@@ -270,10 +288,12 @@ class AgentNetworks(Networks):
         plain = copy(batched)  # the loop puts new buffers in the place of these, and leaves them as they are
 
         def apply_plain() -> Result:
-            return plain._collect_result(plain._apply_in_loop(function, inputs, range(len(ends)), seeds=None))
+            with self.watch_agent(function).rehearsing():
+                return plain._collect_result(plain._apply_in_loop(function, inputs, range(len(ends)), seeds=None))
 
         def apply_batched() -> Result:
-            return batched._collect_result(Networks.each_module(batched, function, *inputs))
+            with self.watch_agent(function).rehearsing():
+                return batched._collect_result(Networks.each_module(batched, function, *inputs))
 
         modules = [module for members in plain.modules for module in members]
         return compare_networks(modules, apply_plain, apply_batched, self._device)

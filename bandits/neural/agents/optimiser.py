@@ -1,7 +1,7 @@
 """A torch optimiser for the networks of a batch: each replication gets the steps that its own optimiser would take.
 
-One optimiser steps on the stacked weights if that gives the same, as it does for SGD and Adam. Otherwise, and as soon
-as a step skips some replications, each has an ordinary optimiser on the weights of its ordinary modules.
+One optimiser steps on the stacked weights if it is torch's own and gives the same, as SGD and Adam do. Otherwise,
+and as soon as a step skips some replications, each has an ordinary optimiser on the weights of its ordinary modules.
 """
 
 from __future__ import annotations
@@ -17,9 +17,11 @@ from torch.optim.lr_scheduler import LRScheduler, ReduceLROnPlateau
 
 from ... import checks
 from ...errors import BadParameter
+from ...simulation.used_names import list_functions
 from ..errors import NumericalError, ShapeError
 from ..randomness import randomness_kept, seed_everything
 from .comparison import compare_optimisers, has_hooks, list_settings
+from .kept_optimiser import Hyperparameters, gather_attributes, restore_attributes
 from .networks import AgentNetworks
 from .state import State, StateBuffer, as_tensor, like
 
@@ -93,13 +95,16 @@ class Optimiser:
         self._weights = [self._list_weights(b) for b in range(len(self._steps))]
         self._state = StateBuffer(self._gather, self._restore)
         weights = [nn.Parameter(torch.zeros_like(weight)) for weight in self._weights[0]]
-        self._layout = _find_layout(self._make_optimiser(0, weights), weights, [i for i, _ in self._locate(0)])
+        example = self._make_optimiser(0, weights)
+        self._is_of_torch = _is_of_torch(example)
+        self._layout = _find_layout(example, weights, [i for i, _ in self._locate(0)])
         for nets in networks:
             nets.own_gradients = True
         if not self._is_looped and (reason := self._compare()):
             for nets in networks:
                 nets.use_loop(reason)
-        self._apart = self._is_looped
+        self._apart = self._is_looped or not self._is_of_torch  # no comparison shows what it does every 100th step
+        self._hyperparameters = Hyperparameters()
         self._steppers = self._make_steppers()
 
     @property
@@ -128,11 +133,13 @@ class Optimiser:
             self._restore(state)
         total.backward()
         chosen = range(size) if where is None else where.nonzero()[:, 0].tolist()
+        self._hyperparameters.spread_changes()
         if self._apart:
             self._step_apart(chosen)
         else:
             self._clip_stacks()
             self._steppers[0].step()
+        self._hyperparameters.record()
         for b in chosen:
             self._steps[b] += 1
         self.zero_grad()
@@ -157,8 +164,8 @@ class Optimiser:
             gradient *= factors.reshape(-1, *[1] * (gradient.ndim - 1))
 
     def _step_apart(self, chosen: Sequence[int]) -> None:
-        """Step the optimisers of some replications. In the loop, they may draw from the global generators."""
-        seeds = self._networks[0].loop.noise.seeds() if self._is_looped else None
+        """Step the optimisers of some replications. They may draw from the global generators."""
+        seeds = self._networks[0].loop.noise.seeds() if self._is_looped or not self._is_of_torch else None
         with randomness_kept(self._stacks[0].device):
             for b in chosen:
                 stepper = self._steppers[b]
@@ -213,7 +220,12 @@ class Optimiser:
         else:
             weights = [self._stacks]
             optimisers = [self._make_stacked(self._stacks)]
-        return [_Stepper(own, it, self._make_scheduler(it)) for own, it in zip(weights, optimisers, strict=True)]
+        steppers = [_Stepper(own, it, self._make_scheduler(it)) for own, it in zip(weights, optimisers, strict=True)]
+
+        stacks = [i for i, _ in self._locate(0)] if self._apart else range(len(self._stacks))
+        numbers = {id(weight): i for own in weights for weight, i in zip(own, stacks, strict=True)}
+        self._hyperparameters.follow(optimisers, numbers)
+        return steppers
 
     def _make_stacked(self, stacks: Sequence[Tensor]) -> torch.optim.Optimizer:
         """Return an optimiser for stacked weights, in the groups of the first module of each of the networks."""
@@ -281,16 +293,27 @@ class Optimiser:
             numbers["(state outside tensors)"] = torch.tensor(True)  # a new agent lacks it, so `Policy.save` refuses
         if _is_scheduled(self._steppers[0].optimiser):
             numbers["steps"] = torch.tensor(self._steps)
+        if not self._is_of_torch:
+            for b, stepper in enumerate(self._steppers):
+                numbers |= gather_attributes(stepper.optimiser, f"(optimiser {b})")
         return State(tensors, numbers)
 
     def _restore(self, state: State) -> None:
-        """Make new optimisers with this state."""
-        self._steppers = self._make_steppers()
+        """Give the optimisers this state. Unused ones stay, as the agent may hold a scheduler for them."""
+        hyperparameters = self._hyperparameters.list_changes_since_start()
+        last = self._steppers[-1]
+        is_split = self._apart and last.weights is self._stacks
+        if is_split or any(self._steps) or last.scheduler is not None or has_hooks(last.optimiser):
+            self._steppers = self._make_steppers()
         if "steps" in state.later:
             self._steps = state.later["steps"].tolist()
             for stepper, steps in zip(self._steppers, self._steps, strict=False):
                 for _ in range(steps):
                     stepper.step()  # without gradients, only the schedule moves
+        self._hyperparameters.assign(hyperparameters)
+        for b, stepper in enumerate(self._steppers):
+            restore_attributes(stepper.optimiser, f"(optimiser {b})", state.later)
+
         gathered = {**state.tensors, **state.later}
         for i, index, entries in self._list_entries():
             values = {}
@@ -328,6 +351,13 @@ def _find_layout(optimiser: torch.optim.Optimizer, weights: Sequence[Tensor], st
     return _Layout(entries, counters, is_complete)
 
 
+def _is_of_torch(optimiser: torch.optim.Optimizer) -> bool:
+    """Whether the class and the step of an optimiser are torch's own."""
+    steps = list(list_functions(optimiser.step))
+    modules = [type(optimiser).__module__, *(step.__globals__.get("__name__", "") for step in steps)]
+    return bool(steps) and all(module.startswith("torch.") for module in modules)
+
+
 def _is_scheduled(optimiser: torch.optim.Optimizer) -> bool:
     """Whether a scheduler is attached to an optimiser, perhaps in a hook."""
     return "initial_lr" in optimiser.param_groups[0]
@@ -348,8 +378,8 @@ def _replace_weights(groups: Iterable[Any], replacements: Mapping[int, Tensor]) 
 
 def _refuse_outside_scheduler(optimiser: torch.optim.Optimizer) -> None:
     """Refuse a scheduler that the agent steps itself: it would have that of the last replication only."""
-    is_of_torch = type(optimiser).__module__.startswith("torch.")  # another class may step the scheduler itself
-    if is_of_torch and _is_scheduled(optimiser) and not has_hooks(optimiser):
+    may_step_scheduler = has_hooks(optimiser) or not _is_of_torch(optimiser)
+    if _is_scheduled(optimiser) and not may_step_scheduler:
         raise BadParameter(
             "a scheduler is created with the optimiser, but each replication needs its own: return it from "
             "make_scheduler(optimiser), or pass it as schedule="

@@ -1,42 +1,72 @@
 """Isolation of a shared module from the networks that are built around it.
 
 PEFT and others put their adapters *into* the module that they get. The next replication would then find those of the
-last one, and so would the next run, for the module is cached.
+last one, and so would the next run, for the module is cached. PiSSA and OLoRA also rewrite its weights.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from copy import copy, deepcopy
+from functools import partial
 from typing import Any
 
-from torch import nn
+from torch import Tensor, nn
+
+from .state import are_equal
 
 _CONTAINERS = (dict, list, set)  # a module keeps its parts, weights and hooks in such
 
 
-def build_around(shared: nn.Module, build: Callable[[], nn.Module]) -> nn.Module:
-    """Return ``build()``, and leave the shared module as it was.
+def isolate_builds(shared: nn.Module, build: Callable[[], nn.Module]) -> Callable[[], nn.Module]:
+    """Return a function that calls ``build``, and leaves the shared module as it was.
 
-    If ``build`` changes it, the network gets a copy with these changes, in which only the frozen tensors are shared.
+    If ``build`` changes the module, the network gets a changed copy, which shares only the unchanged tensors.
     """
+    backups = [_Backup(tensor) for tensor in (*shared.parameters(), *shared.buffers())]
+    return partial(_build_around, shared, build, backups)
+
+
+def _build_around(shared: nn.Module, build: Callable[[], nn.Module], backups: Sequence[_Backup]) -> nn.Module:
     records = [_Record(module) for module in shared.modules()]
-    frozen = [weight for weight in shared.parameters() if not weight.requires_grad]
-    kept: list[Any] = [*shared.buffers(), *(weight for weight in shared.parameters() if weight.requires_grad)]
+    changed = backups  # if the build fails
     try:
         network = build()
-        still_frozen = [weight for weight in frozen if not weight.requires_grad]
-        if len(still_frozen) == len(frozen) and not any(record.has_changed() for record in records):
+        changed = [backup for backup in backups if backup.has_changed()]
+        if not changed and not any(record.has_changed() for record in records):
             return network
-        kept += still_frozen
+
+        kept: list[object] = [backup.tensor for backup in backups if backup not in changed]
         for record in records:
             kept += record.list_helpers()
         return deepcopy(network, {id(part): part for part in kept})
     finally:
         for record in records:
             record.restore()
-        for weight in frozen:
-            weight.requires_grad_(False)
+        for backup in changed:
+            backup.restore()
+
+
+class _Backup:
+    """A copy of a tensor's numbers on the CPU. Only they show a change: torch counts no writes to ``weight.data``."""
+
+    def __init__(self, tensor: Tensor) -> None:
+        self.tensor = tensor
+        self._data = tensor.data
+        self._numbers = tensor.detach().to("cpu", copy=True)
+        self._is_frozen = not tensor.requires_grad
+
+    def has_changed(self) -> bool:
+        """Whether the tensor is no longer frozen, or has other numbers. A conversion to another type is no change."""
+        if self._is_frozen and self.tensor.requires_grad:
+            return True
+        return not are_equal(self.tensor.detach().cpu(), self._numbers.to(self.tensor.dtype))
+
+    def restore(self) -> None:
+        """Undo all changes."""
+        self.tensor.data = self._data.copy_(self._numbers)
+        if self._is_frozen:
+            self.tensor.requires_grad_(False)
 
 
 class _Record:

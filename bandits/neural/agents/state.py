@@ -70,6 +70,15 @@ def as_tensor(value: Tensor | float) -> Tensor:
     return torch.from_numpy(np.array(value))
 
 
+def are_equal(a: Tensor, b: Tensor) -> bool:
+    """Whether two tensors, dense or sparse, have the same type, shape and numbers. NaN equals NaN."""
+    if (a.dtype, a.shape, a.device) != (b.dtype, b.shape, b.device):
+        return False
+    a = a.to_dense()
+    b = b.to_dense()
+    return torch.equal(a, b) or bool(((a == b) | (a.isnan() & b.isnan())).all())
+
+
 def like(example: Tensor | float, value: Tensor) -> Any:
     """Undo `as_tensor`: return a copy of the value, as a number of Python if the example is one."""
     return value.clone() if isinstance(example, Tensor) else value.item()

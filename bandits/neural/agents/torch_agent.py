@@ -72,7 +72,7 @@ class TorchAgent:
         self.size = streams.size
         self.n_arms = problem.n_arms
         self._streams = streams
-        self._loop = Loop(type(self).__name__, self.noise(0, "loop"))
+        self._loop = Loop(self, self.noise(0, "loop"))
         self._problem = problem
         self.n_features = 0
         self._context = np.zeros((0, self.size))
@@ -247,11 +247,17 @@ class TorchAgent:
         import torch
 
         from ..training.networks import Networks
+        from .attributes import PerReplication
+        from .kept_optimiser import view_optimiser
         from .loop import Loop
         from .networks import AgentNetworks
         from .optimiser import Optimiser
         from .state import State
 
+        if isinstance(value, PerReplication):
+            value = value.by_replication[0]  # the replication that a policy serves
+        if isinstance(value, torch.optim.Optimizer):
+            return view_optimiser(value)
         if isinstance(value, AgentNetworks | Optimiser | Loop):
             return value.state().as_arrays()
         if isinstance(value, Networks):

@@ -1,0 +1,84 @@
+"""Pre-run check that the replications of a user's torch agent do not learn from each other.
+
+Other agents are played in batches of two sizes, but torch then rounds differently. So one batch is played twice, and
+the second time the neighbours of one replication get other contexts and rewards. That replication must not notice.
+"""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from copy import copy
+from typing import Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from ...errors import PlayError
+from ...protocol import Agent, Feedback, IntArray
+
+_SIZE = 4
+_WATCHED = 1  # neither the first nor the last lane, whose values a slip gives to all
+_MOST_ROUNDS = 64
+_MOST_SECONDS = 0.5  # of the first play
+
+Play = Callable[[int, int, tuple[int, ...], Callable[[Agent], Agent]], object]
+
+
+def check_independence(play: Play, horizon: int) -> None:
+    """Refuse an agent whose arms in one replication depend on the others.
+
+    Args:
+        play: ``play(first, size, checkpoints, watched)`` plays a batch with the agent that ``watched`` returns.
+        horizon: Number of rounds of the cell.
+
+    Raises:
+        PlayError: The replication chooses other arms.
+    """
+    usual = _Watcher(disturbs=False).list_arms(play, min(horizon, _MOST_ROUNDS))
+    disturbed = _Watcher(disturbs=True).list_arms(play, max(len(usual), 1))
+
+    for t, (arm, other) in enumerate(zip(usual, disturbed, strict=False), start=1):
+        if arm != other:
+            raise PlayError(
+                f"replication {_WATCHED}, round {t}: the agent chooses differently when other replications get other "
+                "data, so replications share state. Give each tensor on self the first axis B (self.size), and take "
+                "no sum or mean over that axis",
+                t=t,
+            )
+
+
+class _Watcher:
+    """Plays as the agent does, and notes the arms of one lane. If it ``disturbs``, all lanes get that lane's data."""
+
+    def __init__(self, disturbs: bool) -> None:
+        self._disturbs = disturbs
+        self._arms: list[object] = []
+
+    def list_arms(self, play: Play, rounds: int) -> list[object]:
+        with suppress(PlayError):  # the time is up; or a fault, which the run itself reports
+            play(0, _SIZE, (rounds,), self._wrap_agent)
+        return self._arms
+
+    def _wrap_agent(self, agent: Agent) -> Agent:
+        self._agent = agent
+        self._end = math.inf if self._disturbs else time.process_time() + _MOST_SECONDS
+        return self
+
+    def act(self, t: int, context: Any = None) -> IntArray:
+        if time.process_time() > self._end:
+            raise PlayError("the time for the check is up")
+        return self._agent.act(t, None if context is None else self._disturb_lanes(context))
+
+    def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
+        self._arms.append(action[..., _WATCHED].tolist())
+        feedback = copy(feedback)
+        feedback.reward = self._disturb_lanes(feedback.reward)
+        self._agent.update(t, action, feedback)
+
+    def _disturb_lanes(self, values: NDArray[Any]) -> NDArray[Any]:
+        if not self._disturbs or values.shape[-1] != _SIZE:
+            return values
+        return np.repeat(values[..., _WATCHED, None], _SIZE, axis=-1)
