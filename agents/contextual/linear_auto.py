@@ -355,14 +355,18 @@ class LinUCBAuto(SelfTuningUCB):
         has_amounts: Whether the rewards are either nothing or an amount, (B,).
     """
 
+    _weighs_stakes = True
+
     is_capturable = SelfTuning.is_capturable
 
     def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
         super().__init__(problem, streams, **shared)
+        self._shares_context = self._weighs_stakes and self._u.shape[1] == 1 and self.n_arms > 1
+        if not self._weighs_stakes:
+            return
         self.stakes = zeros((stakes.ROWS, streams.size))
         self.rich_pulls = zeros((self.n_arms, streams.size))
         self.has_amounts = zeros(streams.size, np.bool_)
-        self._shares_context = self._u.shape[1] == 1 and self.n_arms > 1
         self._factor = empty(streams.size)
         self._rich = zeros(streams.size, np.bool_)
         self._means = empty((self.n_arms, streams.size))
@@ -439,12 +443,14 @@ _FIRST_RULE = Rule(fading=math.inf, fewest=1.0, most=1.0, widening=0.25)
 
 
 @former_version(2, of=LinUCBAuto, last_release="0.4.0")
-class _LinUCBVersion2(SelfTuningUCB):
+class _LinUCBVersion2(LinUCBAuto):
     """Exploration ignores what is at stake in a context."""
+
+    _weighs_stakes = False
 
 
 @former_version(1, of=LinUCBAuto, last_release="0.3.0")
-class _LinUCBVersion1(SelfTuningUCB):
+class _LinUCBVersion1(_LinUCBVersion2):
     """Pooling never fades, and forced exploration ignores the context."""
 
     rule = _FIRST_RULE
