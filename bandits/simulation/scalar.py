@@ -125,6 +125,7 @@ class ScalarAgent:
     """
 
     rows: ClassVar[int] = 1
+    _user_state = ("_state",)  # private, but no scratch: a policy saves it
 
     def __init__(self, problem: Problem, streams: Streams, **parameters: Any) -> None:
         if not self._functions:
