@@ -11,7 +11,7 @@ import numpy as np
 
 from bandits.errors import BadParameter
 from bandits.io.tables.files import content_of, read_table, with_digest
-from bandits.io.tables.first_line import find_doubtful_names, list_positions
+from bandits.io.tables.first_line import find_doubtful_names, list_positions, looks_like_prices
 from bandits.io.tables.identifiers import counts_up, is_identifier, is_key
 from bandits.io.tables.layout import numbers_rows
 from bandits.io.tables.revisions import REVISED, is_former
@@ -45,10 +45,7 @@ def with_reward_table(parameters: Mapping[str, Any]) -> dict[str, Any]:
 def _ask_about_first_line(path: str) -> None:
     """Refuse a first line that is like the rewards below it, but also like a list of prices or doses."""
     names = find_doubtful_names(content_of(path))
-    numbers = [*map(int, names)]
-    is_sorted = len(numbers) > 2 and sorted(numbers) in (numbers, numbers[::-1])
-    is_round = len(numbers) > 1 and all(number % 5 == 0 for number in numbers)
-    if is_sorted or is_round:
+    if looks_like_prices(names):
         raise ValueError(
             f"the first line of {path} may name the arms or hold rewards: pass columns={shortened(str(names), 60)} if "
             f"it names them, or else columns={shortened(str(list_positions(names)), 60)}"

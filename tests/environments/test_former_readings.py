@@ -42,6 +42,10 @@ def test_prices_without_named_columns_get_a_question_but_a_stored_run_does_not(w
     assert gap_of_first_arm(data=write(text), digest=digest_of(text.encode()) + "-2") == pytest.approx(25 / 21)
 
 
+def test_an_ab_test_of_prices_gets_a_question(write, bandits):
+    assert "may name the variants or hold data" in bandits("abtest", write("5,10,20\n" + SALES)).err
+
+
 def test_a_first_line_that_is_read_as_data_is_told(write):
     assert "first line, '4' '11' '3', as data" in read_table(write("4,11,3\n" + SALES)).note
 

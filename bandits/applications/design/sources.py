@@ -7,7 +7,8 @@ from pathlib import Path
 from typing import Any
 
 from ...errors import BadParameter
-from ...io.tables.files import read_table
+from ...io.tables.files import content_of, read_table
+from ...io.tables.first_line import find_doubtful_names, looks_like_prices
 from ...io.tables.frames import is_frame
 from ...io.tables.sheets import read_sheets
 from ...io.tables.table import Table
@@ -38,7 +39,13 @@ def read_results(data: Any, decimal: str | None, variant: str | None) -> Table:
     alike = alike_sheets(data, decimal)
     if alike and not _has_variants(next(iter(alike.values())), variant):
         return _stacked(alike, "sheet", str(data))
-    return read_table(data, decimal=decimal)
+    table = read_table(data, decimal=decimal)
+    if variant is None and not table.named and looks_like_prices(names := find_doubtful_names(content_of(str(data)))):
+        raise BadParameter(
+            f"the first line of {data} may name the variants or hold data: write names with a word, such as "
+            f"'price {names[0]}', in its place or above it"
+        )
+    return table
 
 
 def alike_sheets(data: Any, decimal: str | None) -> dict[str, Table]:

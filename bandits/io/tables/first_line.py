@@ -40,6 +40,14 @@ def names_first_line(content: bytes, given: Iterable[object]) -> bool:
     return named <= set(names) and not named <= set(list_positions(names))
 
 
+def looks_like_prices(names: list[str]) -> bool:
+    """Whether the cells of such a first line are sorted or round, as prices and doses are. The user is then asked."""
+    numbers = [*map(int, names)]
+    is_sorted = len(numbers) > 2 and sorted(numbers) in (numbers, numbers[::-1])
+    is_round = len(numbers) > 1 and all(number % 5 == 0 for number in numbers)
+    return is_sorted or is_round
+
+
 def list_positions(names: list[str]) -> list[str]:
     """Return the names that these columns have in a file without a header."""
     return [str(c + 1) for c in range(len(names))]
