@@ -25,7 +25,7 @@ class Linear(ModuleAgent):
         return nn.Linear(self.n_features, self.n_arms)
 
     def make_optimiser(self, parameters):
-        self.sgd = optim.SGD(parameters, lr=0.25, momentum=0.5)
+        self.sgd = optim.SGD(parameters, lr=0.01, momentum=0.5)
         return self.sgd
 
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
-from weakref import WeakSet
 
 from torch import Tensor, nn
 from torch.optim import Optimizer
@@ -18,8 +17,6 @@ from .snapshots import copy_value, is_same
 from .state import as_tensor
 
 Settings = dict[tuple[int, str], object]  # hyperparameters by the number of a stacked weight and their name
-
-_managed: WeakSet[Optimizer] = WeakSet()  # the optimisers whose moments the engine saves
 
 
 class Hyperparameters:
@@ -31,9 +28,12 @@ class Hyperparameters:
 
     def follow(self, optimisers: Sequence[Optimizer], stacks: Mapping[int, int]) -> None:
         """Follow new optimisers. ``stacks`` has the number of each weight's stack, by the id of the weight."""
-        _managed.update(optimisers)
         self._stepping = [_Groups(optimiser, stacks) for optimiser in optimisers]
         self._kept = [*self._kept[:1], self._stepping[-1]]  # the constructor may have passed the first to a scheduler
+
+    def follows(self, optimiser: Optimizer) -> bool:
+        """Whether an optimiser is one of those that the engine steps, or has stepped."""
+        return any(groups.optimiser is optimiser for groups in (*self._kept, *self._stepping))
 
     def spread_changes(self) -> None:
         """Copy the changes since the last `record` to the optimisers that the agent has not changed itself."""
@@ -63,8 +63,9 @@ class _Groups:
     """The parameter groups of one optimiser, each known by the stack of its first weight."""
 
     def __init__(self, optimiser: Optimizer, stacks: Mapping[int, int]) -> None:
-        self._optimiser = optimiser
-        self._stacks = stacks
+        self.optimiser = optimiser
+        first_weights = [next(iter(group["params"]), None) for group in optimiser.param_groups]
+        self._stacks = [stacks.get(id(weight)) for weight in first_weights]
         self.initial = self.recorded = self.read()
 
     def read(self) -> Settings:
@@ -79,17 +80,17 @@ class _Groups:
                 group[key[1]] = copy_value(settings[key])
 
     def _list_entries(self) -> Iterator[tuple[tuple[int, str], dict[str, Any]]]:
-        for group in self._optimiser.param_groups:
-            if group["params"] and (stack := self._stacks.get(id(group["params"][0]))) is not None:
+        for stack, group in zip(self._stacks, self.optimiser.param_groups, strict=False):
+            if stack is not None:
                 yield from (((stack, name), group) for name in group if name not in ("params", "param_names"))
 
 
 # --- saved state
 
 
-def view_optimiser(optimiser: Optimizer) -> object:
+def view_optimiser(optimiser: Optimizer, followed: Sequence[Hyperparameters]) -> object:
     """Return what a policy saves of an optimiser in an attribute of the agent."""
-    if optimiser in _managed:
+    if any(each.follows(optimiser) for each in followed):
         return _OptimiserView(optimiser)
     return vars(optimiser) | {"state": list(optimiser.state.values())}  # its keys are tensors
 

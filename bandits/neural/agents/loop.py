@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import warnings
-import weakref
 from collections.abc import Callable
 
 from torch import Tensor
 
+from .kept_optimiser import Hyperparameters
 from .noise import RoundNoise
 from .state import State
 
@@ -20,16 +20,16 @@ class Loop:
         noise: Random numbers for calls before the first round.
 
     Attributes:
-        agent: A weak reference to the agent, so that the memory of a batch is freed as soon as it ends.
         noise: Random numbers of the present round; the agent replaces them.
         attributes: For all networks that the agent has built, a function that returns their modules' attributes.
+        hyperparameters: Those of all optimisers that the agent has built.
     """
 
     def __init__(self, agent: object, noise: RoundNoise) -> None:
         self.noise = noise
         self.attributes: list[Callable[[], State]] = []
-        self.agent = weakref.ref(agent)
-        self._name = type(agent).__name__
+        self.hyperparameters: list[Hyperparameters] = []
+        self.agent = agent
         self._reason: str | None = None
         self._announced = False
 
@@ -48,8 +48,9 @@ class Loop:
         """Warn once if the loop was chosen. Call it after a round: the reason was then no mistake in the code."""
         if self._reason is not None and not self._announced:
             self._announced = True
+            name = type(self.agent).__name__
             warnings.warn(
-                f"{self._name} plays its replications in a loop, as {self._reason}. That is slower than a batch; "
+                f"{name} plays its replications in a loop, as {self._reason}. That is slower than a batch; "
                 "vectorised = False in its class turns this note off",
                 stacklevel=1,
             )

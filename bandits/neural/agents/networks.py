@@ -186,7 +186,7 @@ class AgentNetworks(Networks):
 
     def watch_agent(self, function: Callable[..., Any]) -> AgentAttributes:
         """Record the attributes of the agent that a function for one replication can change."""
-        return AgentAttributes(self.loop.agent(), function, len(self.modules))
+        return AgentAttributes(self.loop.agent, function, len(self.modules))
 
     @contextmanager
     def evaluating(self) -> Iterator[None]:

@@ -105,6 +105,7 @@ class Optimiser:
                 nets.use_loop(reason)
         self._apart = self._is_looped or not self._is_of_torch  # no comparison shows what it does every 100th step
         self._hyperparameters = Hyperparameters()
+        networks[0].loop.hyperparameters.append(self._hyperparameters)
         self._steppers = self._make_steppers()
 
     @property

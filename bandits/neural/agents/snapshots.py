@@ -84,7 +84,8 @@ def _get_parts(value: object) -> dict[Any, object] | None:
         return dict(enumerate(value))
     if isinstance(value, nn.Module):
         return vars(value) if value.training else None
-    return getattr(value, "__dict__", None) if _is_copied(value.__class__) else None
+    cls: type = type(value)
+    return getattr(value, "__dict__", None) if _is_copied(cls) else None
 
 
 @lru_cache(maxsize=1024)

@@ -257,7 +257,7 @@ class TorchAgent:
         if isinstance(value, PerReplication):
             value = value.by_replication[0]  # the replication that a policy serves
         if isinstance(value, torch.optim.Optimizer):
-            return view_optimiser(value)
+            return view_optimiser(value, self._loop.hyperparameters)
         if isinstance(value, AgentNetworks | Optimiser | Loop):
             return value.state().as_arrays()
         if isinstance(value, Networks):
