@@ -101,7 +101,8 @@ def _is_code(value: object) -> bool:
     An object of the user's with a method ``__call__``, such as a running mean, is state.
     """
     if callable(value):
-        return _is_from_library(value.__class__)
+        cls: type = type(value)
+        return _is_from_library(cls)
     return isinstance(value, dict) and "__builtins__" in value
 
 

@@ -21,6 +21,7 @@ from ...numerics.streams import Stream, Streams
 from ...protocol import Agent
 from ...registry import lookup
 from ...simulation.classes import former_versions
+from ...simulation.releases import find_parent, find_version
 from ...simulation.specs import Spec
 from ...simulation.state import Leaf, leaves
 from .ownership import Owner, Ownership, join_path
@@ -31,12 +32,21 @@ FORMER_VERSIONS = {"glr_kl_ucb": 2}  # in files up to 0.3.0, which did not save 
 
 
 def saved_agent(facts: Mapping[str, Any]) -> Spec:
-    """The agent of a policy's file, with the defaults and, if its class still plays it, the version of that time."""
+    """The agent of a policy's file, with the defaults and, if its class still plays it, the version of that time.
+
+    A user's subclass gets the version of its parent that the file's release had.
+    """
     name = facts["agent"]["name"]
     declared = {"defaults": FORMER_DEFAULTS.get(name), **facts["agent"]}
     version = facts.get("agent_version", FORMER_VERSIONS.get(name, 1))
-    if version in former_versions(lookup("agent", name).target):
+    entry = lookup("agent", name)
+    if version in former_versions(entry.target):
         declared["version"] = version
+
+    if found := find_parent(entry):
+        parent, inherited = found
+        if find_version(parent, facts["version"]) < inherited:
+            declared.setdefault("release", facts["version"])
     return Spec.from_json("agent", declared)
 
 

@@ -78,7 +78,9 @@ def _convert_hash_table(saved: Mapping[str, Any]) -> dict[str, Any]:
 
 def _widen_floats(value: object, current: object) -> object:
     """Convert float32 for a view of a float64 tensor: version 0.4.0 kept all networks and buffers in float32."""
-    is_view = isinstance(current, np.ndarray) and current.dtype == np.float64 and current.base is not None
-    if is_view and isinstance(value, np.ndarray) and value.dtype == np.float32:
+    if not isinstance(value, np.ndarray) or not isinstance(current, np.ndarray):
+        return value
+    views_tensor = hasattr(getattr(current.base, "base", None), "requires_grad")
+    if views_tensor and (value.dtype, current.dtype) == (np.float32, np.float64):
         return value.astype(np.float64)
     return value

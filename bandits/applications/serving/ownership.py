@@ -1,6 +1,7 @@
 """Ownership of an agent's state: which attributes are the package's, and which the user's.
 
-One object can hold both, as a user's subclass of LinUCB does. An attribute belongs to the code that names it.
+One object can hold both, as a user's subclass of LinUCB does. An attribute belongs to the code that names it. A base
+class that keeps the user's numbers in private attributes lists these in ``_user_state``.
 """
 
 from __future__ import annotations
@@ -10,6 +11,7 @@ from enum import Enum, auto
 from functools import lru_cache
 from typing import NamedTuple
 
+from ...io.plugins.sources import is_installed
 from ...numerics.global_generators import GlobalGenerators
 from ...protocol import Agent
 from ...simulation.later_state import LaterArray
@@ -62,7 +64,7 @@ class Ownership:
         if owner is Owner.PACKAGE and type(holders[-1]) is dict and any(map(_has_user_code, holders)):
             return Owner.USER  # such as a layer of the user's network
 
-        code = _read_class(holders[-1].__class__)
+        code = _read_code(holders[-1])
         is_removed_helper = code.package and names[depth] not in code.user and depth < len(names) - 1
         if owner is Owner.USER and is_removed_helper and not hasattr(holders[-1], names[depth]):
             return Owner.SCRATCH
@@ -80,18 +82,18 @@ def _follow_path(holders: Sequence[object], names: Sequence[object]) -> Owner:
     user_code: list[_ClassCode] = []
     plain_objects: list[object] = []
     for holder, name in zip(holders, map(str, names), strict=False):
-        if any(holder is each for each in plain_objects):
+        code = _read_code(holder)
+        if any(holder is each for each in plain_objects) or (user_code and code.is_own):
             owner = Owner.USER
         if owner is Owner.SCRATCH or isinstance(holder, dict | list | tuple):
             continue
 
-        code = _read_class(holder.__class__)
         if code.user:
             user_code.append(code)
         if "objects_of" in code.package and (objects_of := getattr(holder, "objects_of", None)):
             plain_objects = objects_of(0)
 
-        if code.user and name not in code.package:
+        if (code.user and name not in code.package) or name in getattr(type(holder), "_user_state", ()):
             owner = Owner.USER
         elif name.startswith("_"):
             is_borrowed = any(name in each.user or each.restarts for each in user_code)
@@ -107,11 +109,18 @@ class _ClassCode(NamedTuple):
     Attributes:
         package, user: The names in the code of the package, and in all other code.
         restarts: Whether the user's code calls a constructor again, as the doubling trick does, which sets every name.
+        is_own: Whether the user wrote the class. Its objects are state also where a parent keeps them in private.
     """
 
     package: set[str]
     user: set[str]
     restarts: bool
+    is_own: bool
+
+
+def _read_code(holder: object) -> _ClassCode:
+    cls: type = type(holder)
+    return _read_class(cls)
 
 
 @lru_cache(maxsize=1024)
@@ -132,8 +141,8 @@ def _read_class(cls: type) -> _ClassCode:
                 else:
                     user |= names
                     restarts |= "__init__" in names and name != "__init__"
-    return _ClassCode(package, user, restarts)
+    return _ClassCode(package, user, restarts, is_own=not is_installed(cls.__module__))
 
 
 def _has_user_code(holder: object) -> bool:
-    return not isinstance(holder, dict | list | tuple) and bool(_read_class(holder.__class__).user)
+    return not isinstance(holder, dict | list | tuple) and bool(_read_code(holder).user)
