@@ -18,6 +18,7 @@ from ..numerics.global_generators import GlobalGenerators
 from ..numerics.philox import Key
 from ..numerics.streams import Stream, Streams
 from ..protocol import Problem
+from .library_values import is_opaque
 
 
 class Leaf(NamedTuple):
@@ -72,7 +73,7 @@ def leaves(
         if isinstance(value, _CONSTANT) or _is_code(value):
             continue
         here = (*path, name)
-        closed = isinstance(value, _CLOSED)
+        closed = isinstance(value, _CLOSED) or is_opaque(value)
         if closed or not _is_open(value):
             yield Leaf(holder, name, value, here, holders)
         if not closed and id(original) not in seen:
