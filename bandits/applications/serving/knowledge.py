@@ -85,7 +85,10 @@ def put(known: Mapping[str, Any], agent: Agent) -> None:
         if leaf is None:
             within, _, name = path.rpartition("/")
             leaf = _free_leaf(holders.get(within), name)
-        if leaf is None or not _can_move(value) or not _can_move(leaf.value) or _same(leaf.value, value):
+        if leaf is None or not _can_move(value) or not _can_move(leaf.value):
+            continue
+        is_set = path in by_path or leaf.name in getattr(leaf.holder, "__dict__", ())  # a function is no leaf
+        if is_set and _same(leaf.value, value):
             continue
         if isinstance(leaf.value, np.ndarray) and isinstance(value, np.ndarray) and _kind(leaf.value) == _kind(value):
             leaf.value[...] = value  # where it lies: it may be a part of another array

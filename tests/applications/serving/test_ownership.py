@@ -52,6 +52,10 @@ def test_a_file_may_have_other_scratch_of_the_package_but_must_have_the_state_of
     write(path, facts, arrays | {"agent/_action": np.zeros(7), "agent/_removed/table": np.zeros(7)})
     np.testing.assert_equal(knowledge_of(Policy.load(path)), knowledge_of(teach(Counting)))
 
+    facts["values"]["_removed_option"] = None
+    write(path, facts, arrays)
+    assert Policy.load(path).t == 3
+
     del facts["values"]["_updates"]
     write(path, facts, arrays)
     with pytest.raises(PolicyFileError, match="'_updates'"):
