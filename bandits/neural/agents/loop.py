@@ -7,6 +7,7 @@ from collections.abc import Callable
 
 from torch import Tensor
 
+from .kept_optimiser import Hyperparameters
 from .noise import RoundNoise
 from .state import State
 
@@ -15,18 +16,20 @@ class Loop:
     """The seeds with which an agent's networks and optimisers play in a loop, and the warning that they do.
 
     Args:
-        agent: The name of the agent's class.
+        agent: The agent.
         noise: Random numbers for calls before the first round.
 
     Attributes:
         noise: Random numbers of the present round; the agent replaces them.
         attributes: For all networks that the agent has built, a function that returns their modules' attributes.
+        hyperparameters: Those of all optimisers that the agent has built.
     """
 
-    def __init__(self, agent: str, noise: RoundNoise) -> None:
+    def __init__(self, agent: object, noise: RoundNoise) -> None:
         self.noise = noise
         self.attributes: list[Callable[[], State]] = []
-        self._agent = agent
+        self.hyperparameters: list[Hyperparameters] = []
+        self.agent = agent
         self._reason: str | None = None
         self._announced = False
 
@@ -45,8 +48,9 @@ class Loop:
         """Warn once if the loop was chosen. Call it after a round: the reason was then no mistake in the code."""
         if self._reason is not None and not self._announced:
             self._announced = True
+            name = type(self.agent).__name__
             warnings.warn(
-                f"{self._agent} plays its replications in a loop, as {self._reason}. That is slower than a batch; "
+                f"{name} plays its replications in a loop, as {self._reason}. That is slower than a batch; "
                 "vectorised = False in its class turns this note off",
                 stacklevel=1,
             )
