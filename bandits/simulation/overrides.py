@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from contextlib import suppress
-from types import CodeType, FunctionType
+from types import FunctionType
 
 from .. import interfaces
 from ..errors import BadParameter
 from ..fast_paths import is_built_in
 from ..protocol import method
+from .used_names import list_functions, list_names
 
 # What the engine calls from outside. Only a figure asks for the index itself, so that call decides nothing.
 _OPTIONAL = {name for protocol in vars(interfaces).values() for name in getattr(protocol, "__abstractmethods__", ())}
@@ -65,25 +66,21 @@ def _list_names(member: object, seen: set[int]) -> Iterator[str]:
         return
     seen.add(id(member))
 
-    parts: Iterable[object] = ()
-    if isinstance(member, CodeType):
-        yield from member.co_names
-        parts = member.co_consts
-    elif isinstance(member, property):
-        parts = [member.fget]
-    elif isinstance(member, FunctionType) and is_built_in(member):
-        parts = [member.__code__]
-    elif isinstance(member, FunctionType):
-        parts = [member.__code__, *_list_helpers(member)]
-    elif isinstance(member, type) and not hasattr(member, "act"):  # a helper class, not the agent's own
-        parts = vars(member).values()
-    for part in parts:
-        yield from _list_names(part, seen)
+    helpers: list[object] = []
+    if isinstance(member, type) and not hasattr(member, "act"):  # a helper class, not the agent's own
+        helpers += vars(member).values()
+    for function in list_functions(member):
+        yield from list_names(function.__code__)
+        if not is_built_in(function):
+            helpers += _list_helpers(function)
+
+    for helper in helpers:
+        yield from _list_names(helper, seen)
 
 
 def _list_helpers(function: FunctionType) -> Iterator[object]:
     """Yield the globals and the closure of a user's function, and what the function takes from modules among them."""
-    names = set(_list_names(function.__code__, set()))
+    names = list_names(function.__code__)
     for name in names & function.__globals__.keys():
         value = function.__globals__[name]
         yield value

@@ -8,6 +8,7 @@ from typing import Any
 
 import numpy as np
 
+from ...fast_paths import has_user_methods
 from ...interfaces import SupportsBulkRequests, supports
 from ...numerics.arrays import BoolArray, FloatArray, IntArray
 from ...numerics.consecutive_rounds import consecutive_rounds
@@ -32,9 +33,9 @@ class Bulk:
 
     @classmethod
     def of(cls, agent: Any, spec: Spec, problem: Problem, seed: int) -> Bulk | None:
-        """Return the fast path of an agent; None for users' classes, and if feedback is more than a reward."""
+        """Return the fast path of an agent; None for users' code, and if feedback is more than a reward."""
         plain = problem.why_unsupported(ONE_ARM_ONE_REWARD | DENSE_CONTEXTS) is None
-        if plain and spec.built_in and supports(agent, SupportsBulkRequests):
+        if plain and spec.built_in and supports(agent, SupportsBulkRequests) and not has_user_methods(type(agent)):
             return cls(agent, seed)
         return None
 

@@ -28,6 +28,7 @@ from ...numerics.compiled import forget_outdated_code
 from ...numerics.streams import STREAM_VERSION, Streams
 from ...protocol import Abilities, Problem
 from ...simulation.loop import MIN_LANES
+from ...simulation.observation_checks import guard_step
 from ...simulation.pairing import match_contexts
 from ...simulation.specs import Spec, as_spec
 from ...version import __version__
@@ -301,11 +302,12 @@ class Policy(ServedAgent):
             world.watch(self._agent)
         rescaled = self._rows.rescaler(world.problem, environment.label)
         rewards = np.empty(rounds)
+        step = guard_step(world)
         for i in range(rounds):
             context = world.observe(self.t + 1)
             absent = () if world.problem.absent is None else world.problem.absent(self.t + 1)[:, 0].tolist()
             t, arm = self.act(None if context is None else rescaled(context[..., 0]), absent=absent)
-            feedback = world.step(t, repeated(arm))
+            feedback = step(t, repeated(arm))
             rewards[i] = feedback.reward[0]
             more = (None if values is None else values[:, 0] for values in (feedback.observations, feedback.costs))
             self.update(t, rewards[i], *more)
