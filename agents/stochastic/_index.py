@@ -24,11 +24,11 @@ from bandits.problem import GrowingArms
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem, RoundKernels
 
 from .._capture import CapturedKernels
-from .._estimates import where_observed
+from .._estimates import describe_outdated, where_observed
 from .._policy import ScorePolicy, Tie, fill_index
 from ._rewards import need_unit_interval
 
-__all__ = ["CountingPolicy", "IndexPolicy", "Tie", "add_reward", "check_prior", "update_means"]
+__all__ = ["CountingPolicy", "IndexPolicy", "Tie", "add_reward", "check_prior", "describe_outdated", "update_means"]
 
 
 @inline

@@ -21,7 +21,6 @@ from typing import Any
 import numpy as np
 
 from bandits import checks
-from bandits.agents._estimates import describe_outdated
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.arrays import zeros
 from bandits.numerics.capture import evaluate, launch
@@ -30,7 +29,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ._index import IndexPolicy, Tie
+from ._index import IndexPolicy, Tie, describe_outdated
 from ._rewards import reward_scale
 
 __all__ = ["UCB1"]
