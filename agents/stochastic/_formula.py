@@ -34,6 +34,7 @@ from collections.abc import Callable, Mapping
 from functools import cache
 from types import CodeType, FunctionType
 from typing import Any, overload
+from weakref import WeakKeyDictionary
 
 import numpy as np
 
@@ -54,6 +55,9 @@ Formula = Callable[..., float]
 Record = tuple[FloatArray, FloatArray, FloatArray, FloatArray]  # the first four of `KNOWN`, each (K, B)
 
 KNOWN = ("mean", "pulls", "variance", "square_sum", "scale", "t", "n_arms", "horizon")
+
+# The formula inside each loop. As an attribute of the class, it would be part of the class's fingerprint.
+_sources: WeakKeyDictionary[object, tuple[Formula, CodeType]] = WeakKeyDictionary()
 
 
 @overload
@@ -111,7 +115,6 @@ class FormulaPolicy(IndexPolicy):
     _asks: list[str]
     _own: list[str]
     _loops: tuple[Any, Any, Any]
-    _source: tuple[Formula, CodeType] | None = None
 
     def __init_subclass__(cls) -> None:
         super().__init_subclass__()
@@ -122,7 +125,7 @@ class FormulaPolicy(IndexPolicy):
     def _follow_formula(cls) -> None:
         """Build the loops around the formula, unless they are there: it may have been assigned or reloaded since."""
         source = (cls.formula, cls.formula.__code__)
-        if source == cls._source:
+        if hasattr(cls, "_loops") and _sources.get(cls._loops[0]) == source:
             return
 
         accepted = inspect.signature(cls.formula).parameters
@@ -136,7 +139,7 @@ class FormulaPolicy(IndexPolicy):
         if "horizon" in cls._asks:
             cls.uses_horizon = True  # type: ignore[attr-defined]  # see `Abilities`
         cls._loops = _compose(cls.formula, cls._asks, cls._own)
-        cls._source = source
+        _sources[cls._loops[0]] = source
 
     def __init__(
         self,

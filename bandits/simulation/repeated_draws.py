@@ -16,6 +16,7 @@ from ..errors import location_in
 from ..numerics.streams import STREAM_NUMBERS, Stream, Streams
 
 _KEPT_ROUNDS = 8  # no more, for a frame keeps its arrays alive
+_FUNCTIONS_OF_THE_ROUND = ("observe", "absent", "best_action")  # whoever calls these again wants the same numbers
 _DISTRIBUTIONS = (
     "uniform", "uniforms", "normal", "normals", "exponential", "exponentials", "gammas", "bernoulli", "integers",
     "categorical", "permutation",
@@ -76,6 +77,8 @@ def _find_origin() -> _Draw:
 
     call = frame
     while call.f_back is not None and not _get_module(call.f_back).startswith("bandits."):
+        if call.f_code.co_name in _FUNCTIONS_OF_THE_ROUND:
+            break
         call = call.f_back
     return _Draw(location, not _get_module(frame).startswith("bandits."), call)
 

@@ -60,7 +60,7 @@ class AgentAttributes:
     """
 
     def __init__(self, agent: object, function: object, size: int) -> None:
-        self._attributes: dict[str, object] = getattr(agent, "__dict__", {})
+        self._attributes: dict[str, object] = {} if agent is None else vars(agent)
         self._size = size
         self._before = dict(self._attributes)
         self._own: dict[str, list[object]] = {}
