@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 from functools import cached_property, partial
+from operator import is_
 from types import FunctionType, MethodType
 from typing import TypeVar
 
@@ -22,6 +23,7 @@ _LIBRARIES = ("builtins", "abc", "typing")  # their base classes define nothing 
 _DATA = frozenset({np.ndarray, bool, int, float, str, tuple, type(None)})  # most attributes, which need no closer look
 
 _keep_compiled_loop: set[type] = set()
+_unpatched: dict[type, tuple[object, ...]] = {}  # the members of built-in classes when they were last found unpatched
 
 
 def keeps_compiled_loop(cls: C) -> C:
@@ -43,7 +45,9 @@ def is_built_in(function: object) -> bool:
 def has_user_methods(cls: type) -> bool:
     """Return whether a user's method or property may run in a round, and so change any array of an object."""
     for base in cls.__mro__:
-        members = [] if base.__module__ in _LIBRARIES else _find_code(vars(base), None).values()
+        if base.__module__ in _LIBRARIES or _is_unpatched(base):
+            continue
+        members = _find_code(vars(base), None).values()
         if not all(isinstance(code, staticmethod) or is_built_in(_unwrap(code)) for code in members):
             return True
     return False
@@ -97,6 +101,8 @@ def _changes_base_classes(cls: type, bases: Collection[type], methods: Collectio
 
 def _is_as_written(cls: type, methods: Collection[str] | None) -> bool:
     """Return whether a class has only the methods of its own body."""
+    if _is_unpatched(cls):
+        return True
     members = _find_code(vars(cls), methods)
     if _is_package(cls.__module__):
         return all(is_built_in(_unwrap(code)) for code in members.values())
@@ -109,6 +115,21 @@ def _is_as_written(cls: type, methods: Collection[str] | None) -> bool:
             return False
         if not function.__code__.co_qualname.endswith(f"{cls.__name__}.{name}"):
             return False
+    return True
+
+
+def _is_unpatched(cls: type) -> bool:
+    """Return whether a class and all its methods are the package's. Every batch asks, so a pass is remembered."""
+    members = tuple(vars(cls).values())
+    known = _unpatched.get(cls, ())
+    if len(known) == len(members) and all(map(is_, known, members)):
+        return True
+
+    if not _is_package(cls.__module__):
+        return False
+    if not all(is_built_in(_unwrap(code)) for code in _find_code(vars(cls), None).values()):
+        return False
+    _unpatched[cls] = members
     return True
 
 

@@ -84,7 +84,8 @@ class CompiledLoop:
         validator: RoundValidator,
     ) -> None:
         self._environment = environment
-        self._can_reveal = stands_for(environment, "revealing_kernel")
+        has_lists = supports(environment, SupportsRevealingKernel)
+        self._can_reveal = has_lists and stands_for(environment, "revealing_kernel")
         self._agent = agent
         self._n_arms = n_arms
         self._validator = validator

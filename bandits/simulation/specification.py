@@ -208,6 +208,9 @@ class Spec:
     @property
     def _key_details(self) -> dict[str, Any]:
         """The part of `identity` that only users' classes have: types of parameters, and the parent's version."""
+        if self._entry.built_in and not self.types and not self._inner:
+            return {}
+
         forms = self._without_names(self._declared_forms)
         details: dict[str, Any] = {name: form_in_key(form) for name, form in forms.items()}
         details |= {name: inner._key_details or None for name, inner in self._inner.items()}
