@@ -242,13 +242,17 @@ def make_arguments(entry: Entry, parameters: Mapping[str, Typed]) -> dict[str, A
 
 
 def _has_code_of_default(value: Typed) -> bool:
+    if value.form is None:
+        return False
     return any(reference.module == _OF_DEFAULT for reference in list_references(value.form))
 
 
 def restore_value(entry: Entry, name: str, value: Typed) -> Any:
     """Return a stored parameter as its constructor gets it."""
-    with _naming(entry, name):
-        restored = value.data if entry.built_in else join_value(*value)
+    restored = value.data
+    if not entry.built_in:
+        with _naming(entry, name):
+            restored = join_value(*value)
     return tuple(restored) if value.form is None and isinstance(restored, list) else restored
 
 
