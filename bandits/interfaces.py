@@ -43,6 +43,7 @@ __all__ = [
     "SupportsMaskedUpdate",
     "SupportsMoreBounds",
     "SupportsMortalArms",
+    "SupportsOutcomes",
     "SupportsPendingPlays",
     "SupportsPhases",
     "SupportsPlayInTurn",
@@ -371,6 +372,19 @@ class SupportsLogExport(Protocol):
 
 
 # --- environments: dynamics
+
+
+class SupportsOutcomes(Protocol):
+    """Dynamics: an environment that knows what every arm would pay, as the layer `graph_feedback` needs."""
+
+    @abstractmethod
+    def outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
+        """The means and the rewards of all arms in round t, both (K, B); the entries of an absent arm are not read.
+
+        It is called between ``observe`` and ``step``, and changes no state. The rewards have the same distribution as
+        those of ``step``, but may be other draws. A subclass that overrides ``step`` must override this method, too.
+        A wrapper whose inner environment has no such method gives the reason in its attribute ``why_no_outcomes``.
+        """
 
 
 class SupportsPlayInTurn(Protocol):

@@ -16,7 +16,7 @@ from ..errors import location_in
 from ..numerics.streams import STREAM_NUMBERS, Stream, Streams
 
 _KEPT_ROUNDS = 8  # no more, for a frame keeps its arrays alive
-_FUNCTIONS_OF_THE_ROUND = ("observe", "absent", "best_action")  # whoever calls these again wants the same numbers
+_FUNCTIONS_OF_THE_ROUND = ("observe", "absent", "best_action", "outcomes")  # a second call wants the same numbers
 _DISTRIBUTIONS = (
     "uniform", "uniforms", "normal", "normals", "exponential", "exponentials", "gammas", "bernoulli", "integers",
     "categorical", "permutation",
@@ -89,6 +89,8 @@ def _get_module(frame: FrameType) -> str:
 
 def _is_slip(first: _Draw, second: _Draw) -> bool:
     if not first.is_by_user and not second.is_by_user:
+        return False
+    if {first.call.f_code.co_name, second.call.f_code.co_name} == {"outcomes", "step"}:  # two forms of one draw
         return False
     return first.call is second.call or first.location != second.location
 

@@ -56,6 +56,11 @@ class _Adversary(BaseEnvironment):
             reward = (self._noise.uniform(t) < value).astype(np.float64)
         return Feedback(reward, gain - value)
 
+    def _draw_outcomes(self, t: int, values: FloatArray) -> tuple[FloatArray, FloatArray]:
+        if self._noise is None:
+            return values, values
+        return values, (self._noise.uniforms(t, len(values)) < values).astype(np.float64)
+
 
 @register_environment("reward_sequence", source="Auer et al. (2002), Sect. 2")
 class RewardSequence(_Adversary):
@@ -119,6 +124,10 @@ class RewardSequence(_Adversary):
     def step(self, t: int, action: IntArray) -> Feedback:
         return self._feedback(t, self._table[t - 1, action], self._gains[t - 1])
 
+    def outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
+        """The table's row of round t, and the rewards of all arms, both (K, B)."""
+        return self._draw_outcomes(t, np.repeat(self._table[t - 1, :, None], self._best.size, axis=1))
+
     def best_single_arm(self, t: int) -> IntArray:
         """The best fixed arm in hindsight, at the horizon: (B,)."""
         return self._best
@@ -141,6 +150,17 @@ class _Adaptive(_Adversary):
         self._actions = np.empty((self._lane.size, horizon), dtype=np.int32)
 
     def step(self, t: int, action: IntArray) -> Feedback:
+        rewards = self._ask_adversary(t)
+        gain = _gain(self._totals, rewards)
+        self._totals += rewards
+        self._actions[:, t - 1] = action
+        return self._feedback(t, rewards[action, self._lane], gain)
+
+    def outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
+        """The adversary's numbers for round t, and the rewards of all arms, both (K, B)."""
+        return self._draw_outcomes(t, np.ascontiguousarray(self._ask_adversary(t)))
+
+    def _ask_adversary(self, t: int) -> FloatArray:
         function, n_arms, (low, high) = self.declared
         history = self._actions[:, : t - 1]
         history.flags.writeable = False
@@ -152,10 +172,7 @@ class _Adaptive(_Adversary):
             raise PlayError(
                 f"the adversary returned {outside[0]:g}, outside [{low:g}, {high:g}]: register it with interval="
             )
-        gain = _gain(self._totals, rewards)
-        self._totals += rewards
-        self._actions[:, t - 1] = action
-        return self._feedback(t, rewards[action, self._lane], gain)
+        return rewards
 
 
 def register_adversary(name: str, *, n_arms: int, interval: Sequence[float] = (0.0, 1.0)) -> Callable[[F], F]:

@@ -150,6 +150,15 @@ class Classification(TableRows):
             self._rewards.draw(self._labels, self.row, action, self._noise.uniform(t), reward)
         return Feedback(reward, regret)
 
+    def outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
+        """The means and rewards of all arms on the row that was observed last, both (K, B)."""
+        means = np.ascontiguousarray(self._rewards.means[self._labels[self.row]].T)
+        rewards = means.copy()
+        if self._rewards.random:
+            for arm, uniform in enumerate(self._noise.uniforms(t, len(means))):
+                self._rewards.draw(self._labels, self.row, np.full(self.row.size, arm), uniform, rewards[arm])
+        return means, rewards
+
     def is_capturable(self) -> bool:
         return self._one_pass is None
 

@@ -101,6 +101,10 @@ class ClickModel(DrawnRows):
         reward = (self._noise.uniform(t) < rate).astype(np.float64)
         return Feedback(reward, self._rates.max(axis=0) - rate)
 
+    def outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
+        """The fitted rates and independent clicks of all arms for the visitor that was observed last, both (K, B)."""
+        return self._rates, (self._noise.uniforms(t, len(self._rates)) < self._rates).astype(np.float64)
+
     def best_action(self, t: int) -> IntArray:
         """For the oracle: the arm with the largest fitted rate for the visitor that was observed last, shape (B,)."""
         best: IntArray = self._rates.argmax(axis=0)

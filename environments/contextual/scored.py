@@ -261,6 +261,11 @@ class Scored(TableRows):
         launch(look_up_scores, self._values, self._best, self.row, action, reward, regret)
         return Feedback(reward, regret)
 
+    def outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
+        """The scores of all arms in the row that was observed last, as means and as rewards; NaN for an absent arm."""
+        scores = np.ascontiguousarray(self._values[self.row].T)
+        return scores, scores
+
     def is_capturable(self) -> bool:
         return self._one_pass is None and self._pulls is None
 

@@ -103,6 +103,12 @@ class Wheel(BaseEnvironment):
         launch(write_rewards, self._best, self._sigma, self._streams.reward.normal(t), action, out.reward, out.regret)
         return out
 
+    def outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
+        """The means and independent rewards of all arms for the context that was observed last, both (K, B)."""
+        is_large = (np.arange(MEANS.size)[:, None] == self._best) & (self._best != SAFE)
+        means = np.where(is_large, LARGE, MEANS[:, None])
+        return means, means + self._sigma * self._streams.reward.normals(t, MEANS.size)
+
     def is_capturable(self) -> bool:
         return True
 

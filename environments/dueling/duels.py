@@ -99,6 +99,7 @@ class Duels(Arms):
         digest: Hash of the table's content, filled in when the environment is declared.
     """
 
+    outcomes = None  # type: ignore[assignment]  # the regret of a duel is no gap between means
     examples = ({"ratings": [1100, 1200, 1000]}, {"n_options": 4})
     later_parameters = ("data", "digest")
     alternatives = ("ratings", "wins", "n_options", "data")

@@ -113,6 +113,11 @@ class HeatEquation(BaseEnvironment):
         cost = np.minimum(taken, self._cap).astype(np.float64)
         return Feedback(reward=-cost, regret=cost - np.minimum(self._cost.min(axis=0), self._cap))
 
+    def outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
+        """Minus the iterations that each arm takes on this round's system, as means and as rewards, (K, B)."""
+        rewards = -np.ascontiguousarray(np.minimum(self._cost, self._cap), dtype=np.float64)
+        return rewards, rewards
+
     def best_action(self, t: int) -> IntArray:
         """For the oracle: the arm that solves this round's system soonest, the lowest of equals, shape (B,)."""
         return np.asarray(self._cost.argmin(axis=0), dtype=np.int64)

@@ -169,6 +169,12 @@ class Relaxation(BaseEnvironment):
         cost = iterations[0].astype(np.float64)
         return Feedback(reward=-cost, regret=cost - self._least()[0])
 
+    def outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
+        """Minus the iterations that each arm takes on this round's system, as means and as rewards, (K, B)."""
+        iterations, _ = self._solver.count(self.rhs, 4.0 + self.context[0], self._omegas)
+        rewards = -iterations.astype(np.float64)
+        return rewards, rewards
+
     def optimal_omega(self) -> FloatArray:
         """Young's omega*(c) of each lane's matrix, shape (B,)."""
         return best_omega(jacobi_radius(self.context[0], self.points))

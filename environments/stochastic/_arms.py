@@ -158,6 +158,15 @@ class Arms:
             launch(gaussian_round, self.means, self.gaps, self.sd, action, noise, out.reward, out.regret)
         return out
 
+    def outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
+        """The means and independent rewards of all arms in round t, both (K, B)."""
+        self._follow_means()
+        n_arms = len(self.means)
+        means = np.broadcast_to(self.means, (n_arms, self._noise.size))
+        if self.sd is None:
+            return means, (self._noise.uniforms(t, n_arms) < means).astype(np.float64)
+        return means, means + self.sd[:, None] * self._noise.normals(t, n_arms)
+
     def round_kernel(self) -> partial[None]:
         """Return `step` as a kernel for the compiled loop."""
         self._follow_means()

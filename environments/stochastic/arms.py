@@ -62,6 +62,13 @@ class _Stationary(BaseEnvironment):
     def step(self, t: int, action: IntArray) -> Feedback:
         return Feedback(self._arms.draw(self._noise, t, action), self._gaps[action])
 
+    def outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
+        """The means and independent rewards of all arms in round t, both (K, B)."""
+        rewards = np.empty((len(self.means), self._noise.size))
+        for arm in range(len(rewards)):
+            rewards[arm] = self._arms.draw(self._noise.substream(f"arm {arm}"), t, np.full(self._noise.size, arm))
+        return np.broadcast_to(self.means, rewards.shape), rewards
+
     def best_action(self, t: int) -> IntArray:
         """For the oracle: the arm with the largest mean, the lowest of equals, (B,)."""
         return self._best

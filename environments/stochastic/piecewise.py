@@ -68,6 +68,10 @@ class Piecewise(Arms):
         self._enter_segment(t)
         return super().step(t, action)
 
+    def outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
+        self._enter_segment(t)
+        return super().outcomes(t)
+
     def best_action(self, t: int) -> IntArray:
         self._enter_segment(t)
         return super().best_action(t)

@@ -17,6 +17,7 @@ from ...text.wording import shortened
 from ..classes import keywords
 from ..declarations import ignored_traits
 from ..delays.schedule import Arrivals
+from ..outcomes import play_outcomes, why_no_outcomes
 from .binding import Call, bind_method, by_position, is_required, parameters_of
 from .factory import Factory
 from .plain_hooks import find_common_bound, has_hook, list_ignored_hooks, stack_columns
@@ -49,6 +50,12 @@ class _ExternalEnvironment:
             self.leading_metric = traits.leading_metric
         if "best_action" in self._calls:
             self.best_action = self._best_action
+        self._outcomes: dict[int, tuple[FloatArray, FloatArray]] = {}  # of the latest round
+        self.why_no_outcomes = why_no_outcomes(spare)
+        if "outcomes" in self._calls:
+            self.outcomes = self._collect_outcomes
+        elif self.why_no_outcomes is None:
+            self.why_no_outcomes = "has a method outcomes with other parameters than outcomes() or outcomes(t)"
         self.observe(1)
         self.regret_unknown = bool(np.isnan(self.step(1, np.zeros(1, dtype=np.int64)).regret[0]))
 
@@ -67,6 +74,7 @@ class _ExternalEnvironment:
         return self._remarks
 
     def observe(self, t: int) -> FloatArray | None:
+        self._outcomes.clear()
         contexts = self._call("observe", t) if "observe" in self._calls else [None]
         if (declared := self.problem.context) is None:
             if contexts[0] is not None:
@@ -79,6 +87,9 @@ class _ExternalEnvironment:
         return _stacked(contexts, shape, "the context from observe")
 
     def step(self, t: int, action: IntArray) -> Feedback:
+        if "step" not in self._calls:
+            return play_outcomes(*self._collect_outcomes(t), action)
+
         results = [_as_feedback(result) for result in self._call("step", t, action.tolist())]
         shapes: dict[str, tuple[int, ...]] = {"reward": (), "regret": ()}
         if self.problem.has_side_observations:
@@ -91,6 +102,13 @@ class _ExternalEnvironment:
                 for name, shape in shapes.items()
             }
         )
+
+    def _collect_outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
+        """Call ``outcomes`` of every object only once in a round, for a second call would draw other rewards."""
+        if t not in self._outcomes:
+            both = _stacked(self._call("outcomes", t), (2, self.problem.n_arms), "the (means, rewards) from outcomes")
+            self._outcomes[t] = both[0], both[1]
+        return self._outcomes[t]
 
     def _best_action(self, t: int) -> IntArray:
         return np.array(self._call("best_action", t))
@@ -136,12 +154,11 @@ def _problem_of(one: Any) -> Problem:
 
 def _bind_methods(one: Any) -> dict[str, Call]:
     """Bind the methods that an object has. Under unknown names, the round comes before the arm."""
-    if not method(one, "step"):
+    if not method(one, "step") and not has_hook(one, "outcomes"):
         raise ValueError(f"{type(one).__name__} needs a method step(arm), which returns the reward")
     calls = {}
     methods: dict[str, tuple[str, ...]] = {"step": ("arm",), "observe": (), "best_action": ()}
-    if has_hook(one, "log"):
-        methods["log"] = ()
+    methods |= {name: () for name in ("log", "outcomes") if has_hook(one, name)}
     for name, roles in methods.items():
         if function := method(one, name):
             n_required = sum(map(is_required, by_position(parameters_of(function, roles))))
@@ -195,6 +212,8 @@ def external_environment(name: str, make: Callable[..., Any], *, source: str = "
     costs, it returns a `Feedback` without the axis of replications. Optional methods are ``observe()``, which returns
     the context, (d,) or (d, K); ``best_action()``, for oracles; and ``log()``, which returns further columns by name.
     Each of these may also take the round ``t``. A method ``bound()`` returns the `Bound` that tables show.
+    For the layer ``graph_feedback``, ``outcomes()`` returns the means and the rewards of all arms, both (K,). A class
+    with ``outcomes`` needs no ``step``.
 
     Python is called for every replication and round, so this is much slower than an environment on arrays. Each batch
     also makes a spare object, and plays one round on it to see whether regret is known.

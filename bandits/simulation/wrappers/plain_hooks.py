@@ -12,7 +12,8 @@ from ...errors import PlayError
 from ...numerics.arrays import FloatArray
 from ...protocol import Bound, method
 
-_PARAMETERS: dict[str, list[list[str]]] = {"log": [[], ["t"]], "bound": [[]]}  # under any others, they are helpers
+# With any other parameters, these methods are a user's helpers.
+_PARAMETERS: dict[str, list[list[str]]] = {"log": [[], ["t"]], "bound": [[]], "outcomes": [[], ["t"]]}
 _NEED_ARRAYS = (
     "begin", "refuse", "renewed", "watch", "remarks", "more_bounds", "fewest_samples", "gap_of", "best_single_arm",
     "informed_action",
@@ -20,7 +21,7 @@ _NEED_ARRAYS = (
 
 
 def has_hook(one: object, name: str) -> bool:
-    """Return whether an object has ``log`` or ``bound`` in the form that the engine calls."""
+    """Return whether an object has ``log``, ``bound`` or ``outcomes`` in the form that the engine calls."""
     function = method(one, name)
     return function is not None and list(inspect.signature(function).parameters) in _PARAMETERS[name]
 
@@ -29,7 +30,8 @@ def list_ignored_hooks(one: object) -> list[str]:
     """Return a warning for each method that has the name of an optional one, and is never called."""
     cls = type(one).__name__
     lines = []
-    for name, forms in _PARAMETERS.items():
+    for name in ("log", "bound"):  # a layer that needs outcomes says so itself
+        forms = _PARAMETERS[name]
         if inspect.ismethod(method(one, name)) and not has_hook(one, name):
             lines.append(f"{cls}.{name} is ignored: the engine calls it only as {name}({', '.join(forms[-1])})")
     for name in _NEED_ARRAYS:
