@@ -4,14 +4,17 @@ After each round, a learner adds its pull and reward to its counts n and sums s,
 Among N learners a count n stands for N n samples, so each learner draws, for every arm, from
 
     Beta(1 + N s, 1 + N (n - s))        for Bernoulli rewards
-    Normal(s / n, sd^2 / (N n))         for Gaussian ones, once it has played each arm
+    Normal(s / n, sd^2 / (N n))         for Gaussian ones
 
-and plays the largest draw. Learners draw independently, and so explore different arms in the same round.
+and plays the largest draw. Learners draw independently, and so explore different arms in the same round. A
+learner that has heard nothing of some Gaussian arms plays one of them at random, so the group shares the first plays.
 
-Provenance: from memory; it has not been compared with the text of [1].
+Provenance: the Gaussian rule has been compared with the authors' code [2], not with the text of [1]. That code has a
+standard normal prior. The prior here is flat, because a standard normal one stops exploring if the means are large.
 
 References:
     [1] Lalitha and Goldsmith, "Bayesian Algorithms for Decentralized Stochastic Bandits", IEEE JSAIT 2021.
+    [2] https://github.com/anushalalitha5/Decentralized-Thompson-Sampling, utils_decentralized_timeVarying_gaussian.py.
 """
 
 from __future__ import annotations
@@ -30,7 +33,7 @@ from ._consensus import Consensus
 __all__ = ["ConsensusThompson"]
 
 
-@register_agent("consensus_thompson", source="after Lalitha and Goldsmith (2021), from memory", version=2)
+@register_agent("consensus_thompson", source="after Lalitha and Goldsmith (2021)", version=3)
 class ConsensusThompson(Consensus):
     """Consensus Thompson sampling: decentralised learners average their posteriors with their neighbours."""
 
@@ -42,9 +45,7 @@ class ConsensusThompson(Consensus):
             need_unit_interval(problem)
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        """Play the largest draw; a Beta prior needs no first round of all arms."""
-        if self._gaussian:
-            return super().act(t)
+        """Play the largest draw."""
         return np.asarray(self.scores(t).argmax(axis=1), dtype=np.int64)
 
     def scores(self, t: int) -> FloatArray:
@@ -57,13 +58,28 @@ class ConsensusThompson(Consensus):
             wins = sums.reshape(-1, size)
             losses = (pulls - sums).reshape(-1, size)
             return self._stream.betas(t, 1.0 + wins, 1.0 + losses).reshape(pulls.shape)
+
         noise = self._stream.normals(t, pulls.size // size).reshape(pulls.shape)
+        unknown = pulls <= 0.0
+        pulls[unknown] = 1.0
         draws: FloatArray = sums / pulls + self.sd * noise / np.sqrt(pulls)
-        return draws
+        if not unknown.any():
+            return draws
+
+        among_unknown = np.where(unknown, noise, -np.inf)
+        return np.where(unknown.any(axis=1, keepdims=True), among_unknown, draws)
+
+
+@former_version(2, last_release="0.5.0")
+class _Version2(ConsensusThompson):
+    """With Gaussian rewards, every learner first plays every arm."""
+
+    def act(self, t: int, context: Any = None) -> IntArray:
+        return Consensus.act(self, t) if self._gaussian else super().act(t)
 
 
 @former_version(1, last_release="0.3.0")
-class _Version1(ConsensusThompson):
-    """A learner that is cut off counts each of its rewards N times."""
+class _Version1(_Version2):
+    """As version 2, and a learner that is cut off counts each of its rewards N times."""
 
     _keeps_unshared_apart = False

@@ -159,11 +159,14 @@ def test_running_consensus_plays_its_formula(rule):
     known = np.zeros((5, 2, 3))
     for t, played in enumerate(actions, start=1):
         arm, n, s = np.full(5, t - 1), known[:, 0], known[:, 1]
-        if t > 3:
+        if rule == "thompson":
+            noise = Streams(SEED, SIZE).agent.normals(t, 15)[:, 1].reshape(5, 3)
+            n = np.maximum(n, 1e-100)
+            arm = np.where(n > 1e-100, s / n + 0.7 * noise / np.sqrt(5 * n), 1e6 + noise).argmax(axis=1)
+        elif t > 3:
             bonus = {
                 "centralised": np.sqrt(3 * math.log(5 * t) / (5 * n)),
                 "coop": np.sqrt(3 * (n + c) * math.log(t) / (5 * n**2)),
-                "thompson": Streams(SEED, SIZE).agent.normals(t, 15)[:, 1].reshape(5, 3) / np.sqrt(5 * n),
             }[rule]
             arm = (s / n + 0.7 * bonus).argmax(axis=1)
         assert (played == arm).all()
@@ -258,3 +261,12 @@ def test_faults_change_the_play_and_no_bit_depends_on_the_batch(name, fault):
     faulty = log(FIVE.with_parameters(**fault), 4)
     assert faulty.equals(log(FIVE.with_parameters(**fault), 2))
     assert faulty["reward"] != log(FIVE, 4)["reward"]
+
+
+@pytest.mark.parametrize("offset", [0.0, 100.0])
+def test_gaussian_thompson_sampling_shares_the_first_plays(offset):
+    means = [[offset + 0.1] * 16 + [offset + 0.5]]
+    team = environment("collaborative", n_learners=100, means=means, rewards="gaussian")
+    log = simulate(team, agent("consensus_thompson"), horizon=30, replications=4)
+    every_learner_plays_every_arm = 100 * 16 * 0.4
+    assert log.summary()["regret"].item() < 0.75 * every_learner_plays_every_arm
