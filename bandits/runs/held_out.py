@@ -102,7 +102,7 @@ class Tuning:
             swept = swept.sweep(target, values)
         reported = {_identity(spec) for spec in study.environments}
         for spec in swept.environments:
-            if spec.name in names and _identity(spec) in reported:
+            if any(layer.name in names for layer in spec.layers) and _identity(spec) in reported:
                 raise BadParameter(
                     f"{spec.label} is among the tuning instances and the reported ones: use other values"
                 )

@@ -189,6 +189,9 @@ class Experiment:
         of the parameter, the new ones replace them. Labels show the values. `Log.parameters` returns them as columns,
         such as ``agent.c`` or ``environment.gap``.
 
+        An environment inside a layer goes by its name, ``linear.n_arms``, or by its path, ``multi_agent.of.n_arms``. A
+        nested agent goes by its path, ``gossip.learner.c``.
+
         Two parameters can change together: after ``sweep("gaussian.sd, ucb1.c", [(1, 2), (3, 18)])``, ucb1 plays with
         c = 2 if sd is 1, and with c = 18 if sd is 3. A single value instead of a row is used for all parameters.
 
@@ -204,7 +207,7 @@ class Experiment:
 
     def _with_rows(self, rows: Sequence[Mapping[str, Any]]) -> Experiment:
         """Replace each agent or environment that the targets name by a copy for each row of values."""
-        names = {spec.name for spec in (*self.agents, *self.environments)}
+        names = {layer.name for spec in (*self.agents, *self.environments) for layer in spec.layers}
         check_targets(rows[0], names, "agent or environment", "ucb1.c=2.0")
         targets = list(rows[0])
         # A parameter that gets new values leaves its earlier joint sweep, which ends if only one parameter is left.
@@ -306,7 +309,7 @@ class Experiment:
     def _check_size(self) -> None:
         """Refuse too many cells or arms, before anything is built."""
         check_pairs(self.name, self.tied, self.environments, self.agents)
-        for spec in self.environments:
+        for spec in (layer for outer in self.environments for layer in outer.layers):
             n = spec.parameters.get("n_arms")
             if isinstance(n, int) and n > MAX_ARMS:
                 raise BadParameter(f"{spec.label} has {n:,} arms, but the limit is {MAX_ARMS:,}: use fewer")

@@ -33,7 +33,8 @@ from .values import inside, plain, read_call, short, written
 
 SpecKind = Literal["agent", "environment", "trial"]
 
-MAX_NESTING = 8  # agents in each other: the text of each level in a cell's key doubles the escapes of those inside
+INNER = "of"  # the parameter in which a layer, such as multi_agent, takes its environment
+MAX_NESTING = 8  # the text of each level in a cell's key doubles the escapes of those inside
 
 
 @dataclass(frozen=True, repr=False)
@@ -74,13 +75,14 @@ class Spec:
         without the files that it names, and has its parameters from elsewhere.
 
         Raises:
-            BadParameter: Agents are nested more than `MAX_NESTING` deep.
+            BadParameter: Agents or environments are nested more than `MAX_NESTING` deep.
         """
         if find(self.kind, self.name) is not None:  # a trial may be declared before its own file is imported
             with suppress(UsageError):
                 self._store_given()
         if _nesting(self) > MAX_NESTING:
-            raise BadParameter(f"{self.kind} '{self.name}' nests agents more than {MAX_NESTING} deep: use fewer")
+            nested = "environments" if self.inner_environment else "agents"
+            raise BadParameter(f"{self.kind} '{self.name}' nests {nested} more than {MAX_NESTING} deep: use fewer")
 
     def __repr__(self) -> str:
         """Return the call that makes it."""
@@ -109,10 +111,10 @@ class Spec:
         return vars(self) | {"_last_resolved": resolved if resolved and resolved.is_final else None}
 
     def _store_given(self) -> None:
-        """Turn the given values into data and forms, and the agents among them into specifications."""
+        """Turn the given values into data and forms, and nested agents and environments into specifications."""
         entry = self._entry
-        agents = {name: _as_agent(entry, name, self.given[name]) for name in _agent_keywords(entry, self.given)}
-        stored = store_given(entry, {**self.given, **agents}, {**self.types, **dict.fromkeys(agents)})
+        nested = {name: _as_nested(entry, name, self.given[name]) for name in _list_nested(entry, self.given)}
+        stored = store_given(entry, {**self.given, **nested}, {**self.types, **dict.fromkeys(nested)})
         vars(self)["given"] = {name: value.data for name, value in stored.items()}
         vars(self)["types"] = {**self.types, **{name: value.form for name, value in stored.items()}}
 
@@ -162,8 +164,8 @@ class Spec:
         for name, value in complete.items():
             if self.release is not None and list_forms(value.form, "spec"):
                 complete[name] = split_value(_pin_specs(restore_value(entry, name, value), self.release))
-        for name in _agent_keywords(entry, complete):
-            if inner := _as_agent(entry, name, complete[name].data):
+        for name in _list_nested(entry, complete):
+            if inner := _as_nested(entry, name, complete[name].data):
                 if self.release is not None:
                     inner = dataclasses.replace(inner, release=self.release, former_key=self.former_key)
                 _ = inner.parameters  # its mistakes show with those of the outer one
@@ -236,7 +238,7 @@ class Spec:
 
     @property
     def entries(self) -> list[Entry]:
-        """Its registry entry, followed by those of the agents among its parameters."""
+        """Its registry entry, followed by those of the agents and environments among its parameters."""
         return [self._entry, *(entry for inner in self._inner.values() for entry in inner.entries)]
 
     @property
@@ -253,16 +255,36 @@ class Spec:
 
     @property
     def _inner(self) -> dict[str, Spec]:
-        """The agents among its parameters, by the names of these."""
+        """The agents and environments among its parameters, by parameter."""
         names = list_hinted(self._entry.target, Spec)
         return {name: value for name in names if isinstance(value := self.parameters.get(name), Spec)}
 
     @property
+    def inner_environment(self) -> Spec | None:
+        """The environment that a layer is put on; None if this is no layer."""
+        inner = self.given.get(INNER)
+        return inner if isinstance(inner, Spec) and inner.kind == "environment" else None
+
+    @property
+    def layers(self) -> list[Spec]:
+        """This specification, followed by the environments that it is put on, from the outside in."""
+        inner = self.inner_environment
+        return [self] if inner is None else [self, *inner.layers]
+
+    @property
     def arrivals(self) -> Arrivals | None:
-        """The delays of an environment's feedback; None if it is immediate."""
+        """The delays of an environment's feedback, which any one of its `layers` may state; None if it is immediate.
+
+        Raises:
+            BadParameter: Two layers state delays.
+        """
         own = keywords(self._entry.target)
         others = {name: value for name, value in self.parameters.items() if name not in own}
-        return Arrivals.of(others) if others else None
+        outer = Arrivals.of(others) if others else None
+        inner = self.inner_environment.arrivals if self.inner_environment else None
+        if outer and inner:
+            raise BadParameter(f"{self.label} has delayed or missing rewards in two layers: state them in one")
+        return outer or inner
 
     @property
     def built_in(self) -> bool:
@@ -333,13 +355,14 @@ class Spec:
     def with_parameters(self, **changes: Any) -> Spec:
         """Return a copy with other parameters. The title shows them, as in ``E12(sigma=2)``.
 
-        A parameter among the ``alternatives`` of the class replaces the others of these.
+        A parameter among the ``alternatives`` of the class replaces the others of these. A name with a dot, such as
+        ``of.n_arms``, is a parameter of a nested environment or agent.
         """
         alternatives = set(self._class_attribute("alternatives"))
         replaced = alternatives if alternatives & changes.keys() else set()
         kept = {name: value for name, value in self.given.items() if name not in replaced}
         types = {name: form for name, form in self.types.items() if name not in {*changes, *replaced}}
-        copy = dataclasses.replace(self, given={**kept, **changes}, types=types)
+        copy = dataclasses.replace(self, given=self._apply_changes(kept, changes), types=types)
 
         if self._is_users:
             changes = {name: outline_value(value) for name, value in changes.items()}
@@ -347,6 +370,21 @@ class Spec:
         if self.title:
             vars(copy)["title"] = self.title.removesuffix(f"({inside(self.changed)})") + f"({inside(copy.changed)})"
         return copy
+
+    def _apply_changes(self, given: Mapping[str, Any], changes: Mapping[str, Any]) -> dict[str, Any]:
+        """Return the given parameters with the changes, of which those with a dot go to nested specifications."""
+        changed = dict(given) | {path: value for path, value in changes.items() if "." not in path}
+        for path, value in changes.items():
+            name, dot, rest = path.partition(".")
+            if not dot:
+                continue
+            inner = None
+            if name in list_hinted(self._entry.target, Spec):
+                inner = _as_nested(self._entry, name, changed.get(name) or self.parameters.get(name))
+            if inner is None:
+                raise BadParameter(f"cannot set {path}: {self.label} has no agent or environment as its '{name}'")
+            changed[name] = inner.with_parameters(**{rest: value})
+        return changed
 
     def late(self, **arrivals: Any) -> Spec:
         """Return a copy with delayed feedback, as given by these parameters of `Arrivals`.
@@ -484,34 +522,41 @@ def _pin_specs(value: Any, release: str) -> Any:
     return value
 
 
-def _agent_keywords(entry: Entry, among: Mapping[str, object]) -> list[str]:
-    """Return the names of those parameters that take agents."""
+def _list_nested(entry: Entry, among: Mapping[str, object]) -> list[str]:
+    """Return the names of those parameters that take agents or environments."""
     return [name for name in list_hinted(entry.target, Spec) if name in among]
 
 
-def _as_agent(outer: Entry, parameter: str, value: Any) -> Spec | None:
-    """Return the value of a parameter that takes an agent.
+def find_nested_kind(outer: str, parameter: str) -> Literal["agent", "environment"]:
+    """Return what a parameter that is annotated as `Spec` takes, in a class of the kind ``outer``."""
+    return "environment" if outer == "environment" and parameter == INNER else "agent"
+
+
+def _as_nested(outer: Entry, parameter: str, value: Any) -> Spec | None:
+    """Return the value of a parameter that takes an agent or an environment.
 
     Args:
         outer: The class that has the parameter.
         parameter: Its name.
         value: A `Spec`, a text, a class, or the output of `Spec.as_json`; None if the parameter is optional.
     """
+    kind = find_nested_kind(outer.kind, parameter)
     optional = type(None) in options(known_hints(outer.target)[parameter])
-    if (value is None and optional) or (isinstance(value, Spec) and value.kind == "agent"):
+    if (value is None and optional) or (isinstance(value, Spec) and value.kind == kind):
         return value
     if isinstance(value, type):
         from .class_names import name_class  # here, for the wrappers that it imports are seldom needed
 
-        return Spec("agent", name_class("agent", value), {})
+        return Spec(kind, name_class(kind, value), {})
     if isinstance(value, Mapping) and {"name", "parameters"} <= value.keys():
-        return Spec.from_json("agent", plain(value))  # which limits the depth
-    if isinstance(value, str) and (inner := from_text("agent", value)):
+        return Spec.from_json(kind, plain(value))  # which limits the depth
+    if isinstance(value, str) and (inner := from_text(kind, value)):
         return inner
+
     got = f"the {value.kind} {value.label}" if isinstance(value, Spec) else f"{value!r:.200}"
+    example = "ucb1(c=1.0)" if kind == "agent" else "bernoulli(means=[0.3, 0.6])"
     raise BadParameter(
-        f"{outer.kind} '{outer.name}': {parameter} must be an agent, such as ucb1(c=1.0), got {got}",
-        parameter=parameter,
+        f"{outer.kind} '{outer.name}': {parameter} must be an {kind}, such as {example}, got {got}", parameter=parameter
     )
 
 
@@ -520,5 +565,5 @@ def _in_full(value: Any) -> str:
 
 
 def _spelt_out(spec: Spec) -> str:
-    """Return an agent with all its parameters, as text that `read_call` reads."""
+    """Return a nested specification with all its parameters, as text that `read_call` reads."""
     return format_call(spec.name, {name: repr(value) for name, value in sorted(spec.declared.items())})

@@ -12,6 +12,7 @@ contents when the declaration is made. So the run does not need the file later, 
 
 A parameter that is annotated as `Spec` is itself an agent, as in ``agent("gossip", learner=agent("ucb1", c=1))``. It
 can also be given as text, ``"ucb1(c=1)"``. Its parameters, defaults and version count like those of the outer one.
+In the same way, an environment's parameter ``of`` is an environment: the outer one is then a *layer*.
 
 Parameters that a class lists in ``naming_parameters``, such as the names of arms, change no result. They are stored,
 but are no part of keys and labels.

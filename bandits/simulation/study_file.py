@@ -24,7 +24,7 @@ from .experiment import Experiment
 from .hints import coerced
 from .releases import check_release
 from .specification import Spec, SpecKind, from_text
-from .sweeps import check_count
+from .sweeps import check_count, find_paths
 from .toml_lines import KeyPath, find_line
 
 REPLICATIONS = 100  # unless given, as in `simulate`
@@ -77,7 +77,7 @@ def _read_spec_table(kind: SpecKind, table: Mapping[str, Any]) -> Spec:
     parameters = {}
     for key, value in table.items():
         if key not in ("name", "title"):
-            parameters[key] = _read_spec_table("agent", value) if _is_spec_table(value) else value
+            parameters[key] = _read_spec_table(find_nested_kind(kind, key), value) if _is_spec_table(value) else value
     spec = Spec(kind, table["name"], parameters)
     return spec.named(table["title"]) if "title" in table else spec
 
@@ -168,12 +168,13 @@ class _StudyFile:
         try:
             _ = spec.parameters
         except BadParameter as error:
-            if not (error.missing and self._is_swept(f"{spec.name}.{error.parameter}")):
+            if not (error.missing and self._is_swept(spec, error.parameter)):
                 raise
 
-    def _is_swept(self, target: str) -> bool:
-        """Whether a sweep has this target, alone or among those of a joint sweep."""
-        return any(target in map(str.strip, ".".join(path).split(",")) for path in self._sweeps)
+    def _is_swept(self, spec: Spec, parameter: str | None) -> bool:
+        """Whether a sweep, alone or joint, sets this parameter of a specification or of one that is nested in it."""
+        targets = [target.strip() for path in self._sweeps for target in ".".join(path).split(",")]
+        return any(path.rpartition(".")[2] == parameter for path in find_paths(spec, targets).values())
 
     def _apply_fields(self, given: Mapping[str, Any]) -> Experiment:
         """Start from the smallest valid experiment, and set one field after another."""

@@ -9,6 +9,7 @@ from typing import Any
 
 from ..errors import BadParameter, did_you_mean
 from .parameters import outline_value
+from .specification import INNER
 from .specs import Spec, written
 
 MAX_CELLS = 20_000  # each has a file, and a row in every table
@@ -47,7 +48,7 @@ def check_targets(targets: Iterable[str], names: Collection[str], kinds: str, ex
     """Refuse a target that is not ``name.parameter`` with one of the names, which are those of such ``kinds``."""
     for target in targets:
         name, dot, parameter = target.partition(".")
-        if not dot or not parameter.isidentifier():
+        if not dot or not all(map(str.isidentifier, parameter.split("."))):
             raise BadParameter(f"'{target}' is not of the form name.parameter, such as {example}")
         if name not in names:
             raise BadParameter(f"this experiment has no {kinds} '{name}'.{did_you_mean(name, names)}")
@@ -79,7 +80,7 @@ def expanded(specs: Sequence[Spec], rows: Rows) -> list[Spec]:
     Raises:
         BadParameter: They would be more than `MAX_CELLS`.
     """
-    by_targets = Counter(_targets_of(spec, rows) for spec in specs)
+    by_targets = Counter(tuple(find_paths(spec, rows[0])) for spec in specs)
     copies = 0
     for targets, count in by_targets.items():
         copies += count * len({_hashable([row[target] for target in targets]) for row in rows})
@@ -89,10 +90,10 @@ def expanded(specs: Sequence[Spec], rows: Rows) -> list[Spec]:
 
 def versions(spec: Spec, rows: Sequence[Mapping[str, Any]]) -> list[Spec]:
     """Return a copy of a specification for each row; only itself if no target is its own or ``*``."""
-    targets = _targets_of(spec, rows)
-    if not targets:
+    paths = find_paths(spec, rows[0])
+    if not paths:
         return [spec]
-    copies = [spec.with_parameters(**{target.partition(".")[2]: row[target] for target in targets}) for row in rows]
+    copies = [spec.with_parameters(**{path: row[target] for target, path in paths.items()}) for row in rows]
     if len(rows[0]) == 1:
         return copies
     distinct: dict[Hashable, Spec] = {}  # the rows of a joint sweep may differ for other specifications only
@@ -101,30 +102,51 @@ def versions(spec: Spec, rows: Sequence[Mapping[str, Any]]) -> list[Spec]:
     return list(distinct.values())
 
 
-def _targets_of(spec: Spec, rows: Rows) -> tuple[str, ...]:
-    """Return the targets of a sweep that are parameters of a specification."""
-    own = []
-    for target in rows[0]:
+def find_paths(spec: Spec, targets: Iterable[str]) -> dict[str, str]:
+    """Return the targets that concern a specification, each with the path of its parameter, such as ``of.n_arms``."""
+    names = [layer.name for layer in spec.layers]
+    paths = {}
+    for target in targets:
         name, _, parameter = target.partition(".")
-        if name == spec.name or (name == "*" and spec.takes(parameter)):
-            own.append(target)
-    return tuple(own)
+        if name in names:
+            paths[target] = f"{INNER}." * names.index(name) + parameter
+        elif name == "*" and spec.takes(parameter):
+            paths[target] = parameter
+    return paths
+
+
+def _find_owner(spec: Spec, path: str) -> tuple[Spec, str]:
+    """Return the nested specification that a path leads to, and the rest of the path."""
+    name, dot, rest = path.partition(".")
+    inner = spec.given.get(name)
+    return _find_owner(inner, rest) if dot and isinstance(inner, Spec) else (spec, path)
 
 
 def but_for(specs: Sequence[Spec], targets: Sequence[str]) -> list[Spec]:
     """Drop each specification that differs from an earlier one only in parameters among the targets."""
-    swept = {target.partition(".")[0] for target in targets}
+    named = [target for target in targets if not target.startswith("*.")]
     seen = set()
     distinct = []
     for spec in specs:
-        if spec.name in swept:
-            rest = {name: value for name, value in spec.given.items() if f"{spec.name}.{name}" not in targets}
-            key = (spec.name, spec.groups, _hashable(rest), _hashable([spec.types.get(name) for name in sorted(rest)]))
+        if paths := find_paths(spec, named):
+            key = _hash_without(spec, paths.values())
             if key in seen:
                 continue
             seen.add(key)
         distinct.append(spec)
     return distinct
+
+
+def _hash_without(spec: Spec, paths: Collection[str]) -> Hashable:
+    """Return a stand-in that is equal for specifications that differ only in the parameters at these paths."""
+    rest = {}
+    for name, value in spec.given.items():
+        inner_paths = [path.partition(".")[2] for path in paths if path.startswith(f"{name}.")]
+        if inner_paths and isinstance(value, Spec):
+            value = _hash_without(value, inner_paths)
+        if name not in paths:
+            rest[name] = [value, spec.types.get(name)]
+    return spec.name, spec.groups, _hashable(rest)
 
 
 def _hashable(value: Any) -> Hashable:
@@ -141,10 +163,11 @@ def _hashable(value: Any) -> Hashable:
 def write_row(row: Mapping[str, Any], specs: Sequence[Spec]) -> dict[str, Any]:
     """Return a row of a joint sweep as the data that its agents and environments store, for `in_step`."""
     data = dict(row)
-    for target, value in row.items():
-        name, _, parameter = target.partition(".")
-        if any(spec.name == name and spec.types.get(parameter) for spec in specs):
-            data[target] = outline_value(value)
+    for spec in specs:
+        for target, path in find_paths(spec, row).items():
+            owner, parameter = _find_owner(spec, path)
+            if owner.types.get(parameter):
+                data[target] = outline_value(row[target])
     return dict(written(data))
 
 
@@ -152,13 +175,20 @@ def in_step(tied: Sequence[Sequence[Mapping[str, Any]]], environment: Spec, agen
     """Whether a pair is to play: its groups allow it, and it has the values of one row of each joint sweep."""
     if not agent.meets(environment):
         return False
-    specs = {environment.name: environment, agent.name: agent}
-    values = {f"{name}.{part}": written(value) for name, spec in specs.items() for part, value in spec.given.items()}
+    return all(any(_has_values(environment, row) and _has_values(agent, row) for row in rows) for rows in tied)
 
-    def has(target: str, value: Any) -> bool:
-        name, _, part = target.partition(".")
-        if target in values and isinstance(inner := specs[name].given[part], Spec):  # the row may have it as text
-            return bool(specs[name].with_parameters(**{part: value}).given[part] == inner)
-        return bool(values.get(target, value) == value)
 
-    return all(any(all(has(*item) for item in row.items()) for row in rows) for rows in tied)
+def _has_values(spec: Spec, row: Mapping[str, Any]) -> bool:
+    """Whether the given parameters of a specification agree with a row of a joint sweep."""
+    for target, path in find_paths(spec, row).items():
+        owner, parameter = _find_owner(spec, path)
+        if parameter not in owner.given:
+            continue
+        given = owner.given[parameter]
+        if isinstance(given, Spec):  # the row may have it as text
+            agrees = owner.with_parameters(**{parameter: row[target]}).given[parameter] == given
+        else:
+            agrees = written(given) == row[target]
+        if not agrees:
+            return False
+    return True
