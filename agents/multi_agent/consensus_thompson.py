@@ -37,6 +37,8 @@ __all__ = ["ConsensusThompson"]
 class ConsensusThompson(Consensus):
     """Consensus Thompson sampling: decentralised learners average their posteriors with their neighbours."""
 
+    _opens_with_every_arm = False
+
     def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
         super().__init__(problem, streams, **shared)
         self._stream = streams.agent
@@ -46,6 +48,8 @@ class ConsensusThompson(Consensus):
 
     def act(self, t: int, context: Any = None) -> IntArray:
         """Play the largest draw."""
+        if self._gaussian and self._opens_with_every_arm:
+            return super().act(t)
         return np.asarray(self.scores(t).argmax(axis=1), dtype=np.int64)
 
     def scores(self, t: int) -> FloatArray:
@@ -74,12 +78,12 @@ class ConsensusThompson(Consensus):
 class _Version2(ConsensusThompson):
     """With Gaussian rewards, every learner first plays every arm."""
 
-    def act(self, t: int, context: Any = None) -> IntArray:
-        return Consensus.act(self, t) if self._gaussian else super().act(t)
+    _opens_with_every_arm = True
 
 
 @former_version(1, last_release="0.3.0")
-class _Version1(_Version2):
+class _Version1(ConsensusThompson):
     """As version 2, and a learner that is cut off counts each of its rewards N times."""
 
     _keeps_unshared_apart = False
+    _opens_with_every_arm = True

@@ -23,7 +23,7 @@ from ..errors import BadParameter, UsageError, did_you_mean
 from .experiment import Experiment
 from .hints import coerced
 from .releases import check_release
-from .specification import Spec, SpecKind, from_text
+from .specification import Spec, SpecKind, find_nested_kind, from_text
 from .sweeps import check_count, find_paths
 from .toml_lines import KeyPath, find_line
 
