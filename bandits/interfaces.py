@@ -27,6 +27,7 @@ from .protocol import Bound, Feedback, FloatArray, IntArray, Problem, RoundKerne
 __all__ = [
     "SupportsActiveArms",
     "SupportsActiveSets",
+    "SupportsAdjacency",
     "SupportsArmIndex",
     "SupportsBegin",
     "SupportsBestAction",
@@ -321,6 +322,17 @@ class SupportsBegin(Protocol):
     @abstractmethod
     def begin(self, horizon: int) -> None:
         """Called once, before the first round."""
+
+
+class SupportsAdjacency(Protocol):
+    """Set-up: an environment that computes the graph of the layer `graph_feedback` from its instance."""
+
+    @abstractmethod
+    def adjacency(self) -> BoolArray:
+        """Whether the arm of the row reveals the arm of the column: (K, K), or (K, K, B) if replications differ.
+
+        It is called once, after the constructor, if the layer has no ``graph``.
+        """
 
 
 class SupportsContextForms(Protocol):

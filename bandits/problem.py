@@ -396,6 +396,9 @@ class Problem(Truth, Population, Rewards, Arms):
             of each episode. None if a round does not depend on earlier actions.
         horizon: Number of rounds T. Only for agents with ``uses_horizon = True``, else None.
         preparation: Returns how the contexts were made from the columns of a table; None if they are from none.
+        info: Further information for agents, by name; built-in agents ignore it. A value, such as a tree, holds for the
+            whole run. A function of the round t, such as a variance, returns an array whose last axis is the
+            replication; agents may call it in ``act`` and ``update`` of that round. None if there is none.
 
     Example:
         >>> from bandits import Problem
@@ -408,6 +411,7 @@ class Problem(Truth, Population, Rewards, Arms):
     episode: int | None = None
     horizon: int | None = None
     preparation: Callable[[], Preparation] | None = field(default=None, compare=False, repr=False)
+    info: Mapping[str, Any] | None = field(default=None, compare=False, repr=False)
 
     if TYPE_CHECKING:  # in a frozen subclass, mypy would read the field with the type that it is set with
         observation_sd: _NoiseMatrix = field(default=_NoiseMatrix())
@@ -418,6 +422,8 @@ class Problem(Truth, Population, Rewards, Arms):
         found = {feature for feature in Feature if any(map(self._is_set, feature.fields))}
         if self.noise_sd is not None and len(np.unique(self.noise_sd)) > 1:
             found.add(Feature.UNEQUAL_NOISE)
+        if self.info is not None and any(map(callable, self.info.values())):
+            found.add(Feature.ROUND_INFO)
         if self.context is not None:
             if self.context.per_arm:
                 found.add(Feature.ARM_CONTEXTS)

@@ -45,6 +45,8 @@ class Feature(Enum):
     ARM_GROUPS = "arms in groups", ("arm_groups",)
     PRICES = "arms with prices", ("prices",)
     UNEQUAL_NOISE = "known noise that differs between arms", ()
+    INFO = "further information (problem.info)", ("info",)
+    ROUND_INFO = "information that changes with the round (a function in problem.info)", ()
 
     CONTEXTS = "contexts", ("context", "preparation")
     ARM_CONTEXTS = "contexts for each arm", ()
@@ -59,7 +61,9 @@ class Feature(Enum):
 # What the textbook bandit has. Everything handles it, and need not say so.
 BASIC = frozenset({Feature.ARMS, Feature.REWARD_LAW, Feature.HORIZON, Feature.TRUTH})
 # Prior knowledge that tells arms apart, and changes nothing in a round.
-ARM_DESCRIPTIONS = frozenset({Feature.ARM_VALUES, Feature.ARM_GROUPS, Feature.PRICES, Feature.UNEQUAL_NOISE})
+ARM_DESCRIPTIONS = frozenset(
+    {Feature.ARM_VALUES, Feature.ARM_GROUPS, Feature.PRICES, Feature.UNEQUAL_NOISE, Feature.INFO}
+)
 DENSE_CONTEXTS = frozenset({Feature.CONTEXTS, Feature.ARM_CONTEXTS, Feature.FIXED_CONTEXTS})
 # All with which a round is still one of K arms and one number as its feedback.
 ONE_ARM_ONE_REWARD = ARM_DESCRIPTIONS | {Feature.DUELS, Feature.OTHER_FEEDBACK, Feature.ITEMS}

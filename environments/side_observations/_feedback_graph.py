@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import warnings
-from collections.abc import Callable, Sequence, Sized
+from collections.abc import Callable, Mapping, Sequence, Sized
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, Literal, NamedTuple, cast, get_args
@@ -15,7 +15,7 @@ from bandits import checks
 from bandits.feedback_graph import FeedbackGraph
 from bandits.io.graphs.graph import describe_edges
 from bandits.numerics.philox import Key
-from bandits.numerics.streams import Streams
+from bandits.numerics.streams import Stream, Streams
 from bandits.protocol import FloatArray, Problem
 from bandits.theory.information_lp import warn_of_zeros
 
@@ -36,18 +36,23 @@ _MEANS = 0  # the round of the random stream that draws the means; each graph ha
 _MOST_WARNINGS = 10
 
 
-class Instance(NamedTuple):
-    """The means and feedback graphs of a batch.
+class Graphs(NamedTuple):
+    """The feedback graphs of a batch.
 
     Attributes:
-        means: (K,), or (K, B) if each replication draws its own.
-        graphs: The feedback graph, or those that take turns; if replications differ, those of the first.
-        graphs_of: Draws the graphs of a replication, by its number; None if all have the same.
+        first: The feedback graph, or those that take turns; if replications differ, those of the first.
+        of_replication: Returns the graphs of a replication, by its number; None if all have the same.
     """
 
+    first: list[FeedbackGraph]
+    of_replication: Callable[[int], list[FeedbackGraph]] | None = None
+
+
+class Instance(NamedTuple):
+    """The means of a batch, (K,), or (K, B) if each replication draws its own; and its feedback graphs."""
+
     means: FloatArray
-    graphs: list[FeedbackGraph]
-    graphs_of: Callable[[int], list[FeedbackGraph]] | None = None
+    graphs: Graphs
 
 
 def instance(
@@ -79,43 +84,80 @@ def instance(
     # A declaration is resolved already, but a direct call of the constructor is not. None leaves it to the graph.
     read = resolve(given | {"weights": weights, "directed": directed or None, "graphs": graphs, "edge_sd": edge_sd})
     means = read["means"]
-    sigma = read["sigma"]
-    graphs_given: list[Any] = read["graphs"] or [read.get("graph")]
+    _check_draw(draw, prior, has_means=means is not None, has_random_graph=has_random_graph(read))
+
+    k = _n_arms(matrix_rows(read["sigma"]) if means is None else means, read["n_arms"])
+    draw = draw if prior is None else "each"
+    if means is not None:
+        mean = checks.vector("means", means)
+    elif draw == "each":
+        mean = build_means(streams, priors, means=None, n_arms=k, prior=prior or "uniform")
+    else:
+        mean = _open_numbered_draw(draw).uniforms(_MEANS, k).ravel()
+
+    key_of = partial(_move_key, streams.instance.key)
+    read |= {"n_arms": k, "density": density, "attachments": attachments, "draw": draw}
+    return Instance(mean, build_graphs(read, streams.first, key_of))
+
+
+def build_graphs(read: Mapping[str, Any], first: int, key_of: Callable[[int], Key]) -> Graphs:
+    """Return the feedback graphs that an environment's parameters describe.
+
+    Args:
+        read: The parameters, after `resolve`.
+        first: Number of the batch's first replication.
+        key_of: Returns the key of a replication's random numbers, for ``draw="each"``.
+
+    Raises:
+        ValueError: Parameters contradict each other, or an entry is wrong.
+    """
+    graphs_given = _list_graphs(read)
     directed = bool(read.get("directed"))
     loops = read.get("self_loops") is not False
-    if read.get("weights") is not None:
+    if (weights := read.get("weights")) is not None:
         raise ValueError(f"weights={weights!r} needs a matrix, edges or a networkx graph as graph. Remove weights.")
-    has_random_graph = "random" in graphs_given or "barabasi_albert" in graphs_given
-    _check_draw(draw, prior, has_means=means is not None, has_random_graph=has_random_graph)
     if directed and all(one is None or isinstance(one, str) for one in graphs_given):
         raise ValueError(
             f"directed needs a list of edges [i, j] as graph, got graph={graphs_given[0]!r}. Pass such a list, or "
             "remove directed."
         )
-    rows = _rows(sigma)
-    for_each = draw == "each" or prior is not None
-    drawn = streams.instance if for_each else Streams(_SEED, first=int(draw)).instance
-    k = _n_arms(rows if means is None else means, read["n_arms"])
-    if means is not None:
-        mean = checks.vector("means", means)
-    elif for_each:
-        mean = build_means(streams, priors, means=None, n_arms=k, prior=prior or "uniform")
-    else:
-        mean = drawn.uniforms(_MEANS, k).ravel()
-    _check_random(graphs_given, density, attachments)
-    if rows is not None:
+    _check_random(graphs_given, read["density"], read["attachments"])
+
+    k = read["n_arms"]
+    if (rows := matrix_rows(read["sigma"])) is not None:
         if graphs_given != [None]:
             raise ValueError(
                 "sigma is a matrix, which already defines the feedback graph. Remove graph, or pass a scalar sigma."
             )
         if not loops:
             raise ValueError("sigma is a matrix, whose diagonal already defines the self-loops. Remove self_loops.")
-        return Instance(mean, _observable([FeedbackGraph.of_matrix(_matrix(rows, k))]))
-    builder = _Builder(k, sigma, directed, loops, read["edge_sd"], drawn.key, density or 0.0, attachments)
-    built = _observable(builder.build_all(graphs_given))
-    if for_each and has_random_graph:
-        return Instance(mean, built, partial(builder.build_for_replication, graphs_given))
-    return Instance(mean, built)
+        return Graphs(warn_of_unobserved_arms([FeedbackGraph.of_matrix(_matrix(rows, k))]))
+
+    for_each = read["draw"] == "each"
+    key = key_of(first) if for_each else _open_numbered_draw(read["draw"]).key
+    density = read["density"] or 0.0
+    builder = _Builder(k, read["sigma"], directed, loops, read["edge_sd"], key, density, read["attachments"])
+    built = warn_of_unobserved_arms(builder.build_all(graphs_given))
+    if for_each and has_random_graph(read):
+        return Graphs(built, partial(builder.build_for_replication, graphs_given, key_of))
+    return Graphs(built)
+
+
+def has_random_graph(read: Mapping[str, Any]) -> bool:
+    """Return whether resolved parameters name a graph that is drawn."""
+    return any(graph in ("random", "barabasi_albert") for graph in _list_graphs(read))
+
+
+def _list_graphs(read: Mapping[str, Any]) -> list[Any]:
+    return list(read["graphs"] or [read.get("graph")])
+
+
+def _open_numbered_draw(draw: int) -> Stream:
+    return Streams(_SEED, first=checks.whole("draw", draw, 0, 2**32 - 2)).instance
+
+
+def _move_key(key: Key, replication: int) -> Key:
+    return key._replace(first=np.uint64(replication))
 
 
 def _check_draw(draw: Draw, prior: str | None, *, has_means: bool, has_random_graph: bool) -> None:
@@ -159,9 +201,11 @@ class _Builder:
                 )
         return built
 
-    def build_for_replication(self, graphs: Sequence[Graph], replication: int) -> list[FeedbackGraph]:
+    def build_for_replication(
+        self, graphs: Sequence[Graph], key_of: Callable[[int], Key], replication: int
+    ) -> list[FeedbackGraph]:
         """Return `build_all` with the random numbers of another replication."""
-        return replace(self, key=self.key._replace(first=np.uint64(replication))).build_all(graphs)
+        return replace(self, key=key_of(replication)).build_all(graphs)
 
     def build(self, graph: Graph, table: int) -> FeedbackGraph:
         """Return the graph; a random one is drawn from the rounds ``table`` and ``table + 1`` of the stream."""
@@ -201,16 +245,16 @@ def _check_random(graphs: Sequence[Graph | None], density: float | None, attachm
         raise ValueError(f"attachments={attachments} needs graph='barabasi_albert'. Remove attachments.")
 
 
-def graph_note(graph: Graph | None, problem: Problem, drawn: Instance, noise_factor: float = 1.0) -> str | None:
+def graph_note(graph: object, problem: Problem, graphs: Graphs, noise_factor: float = 1.0) -> str | None:
     """Return the lines in which a run says which graph it plays, unless its label names it, and what is uncertain."""
     union = problem.feedback_graph
     assert union is not None  # these environments have one
     size = describe_edges(union.n_arms, union.played, union.seen)
     sentences = []
-    if drawn.graphs_of is not None:
+    if graphs.of_replication is not None:
         sentences.append("Each replication has a feedback graph of its own.")
-    elif len(drawn.graphs) > 1:
-        sentences.append(f"{len(drawn.graphs)} feedback graphs take turns. Their union: {size}.")
+    elif len(graphs.first) > 1:
+        sentences.append(f"{len(graphs.first)} feedback graphs take turns. Their union: {size}.")
     elif not (isinstance(graph, str) and graph in get_args(BuiltIn)):
         sentences.append(f"Feedback graph: {size}.")
     if problem.edge_probability < 1:
@@ -220,7 +264,7 @@ def graph_note(graph: Graph | None, problem: Problem, drawn: Instance, noise_fac
     return " ".join(sentences) or None
 
 
-def _rows(sigma: Sigma) -> Sequence[Sequence[Entry]] | None:
+def matrix_rows(sigma: Sigma) -> Sequence[Sequence[Entry]] | None:
     """Sigma as a matrix, or None where it is one number or a list of numbers."""
     if isinstance(sigma, int | float) or (len(sigma) and all(isinstance(level, int | float) for level in sigma)):
         return None
@@ -268,7 +312,7 @@ def _matrix(sigma: Sequence[Sequence[Entry]], n_arms: int) -> FloatArray:
     return matrix
 
 
-def _observable(graphs: list[FeedbackGraph]) -> list[FeedbackGraph]:
+def warn_of_unobserved_arms(graphs: list[FeedbackGraph]) -> list[FeedbackGraph]:
     """Return the graphs, with a warning for each of the first arms that no arm observes in any of them."""
     observed = np.zeros(graphs[0].n_arms, dtype=np.bool_)
     for graph in graphs:

@@ -26,13 +26,16 @@ MAX_ARMS = 200_000  # a run stores every edge as text
 _MOST_ARMS_AS_MATRIX = 1000  # up to here a weighted graph is stored as a noise matrix, from which its cells' keys come
 
 _MEANINGS = {"sigma": "'sigma' (standard deviations)", "precision": "'precision' (1 / variance)", "ignore": "'ignore'"}
+_OTHER_NAMES = {"ring": "cycle", "complete": "full"}  # as the networks of the multi-agent setting are called
 
 BuiltIn = Literal["standard", "full", "cycle", "star", "revealing", "random", "barabasi_albert"]
 Names = tuple[str, ...] | None
 Levels = dict[tuple[int, int], float]
 
 
-def resolve(parameters: Mapping[str, Any], meanings: Collection[str] = tuple(_MEANINGS)) -> dict[str, Any]:
+def resolve(
+    parameters: Mapping[str, Any], meanings: Collection[str] = tuple(_MEANINGS), *, for_layer: bool = False
+) -> dict[str, Any]:
     """Replace a file or frame for sigma by its matrix, and a graph by its edges and their noise levels.
 
     The names of the nodes go to ``arm_names``, and ``means`` by name become a list in their order.
@@ -40,14 +43,18 @@ def resolve(parameters: Mapping[str, Any], meanings: Collection[str] = tuple(_ME
     Args:
         parameters: The parameters as the user gave them, or as this function returned them.
         meanings: The values that the environment allows for ``weights``.
+        for_layer: Whether another environment has the arms, with their order and their own noise. Then even a small
+            weighted graph becomes pairs with ``edge_sd``, and not a noise matrix.
 
     Raises:
         ValueError: The file holds no square matrix, the graph's nodes are not the arms, or the meaning of its weights
             or self-loops is not given.
     """
     plain = dict(parameters)
+    if isinstance(name := plain.get("graph"), str):
+        plain["graph"] = _OTHER_NAMES.get(name, name)
     if plain.get("graphs") is not None:
-        return _with_graphs(plain, meanings)
+        return _with_graphs(plain, meanings, for_layer)
     if plain.get("edge_sd") is not None:
         _check_edge_sd(plain)
     if names_file(plain.get("means")):
@@ -67,11 +74,15 @@ def resolve(parameters: Mapping[str, Any], meanings: Collection[str] = tuple(_ME
         plain["sigma"], names = _noise_matrix(sigma, arms, names, means)
     if is_given_graph(plain.get("graph"), get_args(BuiltIn)) and not _is_plain(plain, arms, keyed):
         graph = read_graph(plain["graph"], arms, weighted=plain.get("weights") != "ignore")
+        if for_layer and names is None and not graph.lists_nodes and not are_whole(graph.labels):
+            raise ValueError(
+                "the graph has edges between names, but the arms have none. Pass their order as arm_names."
+            )
         graph = matched(graph, arms, names, "means", means)
         names = graph.names
         if n_arms is None:
             plain["n_arms"] = graph.n
-        plain = _with_graph(plain, graph, meanings)
+        plain = _with_graph(plain, graph, meanings, as_edges=for_layer)
     if keyed is not None:
         names = names or keys_as_names(keyed)
         plain["means"] = values_in_order(keyed, names or numbered(len(keyed)), "means")
@@ -81,7 +92,14 @@ def resolve(parameters: Mapping[str, Any], meanings: Collection[str] = tuple(_ME
     return plain
 
 
-def _with_graphs(parameters: dict[str, Any], meanings: Collection[str]) -> dict[str, Any]:
+def rename_sd(parameters: Mapping[str, Any]) -> dict[str, Any]:
+    """Store ``sd``, as other environments call the noise level, under the name ``sigma``."""
+    if "sd" in parameters and "sigma" in parameters:
+        raise ValueError("sd is another name for sigma, and both are given. Remove one.")
+    return {"sigma" if name == "sd" else name: value for name, value in parameters.items()}
+
+
+def _with_graphs(parameters: dict[str, Any], meanings: Collection[str], for_layer: bool) -> dict[str, Any]:
     """Resolve each of ``graphs`` like ``graph``, on the nodes of the first one that has any."""
     graphs = parameters.pop("graphs")
     if not isinstance(graphs, list | tuple) or not graphs or any(isinstance(graph, Real | None) for graph in graphs):
@@ -96,7 +114,7 @@ def _with_graphs(parameters: dict[str, Any], meanings: Collection[str]) -> dict[
     directed = set()
     for turn, graph in enumerate(graphs):
         try:
-            one = resolve(shared | {"graph": graph}, [meaning for meaning in meanings if meaning == "ignore"])
+            one = resolve(shared | {"graph": graph}, {"ignore"}.intersection(meanings), for_layer=for_layer)
         except ValueError as error:
             raise ValueError(f"graphs[{turn}]: {error}") from error
         edges.append(one["graph"])
@@ -179,7 +197,7 @@ def _is_whole(value: Any) -> bool:
     return isinstance(value, int) or (isinstance(value, Real) and float(value).is_integer())
 
 
-def _with_graph(parameters: dict[str, Any], graph: Graph, meanings: Collection[str]) -> dict[str, Any]:
+def _with_graph(parameters: dict[str, Any], graph: Graph, meanings: Collection[str], as_edges: bool) -> dict[str, Any]:
     """The parameters with the graph as sorted pairs, and with their noise levels if its weights count."""
     directed = _is_directed(graph, parameters.get("directed"))
     edges = graph.edges()
@@ -201,7 +219,7 @@ def _with_graph(parameters: dict[str, Any], graph: Graph, meanings: Collection[s
     weights = parameters.pop("weights", None)
     _check_meaning(graph, weights, meanings)
     if weights in ("sigma", "precision"):
-        return _with_levels(parameters, graph.n, _levels(graph, edges, directed, weights), directed)
+        return _with_levels(parameters, graph.n, _levels(graph, edges, directed, weights), directed, as_edges)
     pairs = {(i, j) for i, j, _ in edges if i != j or self_loops is False}
     if directed:
         parameters = parameters | {"directed": True}
@@ -236,12 +254,14 @@ def _check_meaning(graph: Graph, weights: Any, meanings: Collection[str]) -> Non
             )
 
 
-def _with_levels(parameters: dict[str, Any], n_arms: int, found: Levels, directed: bool) -> dict[str, Any]:
+def _with_levels(
+    parameters: dict[str, Any], n_arms: int, found: Levels, directed: bool, as_edges: bool
+) -> dict[str, Any]:
     """The parameters with a weighted graph as a noise matrix, or as pairs with ``edge_sd`` if it is large."""
     own = math.inf if parameters.get("self_loops") is False else parameters.get("sigma", 1.0)
     if not isinstance(own, Real):
         raise ValueError("sigma must be one number beside a weighted graph: the level at which an arm observes itself")
-    if n_arms > _MOST_ARMS_AS_MATRIX:
+    if as_edges or n_arms > _MOST_ARMS_AS_MATRIX:
         pairs = sorted((i, j) for i, j in found if directed or i <= j)
         edges = {"graph": [list(pair) for pair in pairs], "edge_sd": [found[pair] for pair in pairs]}
         return parameters | edges | {"directed": directed}

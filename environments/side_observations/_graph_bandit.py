@@ -1,11 +1,9 @@
-"""Base class of the bandits on a feedback graph: the graph of each round, and the draws along its edges."""
+"""Gaussian and Bernoulli bandits on a feedback graph, which draw only the observations that a play reveals."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
 from functools import partial
-from typing import NamedTuple
 
 import numpy as np
 
@@ -13,14 +11,14 @@ from bandits import checks
 from bandits.feedback_graph import FeedbackGraph, Revealed
 from bandits.numerics.arrays import empty
 from bandits.numerics.capture import launch
-from bandits.numerics.kernels import inline, lean_kernel, unsigned
-from bandits.numerics.philox import Key, normal_pair, uniform_at
 from bandits.numerics.streams import Streams
-from bandits.problem import SparseFeedback
 from bandits.protocol import Bound, Feedback, FloatArray, IntArray, Problem
 
-from .._base import BaseEnvironment
+from ..stochastic.bernoulli import bernoulli_lai_robbins
+from ._bounds import compute_family_bound, compute_gaussian_bound
 from ._feedback_graph import Instance
+from ._kernels import DenseRound, Law, draw_along_edges, draw_reward, pick_played, play_round, reveal
+from ._on_graph import OnGraph
 
 # Share of all pairs from which a graph is dense: agents then get a table of all arms, which they absorb vectorised.
 _DENSE_SHARE = 1 / 8
@@ -28,129 +26,7 @@ _DENSE_SHARE = 1 / 8
 _MOST_COMPILED_OBSERVATIONS = 512
 
 
-class Law(NamedTuple):
-    """The distribution of the observations, for kernels.
-
-    Attributes:
-        means, gaps: Of each arm, (K, 1), or (K, B) if replications differ.
-        bernoulli: Whether observations are 0 or 1, and not Gaussian.
-        noise_factor: True Gaussian noise as a multiple of that on the edges.
-    """
-
-    means: FloatArray
-    gaps: FloatArray
-    bernoulli: bool
-    noise_factor: float
-
-
-class Edges(NamedTuple):
-    """A `FeedbackGraph` for kernels, with the probability that an edge between different arms fires."""
-
-    start: IntArray
-    seen: IntArray
-    sd: FloatArray
-    n_arms: int
-    stride: int
-    probability: float
-
-
-class Draws(NamedTuple):
-    """Scratch for the observations of a round in one list: the lane and arm of each, and its normal or uniform."""
-
-    lane: IntArray
-    arm: IntArray
-    number: FloatArray
-
-
-@inline
-def _draw_numbers(key: Key, law: Law, draws: Draws, t: int, n: int) -> None:
-    """Draw the first n numbers. Arm j gets slot j of the round's table, as if all arms were drawn.
-
-    These loops have no branches, so they are vectorised, whatever the degrees of the arms played.
-    """
-    lane, arm, number = draws
-    if law.bernoulli:
-        for i in range(n):
-            number[i] = uniform_at(key, lane[i], t, arm[i])
-    else:
-        for i in range(n):
-            even, odd = normal_pair(key, lane[i], t, arm[i] >> 1)
-            number[i] = odd if arm[i] & 1 else even
-
-
-@inline
-def _column(law: Law, b: int) -> int:
-    """The column of the means and gaps of lane b."""
-    return unsigned(b if law.means.shape[1] > 1 else 0)
-
-
-@inline
-def _observation(law: Law, arm: int, b: int, sd: float, number: float) -> float:
-    """The observation of an arm that its normal or uniform gives."""
-    mean = law.means[unsigned(arm), _column(law, b)]
-    if law.bernoulli:
-        return 1.0 if number < mean else 0.0
-    return float(mean + law.noise_factor * sd * number)
-
-
-@inline
-def _list_revealed(key: Key, edges: Edges, draws: Draws, out: Revealed, t: int, action: IntArray) -> int:
-    """List the arms that the plays reveal, and return their number. The uniform in slot K + j fires the edge to j."""
-    total = 0
-    for b in range(action.size):
-        row = b * edges.stride + action[b]
-        n = 0
-        for edge in range(edges.start[unsigned(row)], edges.start[unsigned(row + 1)]):
-            j = edges.seen[unsigned(edge)]
-            may_fail = edges.probability < 1.0 and j != action[b]
-            if may_fail and uniform_at(key, b, t, edges.n_arms + j) >= edges.probability:
-                continue
-            out.arms[unsigned(n), b] = j
-            out.sd[unsigned(n), b] = edges.sd[unsigned(edge)]
-            draws.lane[unsigned(total)] = b
-            draws.arm[unsigned(total)] = j
-            n += 1
-            total += 1
-        out.count[b] = n
-    return total
-
-
-@lean_kernel
-def draw_along_edges(
-    key: Key, law: Law, edges: Edges, draws: Draws, out: Revealed,
-    t: int, action: IntArray, reward: FloatArray, regret: FloatArray,
-) -> None:  # fmt: skip  # the state, and then the round
-    """Draw the observations of the arms that each play reveals."""
-    _draw_numbers(key, law, draws, t, _list_revealed(key, edges, draws, out, t, action))
-    i = 0
-    for b in range(action.size):
-        reward[b] = 0.0
-        regret[b] = law.gaps[unsigned(action[b]), _column(law, b)]
-        for n in range(out.count[b]):
-            value = _observation(law, out.arms[n, b], b, out.sd[n, b], draws.number[unsigned(i)])
-            out.values[n, b] = value
-            if out.arms[n, b] == action[b]:
-                reward[b] = value
-            i += 1
-
-
-@lean_kernel
-def draw_reward(
-    key: Key, law: Law, own_sd: FloatArray, draws: Draws,
-    t: int, action: IntArray, reward: FloatArray, regret: FloatArray,
-) -> None:  # fmt: skip  # the state, and then the round
-    """Draw only the rewards of `draw_along_edges`, for an agent that reads nothing else; ``own_sd`` is (K,)."""
-    for b in range(action.size):
-        draws.lane[b] = b
-        draws.arm[b] = action[b]
-    _draw_numbers(key, law, draws, t, action.size)
-    for b in range(action.size):
-        sd = own_sd[unsigned(action[b])]
-        reward[b] = _observation(law, action[b], b, sd, draws.number[b]) if sd < np.inf else 0.0
-        regret[b] = law.gaps[unsigned(action[b]), _column(law, b)]
-
-
-class GraphBandit(BaseEnvironment):
+class GraphBandit(OnGraph):
     """A stochastic bandit on a feedback graph. The time of a round follows the edges of the arms played.
 
     Args:
@@ -162,8 +38,6 @@ class GraphBandit(BaseEnvironment):
 
     Attributes:
         means: (K,), or (K, B) if each replication draws its own.
-        graphs: The feedback graphs that take turns. Of random ones, all lanes have those of the first replication,
-            until the job calls `use_graphs`.
         draws_all_arms: Whether the instance is fixed and its graph so dense that a subclass should draw for all arms.
     """
 
@@ -176,74 +50,60 @@ class GraphBandit(BaseEnvironment):
         noise_factor: float | None,
     ) -> None:
         n_arms = len(instance.means)
-        checks.within("edge_probability", edge_probability, "(0, 1]")
         if arm_names is not None and len(arm_names) != n_arms:
             raise ValueError(f"arm_names has {len(arm_names)} names, but there are {n_arms} arms")
         if noise_factor is not None:
             checks.positive("noise_factor", noise_factor)
+
         self.means = instance.means
-        self._instance = instance
-        self._is_drawn = instance.means.ndim > 1 or instance.graphs_of is not None
-        self._first = streams.first
-        self._lanes = np.arange(streams.size)
+        self._stream = streams.reward
         self._key = streams.reward.key
-        self._noise_factor = float(noise_factor or 1.0)
-        self._edge_probability = float(edge_probability)
         means = np.ascontiguousarray(self.means.reshape(n_arms, -1))
-        self._law = Law(means, means.max(axis=0) - means, noise_factor is None, self._noise_factor)
+        self._law = Law(means, means.max(axis=0) - means, noise_factor is None, float(noise_factor or 1.0))
         self._gaps = np.broadcast_to(self._law.gaps, (n_arms, streams.size))
         self._best = np.broadcast_to(means.argmax(axis=0), streams.size).astype(np.int64)
-        own_sd = instance.graphs[0].own_sd
-        gaussian_rewards = noise_factor is not None and np.isfinite(own_sd).all()
-        self.problem = Problem(
+
+        problem = Problem(
             n_arms=n_arms,
             arm_names=None if arm_names is None else tuple(arm_names),
-            noise_sd=own_sd.copy() if gaussian_rewards else None,
+            noise_sd=None if noise_factor is None else instance.graphs.first[0].own_sd.copy(),
             reward_range=(0.0, 1.0) if noise_factor is None else None,
-            edge_probability=edge_probability,
-            graph_at=self._graph_at if len(instance.graphs) > 1 else None,
             noise_is_nominal=noise_factor not in (None, 1.0),
         )
-        self._set_graphs(instance.graphs, _union(instance.graphs))
+        super().__init__(streams, problem, instance.graphs, edge_probability, draws_means=self.means.ndim > 1)
 
-    def _set_graphs(self, graphs: Sequence[FeedbackGraph], union: FeedbackGraph) -> None:
-        """Play these graphs in turn, and tell agents their union."""
-        size = self._lanes.size
-        n_arms = self.problem.n_arms
-        self.graphs = tuple(graphs)
-        self.problem = self.problem.replace(observation_sd=union)
-        is_dense = union.seen.size >= _DENSE_SHARE * n_arms**2
+        is_dense = self._union.seen.size >= _DENSE_SHARE * n_arms**2
         self.draws_all_arms = is_dense and self.problem.why_graph_is_uncertain is None and not self._is_drawn
-        self._edges = [Edges(one.start, one.seen, one.sd, n_arms, one.stride, self._edge_probability) for one in graphs]
-        room = size * max(1, union.max_degree)
-        self._draws = Draws(np.empty(room, np.int64), np.empty(room, np.int64), np.empty(room))
-        self._lists = Revealed.nothing(0 if self.draws_all_arms else union.max_degree, size)
-        self._sparse = SparseFeedback(empty(size), empty(size), lists=self._lists, n_arms=n_arms)
+        if self.draws_all_arms:
+            self._prepare_dense_round(streams.size)
 
-    def draws_graphs(self) -> bool:
-        """Whether replications have different graphs."""
-        return self._instance.graphs_of is not None
-
-    def use_graphs(self, replications: Sequence[int]) -> None:
-        """Play the graphs of these replications, one for all lanes or one for each."""
-        by_replication = [self._graphs_of(replication) for replication in replications]
-        stacks = [FeedbackGraph.stack(of_turn) for of_turn in zip(*by_replication, strict=True)]
-        self._set_graphs(stacks, FeedbackGraph.stack([_union(graphs) for graphs in by_replication]))
-
-    def _graphs_of(self, replication: int) -> list[FeedbackGraph]:
-        if self._instance.graphs_of is None or replication == self._first:
-            return self._instance.graphs
-        return self._instance.graphs_of(replication)
-
-    def _graph_at(self, t: int) -> FeedbackGraph:
-        return self.graphs[(t - 1) % len(self.graphs)]
+    def _prepare_dense_round(self, size: int) -> None:
+        by_arm_seen = np.ascontiguousarray(self.graphs[0].matrix().T)
+        observations = empty((self.means.size, size))
+        self._seen_by = np.isfinite(by_arm_seen)
+        self._feedback = Feedback(empty(size), empty(size), observations)
+        if not self._law.bernoulli:
+            levels = np.where(self._seen_by, self._law.noise_factor * by_arm_seen, -1.0)
+            self._dense = DenseRound(self.means, self._law.gaps.ravel(), levels, empty((2, size)), observations)
 
     def step(self, t: int, action: IntArray) -> Feedback:
-        edges = self._edges[(t - 1) % len(self._edges) if len(self._edges) > 1 else 0]
+        if self.draws_all_arms:
+            return self._draw_all_arms(t, action)
+
         out = self._sparse
         out.observations = None  # the table of the last round, if an agent has asked for one
-        state = (self._key, self._law, edges, self._draws, self._lists)
+        state = (self._key, self._law, self._get_edges(t), self._draws, self._lists)
         launch(draw_along_edges, *state, t, action, out.reward, out.regret)
+        return out
+
+    def _draw_all_arms(self, t: int, action: IntArray) -> Feedback:
+        if not self._law.bernoulli:
+            launch(play_round, self._key, self._dense, t, action, self._feedback.reward, self._feedback.regret)
+            return self._feedback
+
+        out = Feedback(np.empty(action.size), np.empty(action.size), self._feedback.observations)
+        launch(reveal, self.means, self._seen_by, action, self._stream.uniforms(t, self.means.size), out.observations)
+        launch(pick_played, out.observations, self._law.gaps, action, out.reward, out.regret)
         return out
 
     def _describe_inconsistency(self, t: int) -> str | None:
@@ -275,34 +135,8 @@ class GraphBandit(BaseEnvironment):
         gap: FloatArray = self._gaps[action, self._lanes]
         return gap
 
-    def bound(self) -> Bound | None:
-        """Return the Graves-Lai lower bound: the least asymptotic regret per log T of a consistent policy.
-
-        None if no policy is consistent, because an arm that may be the best is never observed. Also None if the noise
-        levels or gaps span too many orders of magnitude for the linear program. Where each replication has an instance
-        of its own, the constants are (1, B), with NaN in these cases.
-        """
-        constants = self.bound_constants(self._lanes.size)
-        if constants is None:
-            return self._bound_of(self.means, self.graphs)
-        return Bound("Graves-Lai bound", constants[None])
-
-    def bound_constants(self, count: int) -> FloatArray | None:
-        """Return the constant of `bound` in each of the first lanes, (count,); None if all have one instance."""
-        if not self._is_drawn:
-            return None
-        means = np.broadcast_to(self._law.means, self._gaps.shape)
-        bounds = [self._bound_of(means[:, b], self._graphs_of(self._first + b)) for b in range(count)]
-        return np.array([np.nan if bound is None else bound.constant for bound in bounds])
-
-    def _bound_of(self, means: FloatArray, graphs: Sequence[FeedbackGraph]) -> Bound | None:
-        """Return the lower bound of one instance, with the means (K,); None if it is unknown."""
-        return None
-
-    def _as_informative(self, graph: FeedbackGraph, sd: FloatArray) -> FeedbackGraph:
-        """Return a graph whose edges always fire, and carry the mean information of these at the levels ``sd`` (E,)."""
-        return replace(graph, sd=sd / np.sqrt(graph.probabilities(self._edge_probability)))
-
-
-def _union(graphs: Sequence[FeedbackGraph]) -> FeedbackGraph:
-    return FeedbackGraph.union(graphs) if len(graphs) > 1 else graphs[0]
+    def _bound_of(self, lane: int, graphs: Sequence[FeedbackGraph]) -> Bound | None:
+        means = np.broadcast_to(self._law.means, self._gaps.shape)[:, lane].copy()
+        if not self._law.bernoulli:
+            return compute_gaussian_bound(means, graphs, self._edge_probability, self._law.noise_factor)
+        return compute_family_bound(means, graphs, self._edge_probability, bernoulli_lai_robbins(means[:, None])[:, 0])

@@ -30,14 +30,9 @@ from typing import Any, Literal
 import numpy as np
 
 from bandits.fast_paths import keeps_compiled_loop
-from bandits.feedback_graph import FeedbackGraph
-from bandits.numerics.arrays import empty
-from bandits.numerics.capture import launch
-from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
-from bandits.protocol import BoolArray, Bound, Feedback, FloatArray, IntArray
+from bandits.protocol import BoolArray
 from bandits.registry import register_environment
-from bandits.theory.information_lp import gaps, graph_bound
 
 from ..stochastic import bernoulli
 from ._feedback_graph import Draw, Graph, graph_note, instance, resolve
@@ -46,26 +41,6 @@ from ._graph_bandit import GraphBandit
 __all__ = ["BernoulliSideObservations"]
 
 PRIORS = {name: bernoulli.PRIORS[name] for name in ("beta", "jeffreys", "uniform")}  # the bound's arms share nothing
-
-
-@kernel
-def reveal(
-    means: FloatArray, seen_by: BoolArray, action: IntArray, uniforms: FloatArray, observations: FloatArray
-) -> None:
-    """Write the rewards (K, B) that the actions reveal, else 0; seen_by (K, K) has a row for each arm seen."""
-    for j in range(means.size):
-        for b in range(action.size):
-            observations[j, b] = seen_by[j, unsigned(action[b])] & (uniforms[j, b] < means[j])
-
-
-@kernel
-def pick_played(
-    observations: FloatArray, gaps: FloatArray, action: IntArray, reward: FloatArray, regret: FloatArray
-) -> None:
-    """Write the reward and regret (B,) of the arms played: observations are (K, B), gaps (K, 1)."""
-    for b in range(action.size):
-        reward[b] = observations[unsigned(action[b]), b]
-        regret[b] = gaps[unsigned(action[b]), 0]
 
 
 @register_environment("bernoulli_side_observations", source="Caron et al. (2012)")
@@ -145,38 +120,9 @@ class BernoulliSideObservations(GraphBandit):
         )
         bernoulli.probabilities(drawn.means.reshape(len(drawn.means), -1))
         super().__init__(streams, drawn, edge_probability, arm_names, noise_factor=None)
-        self.note = graph_note(graph, self.problem, drawn)
-        if self.draws_all_arms:
-            self._seen_by = np.ascontiguousarray(self.sees.T)
-            self._stream = streams.reward
-            self._observations = empty((self.means.size, streams.size))
+        self.note = graph_note(graph, self.problem, drawn.graphs)
 
     @cached_property
     def sees(self) -> BoolArray:
         """The adjacency matrix (K, K), made on demand; of a graph that changes, that of the first round."""
         return np.isfinite(self.graphs[0].matrix())
-
-    def step(self, t: int, action: IntArray) -> Feedback:
-        if not self.draws_all_arms:
-            return super().step(t, action)
-        seen = self._observations
-        out = Feedback(np.empty(action.size), np.empty(action.size), seen)
-        launch(reveal, self.means, self._seen_by, action, self._stream.uniforms(t, self.means.size), seen)
-        launch(pick_played, seen, self._law.gaps, action, out.reward, out.regret)
-        return out
-
-    # The compiled loop trusts only kernels of the class that defines `step`.
-
-    def _bound_of(self, means: FloatArray, graphs: Sequence[FeedbackGraph]) -> Bound | None:
-        """Return the bound of one instance: the Gaussian one at the variances with ``2 variance / gap^2 = 1 / kl``."""
-        gap = gaps(means)
-        sd = np.sqrt(gap * bernoulli.bernoulli_lai_robbins(means[:, None])[:, 0] / 2.0)
-        try:
-            least = graph_bound(means, [self._as_informative(graph, sd[graph.seen]) for graph in graphs])
-        except ValueError:  # the gaps span too many orders of magnitude
-            return None
-        if not np.isfinite(least.value):
-            return None
-        best_see_themselves = np.isfinite(graphs[0].own_sd[gap == 0]).all()
-        name = "Graves-Lai bound" if best_see_themselves else "relaxed Graves-Lai bound"
-        return Bound(name, np.array([least.value]), allocation=np.where(gap > 0, least.allocation, np.nan))

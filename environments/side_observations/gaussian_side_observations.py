@@ -27,79 +27,24 @@ References:
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from functools import cached_property
-from typing import NamedTuple
-
-import numpy as np
+from typing import Any
 
 from bandits.fast_paths import keeps_compiled_loop
-from bandits.feedback_graph import FeedbackGraph
-from bandits.numerics.arrays import empty
-from bandits.numerics.capture import launch
-from bandits.numerics.kernels import kernel, unsigned
-from bandits.numerics.philox import Key, normal_pair
 from bandits.numerics.streams import Streams
-from bandits.protocol import Bound, Feedback, FloatArray, IntArray
+from bandits.protocol import FloatArray
 from bandits.registry import register_environment
-from bandits.theory.information_lp import gaps, graph_bound
+from bandits.simulation.classes import keywords
 
 from ..stochastic import gaussian
 from ._feedback_graph import Draw, Graph, Sigma, Weights, graph_note, instance, resolve
+from ._given_graph import rename_sd
 from ._graph_bandit import GraphBandit
 
 __all__ = ["GaussianSideObservations"]
 
 PRIORS = {name: gaussian.PRIORS[name] for name in ("normal", "uniform")}  # the bound is for arms that share nothing
-
-
-@kernel
-def draw_pair(key: Key, t: int, pair: int, x: FloatArray, y: FloatArray) -> None:
-    """Normals of the arms ``2 pair`` and ``2 pair + 1`` in round t: x and y are (B,).
-
-    They are those of `Stream.normals`, whose call from Python would take a tenth of a round of few replications.
-    """
-    for b in range(x.size):
-        x[b], y[b] = normal_pair(key, b, t, pair)
-
-
-@kernel
-def observe_arm(mean: float, sd: FloatArray, action: IntArray, noise: FloatArray, out: FloatArray) -> None:
-    """``mean + sd[action] * noise``, 0 where sd is negative, which stands for infinity: sd is (K,), the rest (B,)."""
-    for b in range(action.size):
-        level = sd[unsigned(action[b])]
-        out[b] = mean + level * noise[b] if level >= 0.0 else 0.0
-
-
-@kernel
-def observe_all(
-    key: Key, t: int, means: FloatArray, sd: FloatArray, action: IntArray, noise: FloatArray, observations: FloatArray
-) -> None:
-    """Draw what every lane sees of every arm (K, B); sd (K, K) has a row for each arm that is seen; noise is (2, B)."""
-    for k in range(means.size):
-        if k % 2 == 0:
-            draw_pair(key, t, k // 2, noise[0], noise[1])
-        observe_arm(means[k], sd[k], action, noise[k % 2], observations[k])
-
-
-class DenseRound(NamedTuple):
-    """The arrays of a round in which all arms are drawn: the gaps (K,), and the arguments of `observe_all`."""
-
-    means: FloatArray
-    gaps: FloatArray
-    sd: FloatArray
-    noise: FloatArray
-    observations: FloatArray
-
-
-@kernel
-def play_round(key: Key, dense: DenseRound, t: int, action: IntArray, reward: FloatArray, regret: FloatArray) -> None:
-    """Draw the observations of all arms, and write the reward and regret (B,) of the arms played."""
-    observe_all(key, t, dense.means, dense.sd, action, dense.noise, dense.observations)
-    for b in range(action.size):
-        a = unsigned(action[b])
-        reward[b] = dense.observations[a, b]
-        regret[b] = dense.gaps[a]
 
 
 @register_environment("gaussian_side_observations", source="Wu, Gyorgy and Szepesvari (2015), Sect. 1")
@@ -170,7 +115,12 @@ class GaussianSideObservations(GraphBandit):
         "prior",
     )
     naming_parameters = ("arm_names",)
-    resolve = staticmethod(resolve)
+    alternatives = ("sigma", "sd")
+
+    @classmethod
+    def resolve(cls, parameters: Mapping[str, Any]) -> dict[str, Any]:
+        """Replace a graph in any form by its edges. A subclass may have a parameter ``sd`` of its own."""
+        return resolve(parameters if "sd" in keywords(cls) else rename_sd(parameters))
 
     def __init__(
         self,
@@ -211,37 +161,9 @@ class GaussianSideObservations(GraphBandit):
             edge_sd=edge_sd,
         )
         super().__init__(streams, drawn, edge_probability, arm_names, noise_factor)
-        self.note = graph_note(graph, self.problem, drawn, noise_factor)
-        if self.draws_all_arms:
-            levels = np.where(np.isfinite(self.sigma), noise_factor * self.sigma, -1.0)
-            by_arm_seen = np.ascontiguousarray(levels.T)
-            observations = empty((self.means.size, streams.size))
-            noise = empty((2, streams.size))
-            self._dense = DenseRound(self.means, self._law.gaps.ravel(), by_arm_seen, noise, observations)
-            self._feedback = Feedback(empty(streams.size), empty(streams.size), observations)
+        self.note = graph_note(graph, self.problem, drawn.graphs, noise_factor)
 
     @cached_property
     def sigma(self) -> FloatArray:
         """The stated noise matrix (K, K), made on demand; of a graph that changes, that of the first round."""
         return self.graphs[0].matrix()
-
-    def step(self, t: int, action: IntArray) -> Feedback:
-        if not self.draws_all_arms:
-            return super().step(t, action)
-        out = self._feedback
-        launch(play_round, self._key, self._dense, t, action, out.reward, out.regret)
-        return out
-
-    # The compiled loop trusts only kernels of the class that defines `step`.
-
-    def _bound_of(self, means: FloatArray, graphs: Sequence[FeedbackGraph]) -> Bound | None:
-        """Return the Graves-Lai bound of one instance, at the true noise."""
-        graphs = [self._as_informative(graph, self._noise_factor * graph.sd) for graph in graphs]
-        try:
-            least = graph_bound(means, graphs, kind="graves_lai")
-        except ValueError:
-            return None
-        if not np.isfinite(least.value):
-            return None
-        allocation = np.where(gaps(means) > 0, least.allocation, np.nan)
-        return Bound("Graves-Lai bound", np.array([least.value]), allocation=allocation)

@@ -1,0 +1,53 @@
+"""The Graves-Lai lower bound of independent, stationary arms on a feedback graph."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Any
+
+import numpy as np
+
+from bandits.feedback_graph import FeedbackGraph
+from bandits.protocol import (
+    Bound,
+    FloatArray,
+)
+from bandits.theory.information_lp import gaps, graph_bound
+
+
+def compute_gaussian_bound(
+    means: FloatArray, graphs: Sequence[FeedbackGraph], edge_probability: float, noise_factor: float
+) -> Bound | None:
+    """Return the bound for Gaussian arms with the means (K,), at the true noise."""
+    graphs = [_fire_always(graph, noise_factor * graph.sd, edge_probability) for graph in graphs]
+    return _solve_program("Graves-Lai bound", means, graphs, kind="graves_lai")
+
+
+def compute_family_bound(
+    means: FloatArray, graphs: Sequence[FeedbackGraph], edge_probability: float, terms: FloatArray
+) -> Bound | None:
+    """Return the bound for a family with one parameter, whose arms have the Lai-Robbins ``terms``, gap / KL, (K,).
+
+    It is the Gaussian bound at the variances with ``2 variance / gap^2 = 1 / KL``.
+    """
+    gap = gaps(means)
+    sd = np.sqrt(gap * terms / 2.0)
+    best_see_themselves = np.isfinite(graphs[0].own_sd[gap == 0]).all()
+    name = "Graves-Lai bound" if best_see_themselves else "relaxed Graves-Lai bound"
+    return _solve_program(name, means, [_fire_always(graph, sd[graph.seen], edge_probability) for graph in graphs])
+
+
+def _solve_program(name: str, means: FloatArray, graphs: Sequence[FeedbackGraph], **options: Any) -> Bound | None:
+    try:
+        least = graph_bound(means, graphs, **options)
+    except ValueError:  # the gaps or noise levels span too many orders of magnitude
+        return None
+    if not np.isfinite(least.value):
+        return None
+    return Bound(name, np.array([least.value]), allocation=np.where(gaps(means) > 0, least.allocation, np.nan))
+
+
+def _fire_always(graph: FeedbackGraph, sd: FloatArray, edge_probability: float) -> FeedbackGraph:
+    """Return a graph whose edges always fire, and carry the mean information of these at the levels ``sd`` (E,)."""
+    return replace(graph, sd=sd / np.sqrt(graph.probabilities(edge_probability)))

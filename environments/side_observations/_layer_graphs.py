@@ -1,0 +1,243 @@
+"""The graphs of the layer `graph_feedback`: given, drawn or computed, on the arms of the environment inside it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
+from typing import Any, get_args
+
+import numpy as np
+
+from bandits import checks
+from bandits.feedback_graph import FeedbackGraph
+from bandits.interfaces import SupportsAdjacency, supports
+from bandits.io.graphs.read import is_given_graph
+from bandits.numerics.philox import Key
+from bandits.numerics.streams import Streams
+from bandits.protocol import (
+    BoolArray,
+    Environment,
+    FloatArray,
+    Problem,
+    method,
+)
+from bandits.simulation.specs import Spec
+from bandits.simulation.unbatched import check_environment
+
+from ..stochastic._arms import Arms
+from ..stochastic.arms import AnyArms
+from ._feedback_graph import Graphs, build_graphs, has_random_graph, matrix_rows, warn_of_unobserved_arms
+from ._given_graph import BuiltIn, rename_sd, resolve
+from ._topologies import check_pairs
+
+SIMILAR = "similar"
+
+_ONLY_FOR_GIVEN_GRAPHS = ("directed", "weights", "edge_sd", "density", "attachments", "draw")
+
+
+def build_inner(of: Spec, streams: Streams) -> Environment:
+    """Construct the environment inside the layer, which needs no ``step`` if it has ``outcomes``."""
+    inner: Environment = of.build(streams)
+    if method(inner, "step") or not isinstance(getattr(inner, "problem", None), Problem):
+        check_environment(of, inner)
+    return inner
+
+
+def store_graph(parameters: Mapping[str, Any]) -> dict[str, Any]:
+    """Replace a file, matrix or object by its edges.
+
+    Only that needs the arms of the inner environment. So a stored declaration can be read without its data.
+    """
+    given = rename_sd(parameters)
+    graphs = given["graphs"] if isinstance(given.get("graphs"), list | tuple) else [given.get("graph")]
+    is_sigma_stored = isinstance(given.get("sigma"), int | float | list | tuple | None)
+    if "of" in given and not (is_sigma_stored and all(map(_is_stored, graphs))):
+        return _fit_to_arms(given, build_inner(given["of"], Streams(0, 2)).problem)
+
+    renamed = [resolve({"graph": graph})["graph"] if isinstance(graph, str) else graph for graph in graphs]
+    if graphs is given.get("graphs"):
+        return given | {"graphs": renamed}
+    return given | {"graph": renamed[0]} if "graph" in given else given
+
+
+def _is_stored(graph: object) -> bool:
+    """Return whether a graph is a name, or lists of arms that are no matrix of more than two arms."""
+    if not isinstance(graph, list):
+        return not is_given_graph(graph, (*get_args(BuiltIn), SIMILAR))
+    if not all(type(row) is list and all(type(arm) is int for arm in row) for row in graph):
+        return False
+    return len(graph) <= 2 or any(len(row) != len(graph) for row in graph)
+
+
+def _fit_to_arms(parameters: Mapping[str, Any], problem: Problem) -> dict[str, Any]:
+    """Return `resolve` of the layer's parameters, with the nodes of the graph as the arms of a problem."""
+    given = {name: value for name, value in parameters.items() if value is not None}
+    if problem.arm_names is not None:
+        names = list(problem.arm_names)
+        if list(map(str, given.setdefault("arm_names", names))) != names:
+            raise ValueError(f"the graph is for the arms {given['arm_names']!r:.80}, but they are {names!r:.80}")
+
+    read = resolve(given | {"n_arms": problem.n_arms}, for_layer=True)
+    del read["n_arms"]
+    return read
+
+
+def is_computed(parameters: Mapping[str, Any]) -> bool:
+    """Return whether the graph follows from the instance."""
+    is_left_out = parameters["graph"] is None and parameters["graphs"] is None
+    return parameters["graph"] == SIMILAR or (is_left_out and matrix_rows(parameters["sigma"] or 0.0) is None)
+
+
+def has_edge_levels(parameters: Mapping[str, Any]) -> bool:
+    """Return whether the parameters give edges noise levels of their own."""
+    has_weights = parameters["edge_sd"] is not None or parameters["weights"] in ("sigma", "precision")
+    return has_weights or parameters["sigma"] is not None
+
+
+class LayerGraphs:
+    """Builds the graphs of a batch. An edge without a noise level of its own has that of the arm that it reveals.
+
+    Args:
+        of: The declaration of the inner environment.
+        inner: The inner environment of the batch.
+        streams: Random streams of the batch.
+        reward_sd: Noise level of each arm's reward, (K,).
+        parameters: The parameters of `GraphFeedback` that describe the graph.
+    """
+
+    def __init__(
+        self, of: Spec, inner: Environment, streams: Streams, reward_sd: FloatArray, parameters: Mapping[str, Any]
+    ) -> None:
+        self._of = of
+        self._inner = inner
+        self._streams = streams
+        self._reward_sd = reward_sd
+        self._parameters = parameters
+
+    def build(self) -> Graphs:
+        """Return the graphs.
+
+        Raises:
+            ValueError: Parameters contradict each other, or the inner environment.
+        """
+        if (self._parameters["graph"] == SIMILAR) != (self._parameters["radius"] is not None):
+            raise ValueError("graph='similar' and radius need each other. Pass both or neither.")
+        if has_edge_levels(self._parameters) and self._inner.problem.noise_sd is None:
+            raise ValueError(
+                "noise levels of edges need Gaussian rewards. Remove sigma, and pass weights='ignore' for a weighted "
+                "graph; scale= tells agents the noise level of other rewards."
+            )
+
+        first, of_replication = self._compute_graphs() if is_computed(self._parameters) else self._read_graphs()
+        if of_replication is None:
+            return Graphs(self._set_levels(first))
+        return Graphs(self._set_levels(first), partial(self._build_replication, of_replication))
+
+    def _build_replication(self, build: Callable[[int], list[FeedbackGraph]], replication: int) -> list[FeedbackGraph]:
+        return self._set_levels(build(replication))
+
+    def _set_levels(self, graphs: Sequence[FeedbackGraph]) -> list[FeedbackGraph]:
+        keeps_levels = has_edge_levels(self._parameters)
+        return [
+            replace(one, sd=np.where(keeps_levels & (one.played != one.seen), one.sd, self._reward_sd[one.seen]))
+            for one in graphs
+        ]
+
+    def _find_lane(self, replication: int) -> tuple[Streams, int]:
+        """Return streams that hold a replication, and its lane. A trial play asks for one outside the batch."""
+        lane = replication - self._streams.first
+        if 0 <= lane < self._streams.size:
+            return self._streams, lane
+        return Streams(self._streams.seed, 2, replication), 0
+
+    # --- given and drawn graphs
+
+    def _read_graphs(self) -> Graphs:
+        problem = self._inner.problem
+        read = dict.fromkeys(self._parameters) | {"sigma": 1.0} | _fit_to_arms(self._parameters, problem)
+        if read["draw"] and not has_random_graph(read):
+            raise ValueError(f"draw={read['draw']!r} selects a random graph. Remove draw, or use graph='random'.")
+        if read["edge_sd"] is not None and self._parameters["sigma"] is not None:
+            raise ValueError("the weights of the graph are its noise levels already. Remove sigma.")
+        graphs = build_graphs(read | {"n_arms": problem.n_arms}, self._streams.first, self._draw_key)
+
+        own_sd = graphs.first[0].own_sd
+        stated_loops = [i for i, j in read["graph"] if i == j] if read["edge_sd"] is not None else []
+        if matrix_rows(read["sigma"]) is not None:
+            stated_loops = np.flatnonzero(np.isfinite(own_sd)).tolist()
+        for arm in stated_loops:
+            if not np.isclose(own_sd[arm], self._reward_sd[arm], atol=0.0):
+                raise ValueError(
+                    f"arm {arm} observes itself at the noise level {own_sd[arm]:g}, but its reward has "
+                    f"{self._reward_sd[arm]:g}. Make them equal."
+                )
+        return graphs
+
+    def _draw_key(self, replication: int) -> Key:
+        """Seed a replication's graph from ``instance``, so that learners who share an instance share the graph."""
+        streams, lane = self._find_lane(replication)
+        seed = streams.instance.substream("feedback graph").integers(0, 2**40)[lane]
+        return Streams(int(seed)).instance.key
+
+    # --- computed graphs
+
+    def _compute_graphs(self) -> Graphs:
+        for name in _ONLY_FOR_GIVEN_GRAPHS:
+            if self._parameters[name]:
+                raise ValueError(f"{name} needs a given or random graph. Pass one as graph, or remove {name}.")
+        if not isinstance(self._parameters["sigma"], int | float | None):
+            raise ValueError("a computed graph has one noise level. Pass one number as sigma.")
+
+        instances = self._read_instances(self._inner, self._streams.size)
+        first = warn_of_unobserved_arms([self._make_graph(instances[..., 0])])
+        if instances.shape[-1] == 1:
+            return Graphs(first)
+        return Graphs(first, partial(self._compute_replication, instances))
+
+    def _compute_replication(self, instances: FloatArray | BoolArray, replication: int) -> list[FeedbackGraph]:
+        streams, lane = self._find_lane(replication)
+        if streams is not self._streams:
+            instances = self._read_instances(self._of.build(streams), streams.size)
+        return [self._make_graph(instances[..., lane])]
+
+    def _read_instances(self, inner: Environment, size: int) -> FloatArray | BoolArray:
+        """Return the means (K, n) or adjacency matrices (K, K, n) that the graphs follow from; n is 1 or B."""
+        n_arms = inner.problem.n_arms
+        if self._parameters["graph"] == SIMILAR:
+            if not isinstance(inner, Arms | AnyArms) or inner.problem.context is not None:
+                raise ValueError(
+                    "graph='similar' needs built-in arms without contexts, such as bernoulli. Give your own "
+                    "environment a method adjacency(), and leave graph out."
+                )
+            checks.positive("radius", self._parameters["radius"])
+            check_pairs("graph='similar'", n_arms)
+            return inner.means.copy()
+
+        if not supports(inner, SupportsAdjacency):
+            raise ValueError("needs the parameter 'graph', such as graph='cycle', or an environment with adjacency()")
+        matrices = np.asarray(inner.adjacency())
+        square = (n_arms, n_arms)
+        if matrices.shape not in (square, (*square, 1), (*square, size)):
+            raise ValueError(f"adjacency() must return the shape {square} or {(*square, size)}, got {matrices.shape}")
+        adjacent = matrices.astype(np.bool_)
+        if (adjacent != matrices).any():
+            raise ValueError(
+                f"adjacency() must return True or False for each pair, got {matrices[adjacent != matrices][0]}"
+            )
+
+        adjacent = adjacent.reshape(*square, -1)
+        loops = adjacent.diagonal()  # (n, K)
+        if self._parameters["self_loops"] is False and (loops != loops[0]).any():
+            raise ValueError("adjacency() must give all replications the same self-loops, or remove self_loops=False")
+        return adjacent
+
+    def _make_graph(self, instance: FloatArray | BoolArray) -> FeedbackGraph:
+        """Return the graph of one replication's means (K,) or adjacency matrix (K, K)."""
+        loops = np.eye(len(instance), dtype=np.bool_)
+        if instance.ndim == 1:
+            adjacent = (np.abs(np.subtract.outer(instance, instance)) < self._parameters["radius"]) & ~loops
+        else:
+            adjacent = instance
+        played, seen = np.nonzero(adjacent if self._parameters["self_loops"] is False else adjacent | loops)
+        return FeedbackGraph.of_edges(len(instance), played, seen, self._parameters["sigma"] or 0.0)

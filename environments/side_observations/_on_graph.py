@@ -1,0 +1,121 @@
+"""Base class of the environments with a feedback graph: the graph of each round and replication, and its bound."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import numpy as np
+
+from bandits import checks
+from bandits.feedback_graph import FeedbackGraph, Revealed
+from bandits.numerics.arrays import empty
+from bandits.numerics.streams import Streams
+from bandits.problem import SparseFeedback
+from bandits.protocol import (
+    Bound,
+    FloatArray,
+    Problem,
+)
+
+from .._base import BaseEnvironment
+from ._feedback_graph import Graphs
+from ._kernels import Draws, Edges
+
+
+class OnGraph(BaseEnvironment):
+    """Keeps the feedback graphs of a batch, and tells them to agents. A subclass fills the lists of each round.
+
+    Args:
+        streams: Random streams of the batch.
+        problem: The problem without its graph.
+        graphs: The feedback graphs.
+        edge_probability: Probability that an edge between different arms fires.
+        draws_means: Whether the bound's means differ between replications.
+
+    Attributes:
+        graphs: The feedback graphs that take turns. Of random ones, all lanes have those of the first replication,
+            until the job calls `use_graphs`.
+    """
+
+    def __init__(
+        self, streams: Streams, problem: Problem, graphs: Graphs, edge_probability: float, draws_means: bool = False
+    ) -> None:
+        checks.within("edge_probability", edge_probability, "(0, 1]")
+        self._source = graphs
+        self._is_drawn = draws_means or graphs.of_replication is not None
+        self._first = streams.first
+        self._lanes = np.arange(streams.size)
+        self._edge_probability = float(edge_probability)
+        self.problem = problem
+        self._set_graphs(graphs.first, _union(graphs.first))
+
+    def _set_graphs(self, graphs: Sequence[FeedbackGraph], union: FeedbackGraph) -> None:
+        """Play these graphs in turn, and tell agents their union."""
+        self.graphs = tuple(graphs)
+        self._union = union
+        self.set_problem(self.problem)
+
+        size = self._lanes.size
+        n_arms = union.n_arms
+        self._edges = [Edges(one.start, one.seen, one.sd, n_arms, one.stride, self._edge_probability) for one in graphs]
+        room = size * max(1, union.max_degree)
+        self._draws = Draws(np.empty(room, np.int64), np.empty(room, np.int64), np.empty(room))
+        self._lists = Revealed.nothing(union.max_degree, size)
+        self._sparse = SparseFeedback(empty(size), empty(size), lists=self._lists, n_arms=n_arms)
+
+    def set_problem(self, problem: Problem) -> None:
+        """Tell agents this problem, with the graphs added."""
+        self.problem = problem.replace(
+            noise_sd=problem.noise_sd if np.isfinite(self._union.own_sd).all() else None,
+            observation_sd=self._union,
+            edge_probability=self._edge_probability,
+            graph_at=self._graph_at if len(self.graphs) > 1 else None,
+        )
+
+    def draws_graphs(self) -> bool:
+        """Whether replications have different graphs."""
+        return self._source.of_replication is not None
+
+    def use_graphs(self, replications: Sequence[int]) -> None:
+        """Play the graphs of these replications, one for all lanes or one for each."""
+        by_replication = [self._graphs_of(replication) for replication in replications]
+        stacks = [FeedbackGraph.stack(of_turn) for of_turn in zip(*by_replication, strict=True)]
+        self._set_graphs(stacks, FeedbackGraph.stack([_union(graphs) for graphs in by_replication]))
+
+    def _graphs_of(self, replication: int) -> list[FeedbackGraph]:
+        if self._source.of_replication is None or replication == self._first:
+            return self._source.first
+        return self._source.of_replication(replication)
+
+    def _graph_at(self, t: int) -> FeedbackGraph:
+        return self.graphs[(t - 1) % len(self.graphs)]
+
+    def _get_edges(self, t: int) -> Edges:
+        return self._edges[(t - 1) % len(self._edges) if len(self._edges) > 1 else 0]  # a capture has no number t
+
+    def bound(self) -> Bound | None:
+        """Return the Graves-Lai lower bound: the least asymptotic regret per log T of a consistent policy.
+
+        None if no policy is consistent, because an arm that may be the best is never observed. Also None if the noise
+        levels or gaps span too many orders of magnitude for the linear program. Where each replication has an instance
+        of its own, the constants are (1, B), with NaN in these cases.
+        """
+        constants = self.bound_constants(self._lanes.size)
+        if constants is None:
+            return self._bound_of(0, self.graphs)
+        return Bound("Graves-Lai bound", constants[None])
+
+    def bound_constants(self, count: int) -> FloatArray | None:
+        """Return the constant of `bound` in each of the first lanes, (count,); None if all have one instance."""
+        if not self._is_drawn:
+            return None
+        bounds = [self._bound_of(b, self._graphs_of(self._first + b)) for b in range(count)]
+        return np.array([np.nan if bound is None else bound.constant for bound in bounds])
+
+    def _bound_of(self, lane: int, graphs: Sequence[FeedbackGraph]) -> Bound | None:
+        """Return the lower bound of one lane's instance; None if it is unknown."""
+        return None
+
+
+def _union(graphs: Sequence[FeedbackGraph]) -> FeedbackGraph:
+    return FeedbackGraph.union(graphs) if len(graphs) > 1 else graphs[0]

@@ -1,0 +1,122 @@
+"""Side observations of any environment: a play reveals those of the round's ``outcomes`` that its edges lead to."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import numpy as np
+
+from bandits.errors import PlayError
+from bandits.fast_paths import has_user_methods
+from bandits.feedback_graph import FeedbackGraph
+from bandits.numerics.streams import Streams
+from bandits.protocol import (
+    BoolArray,
+    Bound,
+    Environment,
+    Feedback,
+    FloatArray,
+    IntArray,
+    Traits,
+    method,
+)
+from bandits.simulation.outcomes import Outcomes, play_outcomes
+
+from ..stochastic.arms import AnyArms
+from ._bounds import compute_family_bound
+from ._feedback_graph import Graphs
+from ._kernels import pick_along_edges
+from ._on_graph import OnGraph
+
+_CHECKED_ROUNDS = 64  # in which a user's means are compared with the regret of its step
+_ROUNDING = 1e-6  # float32 will do
+
+
+class RevealedOutcomes(OnGraph):
+    """Plays an environment on a feedback graph. Rewards come from ``outcomes``; regret and state, from ``step``.
+
+    Args:
+        streams: Random streams of the batch.
+        inner: The environment.
+        outcomes: Its method ``outcomes``.
+        graphs: The feedback graphs.
+        edge_probability: Probability that an edge between different arms fires.
+        scales_noise: Whether edges have other noise levels than the Gaussian rewards of the arms that they reveal.
+    """
+
+    def __init__(
+        self,
+        streams: Streams,
+        inner: Environment,
+        outcomes: Outcomes,
+        graphs: Graphs,
+        edge_probability: float,
+        scales_noise: bool,
+    ) -> None:
+        super().__init__(streams, inner.problem, graphs, edge_probability)
+        self._inner = inner
+        self._outcomes = outcomes
+        self._inner_step = method(inner, "step")
+        self._key = streams.reward.substream("edges").key  # the inner environment may use any slot of its stream
+        self._reward_sd = inner.problem.noise_sd if scales_noise else None
+        if self._reward_sd is not None and not np.all(self._reward_sd):
+            raise ValueError(
+                "noise levels of edges scale the noise of rewards, but an arm has none. Give it a positive sd."
+            )
+
+        traits = Traits.of(inner)
+        is_users = not type(inner).__module__.startswith("bandits.")
+        self._checks_regret = is_users and traits.regret_is_gap and not traits.regret_unknown
+        self._plain_bound = inner.bound() if type(inner) is AnyArms and not has_user_methods(AnyArms) else None
+
+    @property
+    def has_bound(self) -> bool:
+        """Whether the arms are known to be independent and stationary, and of a family with one parameter."""
+        return self._plain_bound is not None
+
+    def step(self, t: int, action: IntArray) -> Feedback:
+        means, rewards = self._outcomes(t)
+        absent = None if self.problem.absent is None else np.broadcast_to(self.problem.absent(t), rewards.shape)
+
+        out = self._sparse
+        out.observations = None  # the table of the last round, if an agent has asked for one
+        state = (self._key, self._get_edges(t), self._draws, self._lists)
+        if not pick_along_edges(*state, np.ascontiguousarray(rewards), absent, t, action, out.reward):
+            raise PlayError(
+                "a reward from outcomes is NaN or infinite, expected a number for every arm that is present"
+            )
+        if self._reward_sd is not None:
+            self._scale_noise(means, self._reward_sd)
+
+        out.regret = self._advance(t, action, means, absent)
+        return out
+
+    def _scale_noise(self, means: FloatArray, reward_sd: FloatArray) -> None:
+        """Give each observation the noise level of its edge."""
+        count, arms, values, sd = self._lists
+        differs = (np.arange(len(arms))[:, None] < count) & (sd != reward_sd[arms])
+        mean = means[arms, self._lanes]
+        np.copyto(values, mean + sd / reward_sd[arms] * (values - mean), where=differs)
+
+    def _advance(self, t: int, action: IntArray, means: FloatArray, absent: BoolArray | None) -> FloatArray:
+        """Let the environment play the round, and return its regret."""
+        if self._inner_step is None:
+            return play_outcomes(means, means, action, absent).regret
+
+        is_checked = self._checks_regret and t <= _CHECKED_ROUNDS
+        gap = play_outcomes(means, means, action, absent).regret if is_checked else None  # step may change the means
+        regret: FloatArray = self._inner_step(t, action).regret
+        if gap is not None and np.shape(regret) == gap.shape:
+            for b in np.flatnonzero(~np.isclose(regret, gap, _ROUNDING, _ROUNDING)):
+                raise PlayError(
+                    f"step gives arm {action[b]} the regret {regret[b]:g}, but its gap in the means of outcomes is "
+                    f"{gap[b]:g}: return (means, rewards) of this round, in this order, or set regret_is_gap = False"
+                )
+        return regret
+
+    def _bound_of(self, lane: int, graphs: Sequence[FeedbackGraph]) -> Bound | None:
+        if not isinstance(self._inner, AnyArms) or self._plain_bound is None or self._plain_bound.allocation is None:
+            return None
+        means = self._inner.means[:, 0]
+        terms = (means.max() - means) * np.nan_to_num(self._plain_bound.allocation)
+        return compute_family_bound(means, graphs, self._edge_probability, terms)

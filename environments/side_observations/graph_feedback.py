@@ -1,0 +1,281 @@
+"""Graph feedback as a layer: in any environment, playing an arm also reveals the rewards of its out-neighbours.
+
+The inner environment states the rewards of all arms in ``outcomes(t)``. Playing arm i reveals that of every arm j with
+an edge from i to j, unless j is absent. Contexts, regret, oracles and log columns are those of the inner environment.
+
+The Graves-Lai bound needs independent, stationary arms of a known family, and a graph that says nothing of their means.
+So it is shown for `gaussian`, `bernoulli` and the families of `arms`, on a given or drawn graph, and nowhere else.
+
+Provenance: the setting is from memory of [1], not checked against its text.
+
+References:
+    [1] Mannor and Shamir, "From Bandits to Experts: On the Value of Side-Observations", NeurIPS 2011.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+from typing import Literal
+
+import numpy as np
+
+from bandits import checks
+from bandits.errors import UnsupportedProblem
+from bandits.fast_paths import has_user_methods
+from bandits.feedback_graph import Revealed
+from bandits.interfaces import (
+    SupportsBegin,
+    SupportsContextForms,
+    SupportsRejection,
+    SupportsRemarks,
+    SupportsWatch,
+    supports,
+)
+from bandits.numerics.streams import Streams
+from bandits.problem_features import ARM_DESCRIPTIONS, DENSE_CONTEXTS, Feature
+from bandits.protocol import (
+    Abilities,
+    Bound,
+    Environment,
+    Feedback,
+    FloatArray,
+    IntArray,
+    Problem,
+    Traits,
+    method,
+)
+from bandits.registry import register_environment
+from bandits.simulation.agent_log import unwrap
+from bandits.simulation.declarations import ignored_traits
+from bandits.simulation.outcomes import find_outcomes
+from bandits.simulation.specs import Spec
+from bandits.simulation.used_names import list_functions, list_names
+
+from ..stochastic.bernoulli import Bernoulli
+from ..stochastic.gaussian import Gaussian
+from ._feedback_graph import Draw, Graph, Graphs, Instance, Sigma, Weights, graph_note
+from ._graph_bandit import GraphBandit
+from ._layer_graphs import LayerGraphs, build_inner, has_edge_levels, is_computed, store_graph
+from ._revealed_outcomes import RevealedOutcomes
+
+__all__ = ["GraphFeedback"]
+
+_SUPPORTED = (
+    ARM_DESCRIPTIONS
+    | DENSE_CONTEXTS
+    | {Feature.SPARSE_CONTEXTS, Feature.SLEEPING_ARMS, Feature.ITEMS, Feature.ROUND_INFO}
+)
+_WHY_UNSUPPORTED = {
+    Feature.MULTI_AGENT: "goes inside the learners: use multi_agent(of=graph_feedback(...))",
+    Feature.SIDE_OBSERVATIONS: "is there already: use an environment without one, such as gaussian",
+}
+# The optional methods of the inner environment that a graph does not change
+_PASSED_ON = ("log", "best_action", "informed_action", "best_single_arm", "gap_of", "renewed")
+
+
+@register_environment("graph_feedback", source="Mannor and Shamir (2011)")
+class GraphFeedback:
+    """Feedback graph on any environment: an arm also reveals the rewards of its out-neighbours.
+
+    Args:
+        of: An environment with one arm and one reward a round. Your own needs a method ``outcomes``.
+        graph: Feedback graph, in any form that ``gaussian_side_observations`` takes: a name such as "cycle", edges or
+            cliques, an adjacency matrix, a file, or a networkx graph. "similar" joins arms whose means at the start
+            differ by less than ``radius``. Default: the result of the environment's method ``adjacency``.
+        graphs: A time-varying feedback graph, instead of ``graph``: a list of graphs that take turns round by round.
+        directed: Whether a pair [i, j] in ``graph`` is a directed edge: playing i observes j, but not the reverse.
+        self_loops: True: every arm observes itself. False: only those for which the graph has a self-loop. Default:
+            true, but it must be given for an adjacency matrix as ``graph`` in which only some arms have one.
+        edge_probability: Probability that an edge between different arms fires, independently of all others.
+        density: Probability of each directed edge, for the graph "random".
+        attachments: Edges that each new arm brings, for the graph "barabasi_albert". Default: 3.
+        draw: Index 0, 1, 2, ... of a random graph. "each" draws one for each replication, from the seed of the run.
+        radius: Distance of means below which arms are neighbours, for the graph "similar".
+        sigma: For Gaussian rewards, the noise level of the edges between different arms: one number, a K x K noise
+            matrix in place of ``graph``, or [low, high] for the graph "random". Default: that of the arm observed.
+        weights: Meaning of the edge weights, required if ``graph`` has some: "ignore", or for Gaussian rewards "sigma"
+            (standard deviations) or "precision" (1 / variance).
+        edge_sd: Noise level of each pair in ``graph``; a run stores a weighted graph in this form.
+        scale: For other than Gaussian rewards, the noise level that agents are told. It changes no observation.
+            Default: half the width of the rewards' range, or 1 if they are unbounded.
+        arm_names: Name of each arm, in order, for a graph whose nodes have names. Default: the environment's.
+    """
+
+    examples = (
+        {"of": "drifting(n_arms=4, volatility=0.1)", "graph": "cycle"},
+        {"of": "linear(n_arms=4, n_features=2, shared=True)", "graph": [[0, 1], [1, 2], [1, 3]]},
+    )
+    naming_parameters = ("arm_names",)
+    alternatives = ("sigma", "sd")
+    resolve = staticmethod(store_graph)
+
+    def __init__(
+        self,
+        streams: Streams,
+        *,
+        of: Spec,
+        graph: Graph | Literal["similar"] | None = None,
+        graphs: Sequence[Graph] | None = None,
+        directed: bool = False,
+        self_loops: bool | None = None,
+        edge_probability: float = 1.0,
+        density: float | None = None,
+        attachments: int | None = None,
+        draw: Draw = 0,
+        radius: float | None = None,
+        sigma: Sigma | None = None,
+        weights: Weights | None = None,
+        edge_sd: Sequence[float] | None = None,
+        scale: float | None = None,
+        arm_names: Sequence[str] | None = None,
+    ) -> None:
+        inner = self._inner = build_inner(of, streams)
+        _check_inner(inner)
+        self.outcomes = find_outcomes(inner, of.label, streams.size)
+        self._observe = method(inner, "observe")
+        self._arm_names = None if arm_names is None else tuple(arm_names)
+        self._guesses_scale = scale is None and inner.problem.noise_sd is None and inner.problem.reward_range is None
+
+        described = {
+            "graph": graph, "graphs": graphs, "directed": directed or None, "self_loops": self_loops,
+            "density": density, "attachments": attachments, "draw": draw, "radius": radius,
+            "sigma": sigma, "weights": weights, "edge_sd": edge_sd, "arm_names": arm_names,
+        }  # fmt: skip  # the graph, how it is drawn or computed, and its noise
+        built = LayerGraphs(of, inner, streams, _find_reward_sd(inner.problem, scale), described).build()
+
+        self._rounds: GraphBandit | RevealedOutcomes
+        if isinstance(inner, Gaussian | Bernoulli) and of.built_in and not has_user_methods(type(inner)):
+            self._rounds = _draw_along_edges(streams, inner, built, edge_probability)
+            has_bound = inner.bound() is not None
+        else:
+            scales_noise = has_edge_levels(described)
+            self._rounds = RevealedOutcomes(streams, inner, self.outcomes, built, edge_probability, scales_noise)
+            has_bound = self._rounds.has_bound
+        self._has_bound = has_bound and not is_computed(described)
+        self._follow_problem()
+
+        traits = Traits.of(inner)
+        vars(self).update(vars(traits), **{name: method(inner, name) for name in _PASSED_ON if method(inner, name)})
+        self.note = " ".join(filter(None, (traits.note, graph_note(graph, self.problem, built)))) or None
+
+    @property
+    def problem(self) -> Problem:
+        """The problem of the inner environment, with the graph."""
+        return self._rounds.problem
+
+    @property
+    def means(self) -> FloatArray | None:
+        """The means of the inner environment, if it shows them to figures."""
+        return getattr(self._inner, "means", None)
+
+    def _follow_problem(self) -> None:
+        """Add the graph to the inner problem. A round reveals one row of a table, so arms have no items in turn."""
+        problem = self._inner.problem
+        self._rounds.set_problem(problem.replace(n_items=None, arm_names=problem.arm_names or self._arm_names))
+
+    # --- set-up
+
+    def begin(self, horizon: int) -> None:
+        if supports(self._inner, SupportsBegin):
+            self._inner.begin(horizon)
+            self._follow_problem()
+
+    def show_contexts(self, form: str) -> None:
+        if supports(self._inner, SupportsContextForms):
+            self._inner.show_contexts(form)
+            self._follow_problem()
+
+    def draws_graphs(self) -> bool:
+        return self._rounds.draws_graphs()
+
+    def use_graphs(self, replications: Sequence[int]) -> None:
+        self._rounds.use_graphs(replications)
+
+    def watch(self, agent: object) -> None:
+        if self.problem.absent is not None and _reads_table(agent):
+            raise UnsupportedProblem(
+                "reads feedback.observations, where an absent neighbour would count as a reward of 0: read "
+                "feedback.revealed, and declare reads_revealed"
+            )
+        if self._inner.problem.n_items is None and supports(self._inner, SupportsWatch):
+            self._inner.watch(agent)
+
+    def remarks(self, agent: object) -> list[str]:
+        lines = ignored_traits(self._inner)
+        if supports(self._inner, SupportsRemarks):
+            lines += self._inner.remarks(agent)
+
+        learner = unwrap(agent)
+        is_built_in = type(learner).__module__.startswith("bandits.agents.")
+        if self._guesses_scale and is_built_in and "observations" in Abilities.of(learner).learns_from:
+            lines.append(
+                "rewards are neither Gaussian nor bounded, so it is told the noise level 1: give graph_feedback a scale="
+            )
+        return lines
+
+    # --- a round
+
+    def observe(self, t: int) -> FloatArray | None:
+        return None if self._observe is None else self._observe(t)
+
+    def step(self, t: int, action: IntArray) -> Feedback:
+        return self._rounds.step(t, action)
+
+    def is_capturable(self) -> bool:
+        return isinstance(self._rounds, GraphBandit) and self._rounds.is_capturable()
+
+    def round_kernel(self) -> partial[None] | None:
+        return self._rounds.round_kernel() if isinstance(self._rounds, GraphBandit) else None
+
+    def revealing_kernel(self, revealed: Revealed) -> partial[None] | None:
+        return self._rounds.revealing_kernel(revealed) if isinstance(self._rounds, GraphBandit) else None
+
+    # --- the lower bound
+
+    def bound(self) -> Bound | None:
+        return self._rounds.bound() if self._has_bound else None
+
+    def bound_constants(self, count: int) -> FloatArray | None:
+        return self._rounds.bound_constants(count) if self._has_bound else None
+
+
+def _check_inner(inner: Environment) -> None:
+    """Refuse an environment whose round is not one arm with one reward."""
+    if reason := inner.problem.why_unsupported(_SUPPORTED, _WHY_UNSUPPORTED):
+        remedy = (
+            "" if reason in _WHY_UNSUPPORTED.values() else ": use an environment with one arm and one reward a round"
+        )
+        raise ValueError(f"a feedback graph {reason}{remedy}")
+    if supports(inner, SupportsRejection):
+        raise ValueError("a feedback graph needs the rewards of all arms, but a replayed log has one: use click_model")
+
+
+def _find_reward_sd(problem: Problem, scale: float | None) -> FloatArray:
+    """Return the noise level of each arm's reward, as agents are told it, (K,)."""
+    checks.positive("scale", scale, optional=True)
+    if problem.noise_sd is not None:
+        if scale is not None:
+            raise ValueError("these rewards are Gaussian, and agents know their noise. Remove scale, or use sigma.")
+        return np.asarray(problem.noise_sd, dtype=np.float64)
+    low, high = problem.reward_range or (-1.0, 1.0)
+    return np.full(problem.n_arms, float(scale or (high - low) / 2))
+
+
+def _draw_along_edges(
+    streams: Streams, arms: Gaussian | Bernoulli, graphs: Graphs, edge_probability: float
+) -> GraphBandit:
+    """Return the fast path for stationary arms, which draws only those of their ``outcomes`` that a play reveals."""
+    means = arms.means[:, 0] if arms.means.shape[1] == 1 else arms.means
+    return GraphBandit(streams, Instance(means, graphs), edge_probability, None, None if arms.sd is None else 1.0)
+
+
+def _reads_table(agent: object) -> bool:
+    """Return whether a user's agent may take side observations from the table of all arms."""
+    if Abilities.of(agent).reads_revealed:
+        return False
+    own_classes = [cls for cls in type(agent).__mro__ if not cls.__module__.startswith("bandits.")]
+    functions = [
+        function for cls in own_classes for member in vars(cls).values() for function in list_functions(member)
+    ]
+    return any("observations" in list_names(function.__code__) for function in functions)
