@@ -233,6 +233,11 @@ class Scored(TableRows):
         self._lane = np.arange(streams.size)
         self._pulls: IntArray | None = None  # (K, B), if the agent shares items
         self._halves_unpaired = False
+        self.n_users = len(table.scores)
+
+    def user(self, t: int) -> IntArray:
+        """The user of the round that was observed last, from 0 to ``n_users - 1``, shape (B,). Each row is a user."""
+        return self.row
 
     def _absent_arms(self, t: int) -> BoolArray:
         return np.ascontiguousarray(self._absent[self.row].T)
