@@ -61,6 +61,7 @@ __all__ = [
     "SupportsStickyArms",
     "SupportsUpperBound",
     "SupportsUpperBoundOf",
+    "SupportsUsers",
     "SupportsWatch",
 ]
 
@@ -405,6 +406,20 @@ class SupportsPlayInTurn(Protocol):
     @abstractmethod
     def play_in_turn(self, t: int, learners: IntArray, arm: IntArray) -> FloatArray:
         """Play the arms (G, B) of some learners (G,), and return their rewards: see `Problem.play_in_turn`."""
+
+
+class SupportsUsers(Protocol):
+    """Dynamics: an environment that draws a user in each round. With `multi_agent`, the users can be the learners.
+
+    Attributes:
+        n_users: Number of users.
+    """
+
+    n_users: int
+
+    @abstractmethod
+    def user(self, t: int) -> IntArray:
+        """The user of round t, from 0, int64 (B,). It is called after ``observe``."""
 
 
 class SupportsRejection(Protocol):

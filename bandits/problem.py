@@ -18,7 +18,7 @@ from .numerics.kernels import best_arms, best_of
 from .problem_features import BASIC, Feature
 
 if TYPE_CHECKING:
-    from .network import Design, Network
+    from .network import Design, Inbox, Network
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -337,7 +337,7 @@ if not TYPE_CHECKING:
 
 @dataclass(frozen=True, kw_only=True)
 class Population:
-    """The multi-agent part of a problem: learners that play at the same time; all None for a single learner.
+    """The multi-agent part of a problem: N learners, whose actions and rewards are (N, B).
 
     Attributes:
         n_learners: Number of learners N.
@@ -347,6 +347,11 @@ class Population:
         play_in_turn: ``play_in_turn(t, learners, arm)`` plays the arms (G, B) of some learners (G,) before the others
             and returns their rewards. `Agent.act` must then return the same arms. Only for agents with
             ``plays_in_turn = True``.
+        context_per_learner: Whether each learner has its own context: contexts then end in (N, B), not in (B,).
+            ``absent`` and side observations have such an axis, too, where they differ between learners.
+        arriving_learner: ``arriving_learner(t)`` is the one learner that plays in round t, int64 (B,). Contexts are
+            this learner's. The actions of the others are ignored, and their rewards are 0. None if all learners play.
+        inbox: Lists the rewards that reach the learners in a round. The engine sets it.
     """
 
     n_learners: int | None = None
@@ -354,6 +359,15 @@ class Population:
     design: Design | None = None
     bandit: IntArray | None = None
     play_in_turn: Callable[[int, IntArray, IntArray], FloatArray] | None = None
+    context_per_learner: bool = False
+    arriving_learner: Callable[[int], IntArray] | None = None
+    inbox: Inbox | None = None
+
+    def mask_idle(self, t: int, action: IntArray) -> IntArray:
+        """Return the action of round t with -1 for the learners that do not play in it."""
+        if self.arriving_learner is None:
+            return action
+        return np.where(np.arange(len(action))[:, None] == self.arriving_learner(t), action, -1)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -382,7 +396,8 @@ class Problem(Truth, Population, Rewards, Arms):
       ``lists``, ``looks``, ``prices``.
     - `Rewards`: ``feedback``, ``family``, ``family_parameter``, ``observation_sd``, ``edge_probability``,
       ``graph_at``, ``noise_is_nominal``, ``budgets``, ``n_items``.
-    - `Population`: ``n_learners``, ``network``, ``design``, ``bandit``, ``play_in_turn``.
+    - `Population`: ``n_learners``, ``network``, ``design``, ``bandit``, ``play_in_turn``, ``context_per_learner``,
+      ``arriving_learner``, ``inbox``.
     - `Truth`: ``best_action``, ``informed_action``, ``best_single_arm``.
 
     Attributes:

@@ -27,7 +27,11 @@ class Feature(Enum):
     HORIZON = "a known horizon", ("horizon",)
     TRUTH = "oracle information", ("best_action", "informed_action", "best_single_arm")
 
-    MULTI_AGENT = "multi-agent bandits", ("n_learners", "network", "design", "bandit", "play_in_turn")
+    MULTI_AGENT = (
+        "multi-agent bandits",
+        ("n_learners", "network", "design", "bandit", "play_in_turn", "context_per_learner", "inbox"),
+    )
+    ARRIVING_LEARNERS = "learners that arrive one at a time", ("arriving_learner",)
     EPISODES = "episodes", ("episode",)
     POINTS = "continuous optimisation", ("box",)
     SLEEPING_ARMS = "sleeping arms", ("absent",)

@@ -52,6 +52,7 @@ class Consensus(Family, ABC):
     """
 
     plays_population = True
+    takes_delayed_rewards = True
     _keeps_unshared_apart = True
 
     def __init__(self, problem: Problem, streams: Streams, *, r: int | None = None) -> None:
@@ -64,6 +65,7 @@ class Consensus(Family, ABC):
         self.sd = reward_width(problem) / 2.0
         self.statistics = np.zeros((network.n_learners, 2, problem.n_arms, streams.size))
         self.unshared = np.zeros_like(self.statistics)
+        self._inbox = problem.inbox if problem.inbox is not None and problem.inbox.is_delayed else None
         self._may_be_cut_off = self._keeps_unshared_apart and not network.reliable
         peers = design.group_size if members is None else (members >= 0).sum(axis=1)
         self.remarks = [
@@ -93,19 +95,34 @@ class Consensus(Family, ABC):
         n_learners, _, n_arms, size = self.statistics.shape
         if t <= n_arms:
             return np.full((n_learners, size), t - 1, dtype=np.int64)
-        return np.asarray(self.scores(t).argmax(axis=1), dtype=np.int64)
+        if self._inbox is None:
+            return np.asarray(self.scores(t).argmax(axis=1), dtype=np.int64)
+
+        with np.errstate(divide="ignore", invalid="ignore"):
+            best = self.scores(t).argmax(axis=1)
+        is_waiting = (self.estimates()[0] <= 0.0).any(axis=1)  # for the first reward of some arm
+        return np.where(is_waiting, (t - 1) % n_arms, best)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         """Absorb one round, and mix."""
         if not self._may_be_cut_off:
-            add_rewards(self.statistics, action, feedback.reward)
+            self._add_due_rewards(self.statistics, t, action, feedback.reward)
             self.statistics = self.mixer.mix(t, self.statistics)
             return
-        add_rewards(self.unshared, action, feedback.reward)
+        self._add_due_rewards(self.unshared, t, action, feedback.reward)
         mixed = self.mixer.mix(t, self.statistics + self.unshared)
         exchanged = self.mixer.exchanged()[:, None, None]
         self.statistics = np.where(exchanged, mixed, self.statistics)
         self.unshared = np.where(exchanged, 0.0, self.unshared)
+
+    def _add_due_rewards(self, statistics: FloatArray, t: int, action: IntArray, reward: FloatArray) -> None:
+        if self._inbox is None:
+            add_rewards(statistics, action, reward)
+            return
+
+        plays = self._inbox.collect(t, action, reward)
+        np.add.at(statistics, (plays.learner, 0, plays.arm, plays.lane), 1.0)
+        np.add.at(statistics, (plays.learner, 1, plays.arm, plays.lane), plays.reward)
 
 
 def _peers(design: Design, r: int | None) -> IntArray | None:

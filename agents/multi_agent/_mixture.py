@@ -15,7 +15,7 @@ from typing import Any
 import numpy as np
 
 from bandits.numerics.arrays import empty, zeros
-from bandits.numerics.kernels import HUGE, kernel, lean_kernel, unsigned
+from bandits.numerics.kernels import HUGE, kernel, lane_of, lean_kernel, unsigned
 from bandits.numerics.philox import Key, uniform_pair
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
@@ -86,21 +86,23 @@ def absorb(
     gaussian: bool,
     action: IntArray,
     reward: FloatArray,
+    lanes: IntArray | None,
 ) -> None:
     """Update the odds, the sample and both posteriors of the arm played in each lane; see `MixtureThompson`."""
-    for lane in range(action.size):
-        k = unsigned(action[lane])
+    for play in range(action.size):
+        lane = lane_of(play, lanes)
+        k = unsigned(action[play])
         pulls, total = own[lane, 0, k], own[lane, 1, k]
         pooled_pulls = pulls + borrowed[lane, 0, k]
         pooled_total = total + borrowed[lane, 1, k]
         if odds[k, lane] > 0.0:
             mean, variance = moments[lane, 0], moments[lane, 1]
-            ratio = likelihood_ratio(reward[lane], pooled_pulls, pooled_total, pulls, total, mean, variance, gaussian)
+            ratio = likelihood_ratio(reward[play], pooled_pulls, pooled_total, pulls, total, mean, variance, gaussian)
             odds[k, lane] = min(odds[k, lane] * ratio, MOST_ODDS)
-            describe(informative, k, lane, pooled_pulls + 1.0, pooled_total + reward[lane], gaussian)
+            describe(informative, k, lane, pooled_pulls + 1.0, pooled_total + reward[play], gaussian)
         own[lane, 0, k] = pulls + 1.0
-        own[lane, 1, k] = total + reward[lane]
-        describe(robust, k, lane, pulls + 1.0, total + reward[lane], gaussian)
+        own[lane, 1, k] = total + reward[play]
+        describe(robust, k, lane, pulls + 1.0, total + reward[play], gaussian)
 
 
 class MixtureThompson:
@@ -155,8 +157,11 @@ class MixtureThompson:
         return self._action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        reward = feedback.reward / self.unit
+        self.learn_each(t, action, feedback.reward)
+
+    def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
+        reward = reward / self.unit
         if not self.gaussian and not all_binary(reward):  # a success with that probability, as in `thompson_beta`
-            reward = self._stream.bernoulli(t, reward).astype(np.float64)
+            reward = self._stream.bernoulli(t, reward, lanes).astype(np.float64)
         posteriors = (self._robust, self._informative)
-        absorb(self.own, self.borrowed, self.moments, self.odds, *posteriors, self.gaussian, action, reward)
+        absorb(self.own, self.borrowed, self.moments, self.odds, *posteriors, self.gaussian, action, reward, lanes)

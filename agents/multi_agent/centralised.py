@@ -8,19 +8,22 @@ The n learners of a bandit take turns within a round, in the order of their numb
 So the group regret of a bandit after T rounds is that of ``learner`` alone after n T rounds. With an asymptotically
 optimal learner it matches the lower bound of `collaborative` to first order. It is a reference, not an algorithm for
 the setting: it knows who shares a bandit, and sends no messages, so network faults do not affect it.
+
+Where one learner arrives in each round, the copy of that learner's bandit plays.
 """
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Any
 
 import numpy as np
 
+from bandits.errors import UnsupportedProblem
 from bandits.numerics.streams import Streams
+from bandits.problem_features import Feature
 from bandits.protocol import BoolArray, Feedback, IntArray, Problem
 from bandits.registry import register_agent
-from bandits.simulation.pairing import copies_of
+from bandits.simulation.pairing import build_arriving_copies, copies_of
 from bandits.simulation.specs import Spec
 
 from ._population import required
@@ -34,39 +37,77 @@ class Centralised:
 
     Args:
         learner: The agent that plays each bandit, by name or as ``agent(...)``.
+        pooled: Let one copy play for all learners, even if their bandits differ.
     """
 
     plays_population = True
     knows_bandits = True
     plays_in_turn = True
+    plays_arriving_learners = True
+    takes_delayed_rewards = True
+    leaves_out_arms = True  # if the learner does
+    later_parameters = ("pooled",)
     shares_outside_network = True
     uses_horizon = True  # only for a learner that declares it, too
 
-    def __init__(self, problem: Problem, streams: Streams, *, learner: Spec | str = "imed") -> None:
+    def __init__(
+        self, problem: Problem, streams: Streams, *, learner: Spec | str = "imed", pooled: bool = False
+    ) -> None:
         bandit = required(problem.bandit, "bandit")
+        if pooled:
+            bandit = np.zeros_like(bandit)
+        self._action = np.empty((bandit.size, streams.size), dtype=np.int64)
+        self._arriving = None
+        if problem.arriving_learner is not None:
+            self._arriving = build_arriving_copies(learner, problem, streams, bandit)
+            return
+
+        is_delayed = problem.inbox is not None and problem.inbox.is_delayed
+        if is_delayed or problem.features & {Feature.SIDE_OBSERVATIONS, Feature.ROUND_INFO}:
+            raise UnsupportedProblem(
+                "plays its learners in turn, each with its reward at once and nothing else: for delayed rewards, side "
+                "observations or information about a round, let the learners arrive, with arrival='cyclic'"
+            )
+        self._problem = problem
         self._play = required(problem.play_in_turn, "play_in_turn")
+        self._regret = np.full(streams.size, np.nan)  # hidden from agents
+        self._round = 0
+
         members = [np.flatnonzero(bandit == m) for m in np.unique(bandit)]
         self._teams = []  # bandits with equally many learners count rounds alike, so their copies are one batch
         for n in sorted({len(group) for group in members}):
             turns = np.column_stack([group for group in members if len(group) == n])  # (n, bandits)
-            longer = replace(problem, horizon=problem.horizon and n * problem.horizon)
+            self._in_turn = turns[0]
+            longer = problem.replace(horizon=problem.horizon and n * problem.horizon)
+            if problem.absent is not None:
+                longer = longer.replace(absent=self._find_absent)
             self._teams.append((copies_of(learner, longer, streams, turns.shape[1], family=n), turns))
-        self._action = np.empty((bandit.size, streams.size), dtype=np.int64)
-        self._regret = np.full(streams.size, np.nan)  # hidden from agents
-        self._round = 0
+
+    def _find_absent(self, own_round: int) -> BoolArray:
+        """Return the sleeping arms of the learners whose turn it is."""
+        absent = required(self._problem.absent, "absent")(self._round)
+        return absent[:, self._in_turn] if absent.ndim == 3 else absent
 
     def act(self, t: int, context: Any = None) -> IntArray:
+        if self._arriving is not None:
+            return self._arriving.act(t, context)
         if t == self._round:  # asked again: every learner has played
             return self._action
+
         self._round = t
+        has_own_contexts = context is not None and self._problem.context_per_learner
         for copies, turns in self._teams:
             for own_round, learners in enumerate(turns, start=(t - 1) * len(turns) + 1):
-                arm = self._action[learners] = copies.act(own_round, context)
+                self._in_turn = learners
+                shown = context[..., learners, :] if has_own_contexts else context
+                arm = self._action[learners] = copies.act(own_round, shown)
                 copies.update(own_round, arm, Feedback(self._play(t, learners, arm), self._regret))
         return self._action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        """Nothing is left to learn: the copies got their rewards in turn."""
+        """Learn from an arriving learner's reward. Copies that play in turn have got their rewards already."""
+        if self._arriving is not None:
+            self._arriving.update(t, action, feedback)
 
     def holds(self, arm: IntArray) -> BoolArray:
         """Every learner may play every arm: shape (N, B)."""

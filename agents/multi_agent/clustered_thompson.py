@@ -65,6 +65,7 @@ class ClusteredThompson:
 
     examples = ({"first_phase": 3, "growth": 1.3},)
     plays_population = True
+    takes_delayed_rewards = True  # the copies wait for theirs
     _most_records: int | None = 64  # in a learner's table; with 32, regret was up to a fifth higher
 
     def __init__(

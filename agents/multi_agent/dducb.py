@@ -68,6 +68,8 @@ class DDUCB(Consensus):
         mixed: The statistics of earlier stages, which are mixed and in use.
     """
 
+    takes_delayed_rewards = False  # its bonus counts rounds as rewards
+
     def __init__(
         self,
         problem: Problem,

@@ -13,10 +13,13 @@ References:
 
 from __future__ import annotations
 
+import numpy as np
+
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, IntArray, Problem
 from bandits.registry import register_agent
 
+from ..stochastic.thompson_beta import all_binary
 from ._population import required
 from .centralised_ucb import CentralisedUCB
 
@@ -38,10 +41,21 @@ class FullSharing(CentralisedUCB):
         super().__init__(problem, streams, alpha=alpha)
         self._network = required(problem.network, "network")
         self._others = required(problem.design, "design").group_size[:, None] - 1
-        reward_bits = 1 if problem.noise_sd is None else 64
-        self._bits = self._network.bits_per_message + reward_bits
+        self._is_gaussian = problem.noise_sd is not None
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         """Absorb the round of all learners and count their messages."""
         super().update(t, action, feedback)
-        self._network.charge(self._others, self._bits)
+
+        arm_bits = self._network.bits_per_message
+        if self._is_gaussian:
+            self._network.charge(self._others, arm_bits + 64)
+        elif all_binary(feedback.reward.ravel()):
+            self._network.charge(self._others, arm_bits + 1)
+        else:
+            is_long = (feedback.reward != 0.0) & (feedback.reward != 1.0)
+            of_bandit = np.zeros_like(self._choice)
+            np.add.at(of_bandit, self._bandit, is_long)
+            long_messages = of_bandit[self._bandit] - is_long
+            self._network.charge(long_messages, arm_bits + 64)
+            self._network.charge(self._others - long_messages, arm_bits + 1)

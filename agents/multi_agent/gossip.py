@@ -73,6 +73,7 @@ class GossipWrapper:
 
     examples = ({"first_phase": 3, "growth": 1.3},)
     plays_population = True
+    takes_delayed_rewards = True  # the copies wait for theirs
     uses_horizon = True  # only for a learner that declares it, too
     _equal_sets = False
 

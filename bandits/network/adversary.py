@@ -51,6 +51,11 @@ class Adversary:
         self.learners = learners
         self.attack = attack
         self._stream = stream
+        self.aim(means, extremes)
+
+    def aim(self, means: FloatArray, extremes: FloatArray) -> None:
+        """Choose the arms to lie about, anew whenever the means change. The arguments are the constructor's."""
+        attack = self.attack
         self._low, self._high = extremes
         best = means == means.max(axis=1, keepdims=True)
         rank = np.argsort(np.argsort(means, axis=1, kind="stable"), axis=1)  # 0 for the worst arm

@@ -82,6 +82,12 @@ def edges_of_matrix(matrix: NDArray[Any] | Edges) -> Edges:
     return edges_of_pairs(len(matrix), asker, partner, matrix[asker, partner])
 
 
+def complete_edges(n_learners: int) -> Edges:
+    """Return the gossip matrix in which every learner asks all others equally often."""
+    edges = edges_of_matrix(~np.eye(n_learners, dtype=np.bool_))
+    return edges._replace(weight=edges.weight / max(1, n_learners - 1))
+
+
 def edges_to_peers(members: IntArray) -> Edges:
     """Return an edge from each learner to the other members of its group, (N, r), which is filled up with -1."""
     asker, rank = np.nonzero((members >= 0) & (members != np.arange(len(members))[:, None]))

@@ -20,6 +20,9 @@ from ..numerics.kernels import inline, kernel
 from ..numerics.philox import Key, uniform_at
 from ..numerics.streams import Stream
 from .edges import Edges
+from .schedule import LinkSchedule
+
+_ALL_ACTIVE = np.empty((0, 0), dtype=np.bool_)
 
 
 class Faults(NamedTuple):
@@ -30,12 +33,16 @@ class Faults(NamedTuple):
         part_on_arrival: The same after the delay.
         loss: Probability that a message is lost.
         budget: Largest number of messages to a learner.
+        hops: Number of messages that one counts as: 2 if a server relays it.
+        active: Whether each of the links in question is active, (E, B); empty if all are.
     """
 
     part_now: IntArray
     part_on_arrival: IntArray
     loss: float
     budget: int
+    hops: int = 1
+    active: BoolArray = _ALL_ACTIVE
 
 
 class Questions(NamedTuple):
@@ -85,6 +92,30 @@ def draw_partner(partners: Edges, asker: int, uniform: float) -> int:
 
 
 @inline
+def draw_active_partner(partners: Edges, active: BoolArray, asker: int, uniform: float) -> int:
+    """Like `draw_partner`, among the links that are ``active``, (E,)."""
+    first, end = partners.start[asker], partners.start[asker + 1]
+    total = 0.0
+    for e in range(first, end):
+        if active[e]:
+            total += _get_odds(partners, first, e)
+
+    rest = uniform * total
+    partner = -1
+    for e in range(first, end):
+        if active[e] and rest >= 0.0:
+            partner = partners.partner[e]
+            rest -= _get_odds(partners, first, e)
+    return partner
+
+
+@inline
+def _get_odds(partners: Edges, first: int, e: int) -> float:
+    """Undo the running sum for link e of the row that begins with link ``first``."""
+    return float(partners.weight[e] - (partners.weight[e - 1] if e > first else 0.0))
+
+
+@inline
 def is_up(part: IntArray, i: int, j: int) -> bool:
     """Whether messages pass between two learners."""
     return bool(part[i] >= 0 and part[i] == part[j])
@@ -125,14 +156,18 @@ def exchange(key: Key, t: int, questions: Questions, faults: Faults, messages: I
             if not questions.asking[i, b]:
                 continue
             slot = questions.first_slot + i
-            partner = draw_partner(questions.partners, i, uniform_at(key, b, t, slot))
+            uniform = uniform_at(key, b, t, slot)
+            if faults.active.size:
+                partner = draw_active_partner(questions.partners, faults.active[:, b], i, uniform)
+            else:
+                partner = draw_partner(questions.partners, i, uniform)
             if partner < 0 or not is_up(faults.part_now, i, partner) or offers[partner, b] < 0:
                 continue
             receiver = receiver_of(i, partner, offers[partner, b], questions.members[i])
             payer = i if questions.charge_asker else receiver
-            if messages[payer, b] >= faults.budget or not is_up(faults.part_now, payer, partner):
+            if messages[payer, b] + faults.hops > faults.budget or not is_up(faults.part_now, payer, partner):
                 continue
-            messages[payer, b] += 1
+            messages[payer, b] += faults.hops
             replies[3, i, b] = partner
             if faults.loss > 0.0 and uniform_at(key, b, t, slot + n_learners) < faults.loss:
                 continue
@@ -168,18 +203,19 @@ def transmit(
     """
     n_learners, size = messages.shape
     arrives = np.zeros((pairs.shape[0], size), dtype=np.bool_)
+    room = faults.budget - faults.hops
     for e in range(pairs.shape[0]):
         i, j = pairs[e, 0], pairs[e, 1]
         if not is_up(faults.part_now, i, j):
             continue
         for b in range(size):
-            if sizes[e, b] < 0 or messages[i, b] >= faults.budget or (both_ways and messages[j, b] >= faults.budget):
+            if sizes[e, b] < 0 or messages[i, b] > room or (both_ways and messages[j, b] > room):
                 continue
-            messages[i, b] += 1
-            bits[i, b] += sizes[e, b]
+            messages[i, b] += faults.hops
+            bits[i, b] += faults.hops * sizes[e, b]
             if both_ways:
-                messages[j, b] += 1
-                bits[j, b] += sizes[e, b]
+                messages[j, b] += faults.hops
+                bits[j, b] += faults.hops * sizes[e, b]
             lost = faults.loss > 0.0 and uniform_at(key, b, t, (4 + i) * n_learners + j) < faults.loss
             arrives[e, b] = is_up(faults.part_on_arrival, i, j) and not lost
     return arrives
@@ -210,7 +246,11 @@ class Links:
         away: Sequence[Sequence[int]],
         splits: Sequence[Sequence[int]],
         cuts_in_transit: bool,
+        hops: int = 1,
+        schedule: LinkSchedule | None = None,
     ) -> None:
+        self.hops = hops
+        self.schedule = schedule
         self.delay = delay
         self._cuts_in_transit = cuts_in_transit
         self.messages = np.zeros((n_learners, stream.size), dtype=np.int64)
@@ -223,15 +263,22 @@ class Links:
 
     def ask(self, t: int, questions: Questions, bits: int) -> IntArray:
         """Carry replies of so many ``bits`` each: see `exchange`."""
+        faults = self.find_faults(t)
+        if self.schedule is not None and questions.first_slot == 0:  # peers talk outside the graph
+            partners = questions.partners
+            faults = faults._replace(active=self.schedule.mark_active(t, partners.asker, partners.partner))
+
         before = self.messages.copy()
-        replies = exchange(self._key, t, questions, self._faults(t), self.messages)
+        replies = exchange(self._key, t, questions, faults, self.messages)
         self.bits += (self.messages - before) * bits
         return replies
 
     def carry(self, t: int, pairs: IntArray, sizes: IntArray | int, *, both_ways: bool = False) -> BoolArray:
         """Carry messages of these sizes in bits, (E, B) or one for all: see `transmit`."""
         sizes = np.full((len(pairs), self.messages.shape[1]), sizes, dtype=np.int64)
-        return transmit(self._key, t, pairs, sizes, both_ways, self._faults(t), self.messages, self.bits)
+        if self.schedule is not None:
+            sizes[~self.schedule.mark_active(t, *pairs.T)] = -1
+        return transmit(self._key, t, pairs, sizes, both_ways, self.find_faults(t), self.messages, self.bits)
 
     def row_bits(self, values: NDArray[Any]) -> int:
         """Size in bits of one learner's part of ``values`` (N, ..., B), in one replication.
@@ -247,10 +294,11 @@ class Links:
             )
         return bits_of(values) // self.messages.size
 
-    def _faults(self, t: int) -> Faults:
+    def find_faults(self, t: int) -> Faults:
+        """Return the faults that the messages of round t meet."""
         now = self._parts(t)
         on_arrival = self._parts(t + self.delay) if self.delay and self._cuts_in_transit else now
-        return Faults(now, on_arrival, self._loss, self._budget)
+        return Faults(now, on_arrival, self._loss, self._budget, self.hops)
 
     def _parts(self, t: int) -> IntArray:
         """Number the parts into which splits cut the network in round t, (N,); a learner that is away has -1."""
@@ -261,4 +309,6 @@ class Links:
         for learner, first, last in self._away:
             if first <= t <= last:
                 part[learner] = -1
+        if self.hops > 1:  # a part without the server has no relay
+            part[part > 0] = -1
         return part

@@ -6,6 +6,7 @@ the sum over learners stays the same under every fault:
 - A link that is cut, beyond a budget, or loses its message fails in both directions, and is left out of this step.
 - With a delay, the differences are those of the round in which they were sent, and the next step begins when they have
   arrived. (Overlapping steps would move the same difference many times, and diverge.)
+- In a time-varying network, each step has the Metropolis weights of the links that work in it. A lone pair averages.
 """
 
 from __future__ import annotations
@@ -66,6 +67,28 @@ def flows(weights: FloatArray, pairs: IntArray, arrives: BoolArray, values: Floa
     return change
 
 
+@kernel
+def compute_varying_flows(pairs: IntArray, arrives: BoolArray, values: FloatArray) -> FloatArray:
+    """Like `flows`, with the Metropolis weights of the links that work in each replication."""
+    degree = np.zeros((values.shape[0], values.shape[2]))
+    for e in range(pairs.shape[0]):
+        for b in range(values.shape[2]):
+            degree[pairs[e, 0], b] += arrives[e, b]
+            degree[pairs[e, 1], b] += arrives[e, b]
+
+    change = np.zeros_like(values)
+    for e in range(pairs.shape[0]):
+        i, j = pairs[e, 0], pairs[e, 1]
+        for b in range(values.shape[2]):
+            if arrives[e, b]:
+                weight = 1.0 / (1.0 + max(degree[i, b], degree[j, b]))
+                for k in range(values.shape[1]):
+                    flow = weight * (values[j, k, b] - values[i, k, b])
+                    change[i, k, b] += flow
+                    change[j, k, b] -= flow
+    return change
+
+
 class Mixer:
     """Average consensus on one array of every learner. `Network.mixer` makes one.
 
@@ -103,9 +126,9 @@ class Mixer:
             raise ValueError(f"a mixer with a delay was called twice in round {t}: use one mixer for each array")
         self._last = t
         if self._under_way is None:
-            self._arrives = self._links.carry(t, self._pairs, self._links.row_bits(values), both_ways=True)
+            self._links.row_bits(values)  # checks the shape
             table = np.ascontiguousarray(values).reshape(len(values), -1, values.shape[-1])
-            self._under_way = flows(self._pair_weights, self._pairs, self._arrives, table).reshape(values.shape)
+            self._under_way = self._begin_step(t, table).reshape(values.shape)
             self._due = t + self.rounds - 1
         if t < self._due:
             return values.copy()
@@ -113,6 +136,13 @@ class Mixer:
         self._under_way = None
         mixed += values
         return mixed
+
+    def _begin_step(self, t: int, table: FloatArray) -> FloatArray:
+        """Send the messages of a step, and return the change that they will make to the values, (N, n, B)."""
+        self._arrives = self._links.carry(t, self._pairs, self._links.row_bits(table), both_ways=True)
+        if self._links.schedule is not None:
+            return compute_varying_flows(self._pairs, self._arrives, table)
+        return flows(self._pair_weights, self._pairs, self._arrives, table)
 
     def exchanged(self) -> BoolArray:
         """Whether any link of each learner worked in the step that began last, shape (N, B)."""
@@ -124,6 +154,10 @@ class Mixer:
     @cached_property
     def weights(self) -> FloatArray:
         """The mixing matrix W, symmetric and doubly stochastic, shape (N, N). Mixing does not need it in this form."""
+        if self._links.schedule is not None:
+            raise UnsupportedProblem(
+                "needs a fixed mixing matrix, but the network changes with the round: use consensus_thompson"
+            )
         matrix = self._edges.to_dense()
         np.fill_diagonal(matrix, 1.0 - self._edges.row_sums())
         return matrix

@@ -9,13 +9,16 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from ..errors import UnsupportedProblem
 from ..numerics.arrays import BoolArray, FloatArray, IntArray
 from ..numerics.streams import Stream
 from .adversary import Adversary
-from .edges import Edges, edges_of_matrix, edges_to_peers
+from .edges import Edges, complete_edges, edges_of_matrix, edges_to_peers
 from .links import Links, Questions, running_sums
 from .messages import Arrays, Messages
 from .mixing import Mixer, metropolis
+from .schedule import ActiveLinks, LinkSchedule
+from .server import Server, ServerMixer
 
 Responder = Callable[[IntArray], tuple[NDArray[Any], IntArray]]
 
@@ -27,6 +30,7 @@ class Network:
         stream: Network stream of the batch.
         gossip: Probability that the learner of the row asks the learner of the column, shape (N, N), or its
             `Edges`. Where it is positive, the second is a neighbour of the first. A row of zeros hears no learner.
+            The number N stands for the complete graph, whose N^2 edges are listed only if an agent uses them.
         n_arms: Number of arms K. An arm has ``ceil(log2 K)`` bits.
         delay: Rounds until a message arrives. A reply is from the round of the question. It is lost if an outage or a
             split has cut its link by then.
@@ -36,15 +40,16 @@ class Network:
         splits: Periods (first round, last round, n) in which nothing passes between learners below n and the others.
         adversary: The malicious learners, if there are any.
         cuts_in_transit: False lets a message arrive although its link is down by then.
+        relayed: Whether a server relays all messages between learners, each of which then counts twice.
+        active_links: The links of each round: see `LinkSchedule`.
 
     Attributes:
         messages: Number of messages to each learner so far, including lost ones, shape (N, B).
         bits: Size of these messages in bits, and of the learner's requests for arrays, shape (N, B).
         delay: As given.
-        faults: Names of the faults in force, among "loss", "budget", "away" and "splits".
+        faults: Names of the faults in force, among "loss", "budget", "away", "splits" and "active_links".
         reliable: Whether every message arrives, if late: there is none of these faults.
         silent: Whether no message ever arrives, for the loss is 1 or the budget 0.
-        neighbours: The gossip matrix without its diagonal, as `Edges`.
         complete: Whether all learners are each other's neighbours.
         forgers: The malicious learners that relay their own statistics in the name of others, shape (L,).
     """
@@ -52,7 +57,7 @@ class Network:
     def __init__(
         self,
         stream: Stream,
-        gossip: FloatArray | Edges,
+        gossip: FloatArray | Edges | int,
         n_arms: int,
         *,
         delay: int = 0,
@@ -62,21 +67,32 @@ class Network:
         splits: Sequence[Sequence[int]] = (),
         adversary: Adversary | None = None,
         cuts_in_transit: bool = True,
+        relayed: bool = False,
+        active_links: ActiveLinks = "all",
     ) -> None:
-        self._gossip = edges_of_matrix(gossip)
-        self.n_learners = self._gossip.n_learners
+        if isinstance(gossip, int):
+            self.n_learners = gossip
+            self.complete = True
+        else:
+            self.gossip = edges_of_matrix(gossip)
+            self.n_learners = self.gossip.n_learners
+            self.complete = self.neighbours.partner.size == self.n_learners * (self.n_learners - 1)
+
         self.bits_per_message = max(1, (n_arms - 1).bit_length())
-        self._links = Links(stream, self.n_learners, delay, loss, budget, away, splits, cuts_in_transit)
+        schedule = None if active_links == "all" else LinkSchedule(stream, self.neighbours, active_links)
+        hops = 2 if relayed else 1
+        self._links = Links(stream, self.n_learners, delay, loss, budget, away, splits, cuts_in_transit, hops, schedule)
+        self._stream = stream
+        self._relayed = relayed
         self.messages = self._links.messages
         self.bits = self._links.bits
         self.delay = delay
         in_force = {"loss": loss > 0, "budget": budget is not None, "away": len(away), "splits": len(splits)}
+        in_force["active_links"] = schedule is not None
         self.faults = [name for name, holds in in_force.items() if holds]
         self.reliable = not self.faults
         self.silent = loss == 1 or budget == 0
-        is_loop = self._gossip.asker == self._gossip.partner
-        self.neighbours = self._gossip.select(~is_loop) if is_loop.any() else self._gossip
-        self.complete = self.neighbours.partner.size == self.n_learners * (self.n_learners - 1)
+
         self.forgers = np.empty(0, dtype=np.int64)
         if adversary is not None and adversary.attack == "forge":
             self.forgers = adversary.learners
@@ -86,6 +102,17 @@ class Network:
         self._nobody = np.empty((self.n_learners, 0), dtype=np.int64)
         self._under_way: dict[int, list[Messages]] = {}
         self._arrays_under_way: dict[int, list[Arrays]] = {}
+
+    @cached_property
+    def gossip(self) -> Edges:
+        """The gossip matrix. The constructor has set it, unless the graph is complete."""
+        return complete_edges(self.n_learners)
+
+    @cached_property
+    def neighbours(self) -> Edges:
+        """The gossip matrix without its diagonal."""
+        is_loop = self.gossip.asker == self.gossip.partner
+        return self.gossip.select(~is_loop) if is_loop.any() else self.gossip
 
     @cached_property
     def hears(self) -> BoolArray:
@@ -99,7 +126,7 @@ class Network:
 
     @cached_property
     def _partners(self) -> Edges:
-        return running_sums(self._gossip)
+        return running_sums(self.gossip)
 
     # --- arms
 
@@ -127,7 +154,7 @@ class Network:
         """
         partners = self._partners
         if among is not None:
-            gossip = self._gossip
+            gossip = self.gossip
             partners = running_sums(gossip.select(among[gossip.asker] == among[gossip.partner]))
         members = self._nobody if hand_over is None else hand_over
         asking = self._everyone if asking is None else asking
@@ -171,7 +198,7 @@ class Network:
         else:
             reply_bits = self._links.row_bits(values)
             replies = np.take_along_axis(values, _like(np.maximum(partner, 0), values), axis=0)
-        self.bits += (partner >= 0) * (request_bits + reply_bits)
+        self.bits += self._links.hops * (partner >= 0) * (request_bits + reply_bits)
         replies = np.where(_like(sender >= 0, replies), replies, replies.dtype.type(0))
         self._arrays_under_way.setdefault(t + self.delay, []).append(Arrays(sender[:, None], replies[:, None], t))
 
@@ -197,16 +224,33 @@ class Network:
     def mixer(self, members: IntArray | None = None) -> Mixer:
         """Set up average consensus with Metropolis weights; with ``members`` (N, r), on the links between peers only.
 
-        A symmetric gossip matrix with a positive diagonal is itself the mixing matrix.
+        A symmetric gossip matrix with a positive diagonal is itself the mixing matrix. Where a server relays all
+        messages, the server averages.
 
         Raises:
             UnsupportedProblem: The network is directed.
         """
+        if self._relayed:
+            leader = np.zeros(self.n_learners, dtype=np.int64) if members is None else members[:, 0]
+            return ServerMixer(self._links, self.connect_server(), leader)
+
         links = self.neighbours
         if members is not None:
             links = links.select(edges_to_peers(members).look_up(links.asker, links.partner) > 0)
         learner = np.arange(self.n_learners)
-        return Mixer(self._links, metropolis(links, self._gossip.look_up(learner, learner) > 0))
+        return Mixer(self._links, metropolis(links, self.gossip.look_up(learner, learner) > 0))
+
+    def connect_server(self) -> Server:
+        """Return the links between the learners and a server. A complete network can host one, too.
+
+        Raises:
+            UnsupportedProblem: No node is linked with every learner in every round.
+        """
+        if not self.complete or self._links.schedule is not None:
+            raise UnsupportedProblem(
+                "needs a server that every learner reaches in every round: use network='server', without active_links"
+            )
+        return Server(self._links, self._stream)
 
     def route(self, t: int, sizes: IntArray) -> BoolArray:
         """Count single messages between neighbours, and return whether each arrives. The caller keeps them meanwhile.
@@ -233,8 +277,8 @@ class Network:
 
     def charge(self, messages: IntArray, bits_each: int) -> None:
         """Count messages that a reference agent exchanges without gossip, for each learner: (N, 1) or (N, B)."""
-        self.messages += messages
-        self.bits += messages * bits_each
+        self.messages += self._links.hops * messages
+        self.bits += self._links.hops * messages * bits_each
 
     def _ask(self, t: int, questions: Questions, topic: str = "") -> None:
         """Check the questions, and send the replies on their way."""

@@ -112,6 +112,11 @@ class GeneratorSwitch:
         self._generators = generators
         self._has_torch = any(each.torch is not None for each in generators)
 
+    def reseed(self, seeds: Sequence[int]) -> None:
+        """Start the generators of each lane anew."""
+        for generators, seed in zip(self._generators, seeds, strict=False):
+            generators.seed(seed)
+
     def collect(self, lanes: Iterable[int], calls: Iterator[T]) -> list[T]:
         """Take one result from a lazy iterator for each lane, while the lane's generators are in force.
 

@@ -20,6 +20,7 @@ from ..interfaces import SupportsLogColumns, supports
 from ..numerics.arrays import FloatArray
 from ..protocol import Problem, method
 from .delays.agent import DelayedAgent
+from .wrappers.arriving_copies import ArrivingCopies
 from .wrappers.copies import Copies
 from .wrappers.shuffled_arms import Shuffled
 from .wrappers.slate import SlateAgent
@@ -27,7 +28,7 @@ from .wrappers.slate import SlateAgent
 Columns = dict[str, FloatArray]  # each in the shape of a reward, or with a further first axis, such as the arms
 AgentLog = Callable[[int], Columns]
 
-_WRAPPERS = (Copies, DelayedAgent, Shuffled, SlateAgent)
+_WRAPPERS = (ArrivingCopies, Copies, DelayedAgent, Shuffled, SlateAgent)
 
 
 class AgentColumn(str):
@@ -63,6 +64,8 @@ def find_log(player: Any, problem: Problem, size: int) -> AgentLog | None:
 
 def _find_log(player: Any, n_arms: int, shape: tuple[int, ...]) -> AgentLog | None:
     """`find_log` for an agent whose rewards have this shape."""
+    if isinstance(player, ArrivingCopies):
+        return None
     if isinstance(player, Copies):
         inner = _find_log(player.agent, n_arms, (shape[0] * shape[1],))
         return None if inner is None else partial(_split_copies, inner, shape[0])
@@ -86,6 +89,8 @@ def ignored_log(player: Any) -> list[str]:
     agent = unwrap(player)
     if supports(agent, SupportsPlainObjects):
         agent = agent.objects_of(0)[0]
+    if isinstance(player, ArrivingCopies) and _logs_columns(agent):
+        return [f"{type(agent).__name__}.log(t) is ignored: learners that arrive one at a time have no common round"]
     if not inspect.ismethod(method(agent, "log")) or _logs_columns(agent):
         return []
     written = f"{type(agent).__name__}.log({', '.join(inspect.signature(agent.log).parameters)})"

@@ -45,6 +45,8 @@ def plays_alone(cell: Cell, environment: Any) -> bool:
     """Return whether each replication needs a batch of its own, because the agent cannot tell their graphs apart."""
     if not supports(environment, SupportsDrawnGraphs) or not environment.draws_graphs():
         return False
+    if environment.problem.n_learners is not None:  # the lanes of copies are not those of the graphs
+        return True
     return _has_unseen_rewards(environment) or not all(map(_takes_graph_per_replication, cell.agent.entries))
 
 

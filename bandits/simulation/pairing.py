@@ -10,7 +10,10 @@ from __future__ import annotations
 from functools import partial
 from typing import Any
 
+import numpy as np
+
 from ..errors import BadParameter, UnsupportedProblem
+from ..fast_paths import stands_for
 from ..interfaces import (
     SupportsBestAction,
     SupportsBestSingleArm,
@@ -24,12 +27,14 @@ from ..interfaces import (
     supports,
 )
 from ..problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
-from ..protocol import Abilities, Problem, Traits
+from ..protocol import Abilities, IntArray, Problem, Traits
 from ..registry import entries, lookup
 from .delays.agent import DelayedAgent
+from .delays.inbox import RewardInbox
 from .delays.schedule import Arrivals
 from .specs import Spec
 from .unbatched import build_batched_agent
+from .wrappers.arriving_copies import ArrivingCopies
 from .wrappers.copies import Copies
 from .wrappers.shuffled_arms import Shuffled, why_not_shuffled
 from .wrappers.slate import SlateAgent
@@ -41,6 +46,10 @@ _FOR_ALL_AGENTS = (
     | {Feature.MULTI_AGENT, Feature.EPISODES, Feature.BUDGETS, Feature.SIDE_OBSERVATIONS, Feature.UNCERTAIN_GRAPH}
 )
 _WHY_NOT_PLAYED = {
+    Feature.ARRIVING_LEARNERS: (
+        "needs all learners to play in every round, but one arrives at a time: use dis_linucb, club, centralised or a "
+        "single-learner agent"
+    ),
     Feature.SLEEPING_ARMS: "does not support sleeping (absent) arms: use ucb1 or linucb",
     Feature.SLATES: "chooses a single arm and cannot fill a slate: use cucb or ucb1",
     Feature.FEASIBLE_SLATES: "chooses a single arm, but only certain slates are allowed: use cucb",
@@ -54,10 +63,9 @@ _DELAYABLE = (
     ONE_ARM_ONE_REWARD
     | DENSE_CONTEXTS
     | {Feature.SPARSE_CONTEXTS, Feature.SLEEPING_ARMS, Feature.POINTS, Feature.SLATES, Feature.FEASIBLE_SLATES}
-    | {Feature.SIDE_OBSERVATIONS, Feature.UNCERTAIN_GRAPH}
+    | {Feature.SIDE_OBSERVATIONS, Feature.UNCERTAIN_GRAPH, Feature.MULTI_AGENT, Feature.ARRIVING_LEARNERS}
 )
 _WHY_NOT_DELAYED = {
-    Feature.MULTI_AGENT: "multi-agent environments do not support it",
     Feature.EPISODES: "in episodic RL, agents see the next state at once",
     Feature.BUDGETS: "with knapsacks, agents see their costs at once",
 }
@@ -87,6 +95,8 @@ def build_player(agent: Spec, spec: Spec, environment: Any, streams: Any, *, hor
     match_contexts(agent, environment)
     problem = problem_for(agent, environment.problem, horizon)
     problem = problem.replace(**_privileged_fields(can, environment))
+    if problem.n_learners is not None:
+        problem = problem.replace(inbox=RewardInbox(problem, spec.arrivals, streams, horizon))
     if shuffle_arms and can.knows_neighbours:
         raise UnsupportedProblem(
             f"agent {agent.label}: expects neighbouring arms to be similar, but the arms are shuffled"
@@ -108,7 +118,8 @@ def build_player(agent: Spec, spec: Spec, environment: Any, streams: Any, *, hor
     # `DelayedAgent` also calls played() and resets replaced arms, so it is needed for these even without a delay.
     if can.learns_from and (spec.arrivals or supports(player, SupportsPendingPlays) or renewed):
         _check_late(agent, spec, player, problem, horizon)
-        player = DelayedAgent(player, problem, spec.arrivals or Arrivals(), streams, horizon, renewed)
+        if problem.n_learners is None:  # else the inbox holds the rewards back
+            player = DelayedAgent(player, problem, spec.arrivals or Arrivals(), streams, horizon, renewed)
     if shuffle_arms and not can.is_oracle:  # an oracle is told the arms as the environment numbers them
         if reason := why_not_shuffled(problem):
             raise BadParameter(f"the arms of {spec.label} cannot be shuffled: {reason}")
@@ -137,6 +148,8 @@ def build_for(agent: Spec, problem: Problem, streams: Any) -> Any:
     """
     can = lookup("agent", agent.name).abilities
     if problem.n_learners is not None and not can.plays_population:
+        if problem.arriving_learner is not None:
+            return build_arriving_copies(agent, problem, streams, np.arange(problem.n_learners))
         return copies_of(agent, problem, streams, problem.n_learners)
     if problem.n_places is None or can.plays_lists:
         return build_batched_agent(agent, problem, streams.for_agent())
@@ -163,6 +176,22 @@ def copies_of(learner: Spec | str, problem: Problem, streams: Any, n: int, **opt
     Raises:
         UnsupportedProblem: The agent cannot play as one learner of this problem.
     """
+    learner = _check_learner(learner)
+    if options.get("active") is not None and not lookup("agent", learner.name).abilities.leaves_out_arms:
+        raise UnsupportedProblem(
+            f"learner {learner.label} cannot be restricted to an active set: use an agent that supports sleeping arms "
+            "(leaves_out_arms), such as imed, kl_ucb or thompson_beta"
+        )
+    return Copies(partial(_build_learner, learner), problem, streams, n, **options)
+
+
+def build_arriving_copies(learner: Spec | str, problem: Problem, streams: Any, owner: IntArray) -> ArrivingCopies:
+    """Like `copies_of`, where one learner arrives in each round; ``owner`` (N,) is the copy of each learner."""
+    return ArrivingCopies(partial(_build_learner, _check_learner(learner)), problem, streams, owner)
+
+
+def _check_learner(learner: Spec | str) -> Spec:
+    """Return the specification of an agent that can play as one learner."""
     learner = Spec("agent", learner, {}) if isinstance(learner, str) else learner
     can = lookup("agent", learner.name).abilities
     if can.plays_population:
@@ -172,12 +201,7 @@ def copies_of(learner: Spec | str, problem: Problem, streams: Any, n: int, **opt
             f"agent {learner.label}: does best-arm identification and stops, but the learners of a multi-agent "
             "environment play until the horizon: use a regret minimiser, such as imed"
         )
-    if options.get("active") is not None and not can.leaves_out_arms:
-        raise UnsupportedProblem(
-            f"learner {learner.label} cannot be restricted to an active set: use an agent that supports sleeping arms "
-            "(leaves_out_arms), such as imed, kl_ucb or thompson_beta"
-        )
-    return Copies(partial(_build_learner, learner), problem, streams, n, **options)
+    return learner
 
 
 def _build_learner(learner: Spec, problem: Problem, streams: Any) -> Any:
@@ -263,6 +287,8 @@ def _features_played(can: Abilities) -> set[Feature]:
     played = set(_FOR_ALL_AGENTS)
     if can.leaves_out_arms:  # it fills a slate by being asked once for each position
         played |= {Feature.SLEEPING_ARMS, Feature.SLATES}
+    if can.plays_arriving_learners or not can.plays_population:
+        played.add(Feature.ARRIVING_LEARNERS)
     if can.plays_lists:
         played |= {Feature.SLATES, Feature.FEASIBLE_SLATES}
     if can.chooses_points:
@@ -283,6 +309,23 @@ def _why_not_played(problem: Problem, can: Abilities) -> str | None:
     return None
 
 
+def _check_late_learners(agent: Spec, spec: Spec, player: object) -> None:
+    """Refuse a multi-agent algorithm that would see delayed rewards at once."""
+    if supports(player, SupportsPendingPlays):
+        raise BadParameter(f"agent {agent.label} has a method played, which is for single-agent problems: use update")
+    if supports(lookup("environment", spec.name).target, SupportsMortalArms) or not spec.arrivals:
+        raise BadParameter(f"{spec.label} replaces arms, which multi-agent environments do not support")
+
+    can = Abilities.of(player)
+    waits = can.takes_delayed_rewards and stands_for(player, "takes_delayed_rewards", ["update"])
+    if can.plays_population and not waits:
+        raise UnsupportedProblem(
+            f"agent {agent.label}: needs each reward in the round of its play, but rewards are delayed: use "
+            "clustered_thompson, gossip or an agent that declares takes_delayed_rewards. To delay messages, set "
+            "message_delay"
+        )
+
+
 def _check_late(agent: Spec, spec: Spec, player: Any, problem: Problem, horizon: int) -> None:
     """Refuse delayed feedback where it makes no sense, or where no reward would ever count.
 
@@ -293,8 +336,8 @@ def _check_late(agent: Spec, spec: Spec, player: Any, problem: Problem, horizon:
         problem: The problem that it plays.
         horizon: Number of rounds.
     """
-    if problem.n_learners is not None and not spec.arrivals and supports(player, SupportsPendingPlays):
-        raise BadParameter(f"agent {agent.label} has a method played, which is for single-agent problems: use update")
+    if problem.n_learners is not None:
+        _check_late_learners(agent, spec, player)
     handled = _DELAYABLE
     if not spec.arrivals:  # the wrapper only calls played() and resets arms: feedback comes at once
         handled |= {Feature.EPISODES, Feature.BUDGETS}

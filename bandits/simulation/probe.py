@@ -104,7 +104,7 @@ class _Recorder:
         self._note(t, "regret", feedback.regret)
         if isinstance(feedback, SparseFeedback) and feedback.lists is not None:  # K numbers a round may be too many
             count, _, values, _ = feedback.lists
-            revealed = np.where(np.arange(len(values))[:, None] < count, values, 0.0)
+            revealed = np.where(np.less.outer(np.arange(len(values)), count), values, 0.0)
             self._note(t, "observations", revealed.sum(axis=0))  # the length of the lists depends on the batch
         else:
             self._note(t, "observations", getattr(feedback, "observations", None))

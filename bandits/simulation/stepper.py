@@ -22,6 +22,7 @@ from .sizes import MAX_HORIZON, MAX_REPLICATIONS, whole
 from .specs import Spec, as_spec
 from .unbatched import check_environment
 from .validation import RoundValidator
+from .wrappers.arriving_copies import ArrivingCopies
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -129,12 +130,14 @@ def _play_rounds(environment: Any, player: Any, horizon: int, replication: int) 
         action = validator.action(act(t, validator.context(environment.observe(t), last=True)))
         feedback = validator.feedback(step(t, action))
         played = {  # before `update`, which may reuse the arrays
-            "action": _first_lane(action),
+            "action": _first_lane(problem.mask_idle(t, action)),
             "reward": _first_lane(feedback.reward),
             "regret": _first_lane(feedback.regret),
             "observations": None,
         }
-        if problem.has_side_observations:
+        if problem.has_side_observations and problem.n_learners is not None:
+            played["observations"] = _first_lane(feedback.observations)
+        elif problem.has_side_observations:
             played["observations"] = feedback.revealed(problem, action).of_replication(0)
         player.update(t, action, feedback)
         columns = {} if log is None else {name: _first_lane(values) for name, values in log(t).items()}
@@ -148,7 +151,7 @@ def _users_objects(player: Any, n_learners: int | None) -> Any:
     agent = unwrap(player)
     if not supports(agent, SupportsPlainObjects):
         return agent
-    if n_learners is None:
+    if n_learners is None or isinstance(player, ArrivingCopies):
         return agent.objects_of(0)[0]
     if agent is player:
         return agent.objects_of(0)

@@ -30,6 +30,7 @@ class Traced:
     def __init__(self, agent: Agent, problem: Problem, checkpoints: tuple[int, ...], size: int, first: int) -> None:
         self._agent = agent
         self._validator = RoundValidator(problem, size, first)
+        self._mask_idle = problem.mask_idle
         self.update = agent.update
         self.answer = agent.answer if supports(agent, SupportsRecommendation) else None
         self._positions = {t: j for j, t in enumerate(checkpoints)}
@@ -43,7 +44,7 @@ class Traced:
         """Choose as the agent does. Where an environment refuses actions, the last of a round stands."""
         action = self._validator.action(self._agent.act(t, context))
         if (j := self._positions.get(t)) is not None:
-            self._actions[j] = action
+            self._actions[j] = self._mask_idle(t, action)
             self._propensities[j] = self._propensity(t, action)
         return action
 

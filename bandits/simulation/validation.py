@@ -154,10 +154,11 @@ def _context_shape(problem: Problem, size: int) -> tuple[int, ...] | None:
     """Shape of a context, (d, K, B), (d, B), or (m, B) if it is sparse; None where the environment shows none."""
     if problem.context is None:
         return None
+    lanes = (problem.n_learners or 1, size) if problem.context_per_learner else (size,)
     if problem.context.sparse:
-        return (problem.context.max_nonzeros or 1, size)
+        return (problem.context.max_nonzeros or 1, *lanes)
     d = problem.context.n_features
-    return (d, problem.n_arms, size) if problem.context.per_arm else (d, size)
+    return (d, problem.n_arms, *lanes) if problem.context.per_arm else (d, *lanes)
 
 
 def _kind(value: Any) -> str:

@@ -27,7 +27,8 @@ __all__ = ["gossip_matrix", "resolve"]
 
 MAX_LEARNERS = 200_000  # of a given network: a run stores every edge as text
 _MOST_IN_MATRIX = 1_000  # learners; the matrix of more would be megabytes of zeros
-_LEARNERS = 24  # the default of the environment
+_LEARNERS = 24  # the default of collaborative
+_OTHER_NAMES = {"cycle": "ring", "full": "complete"}  # as feedback graphs are called
 
 
 def gossip_matrix(
@@ -36,8 +37,8 @@ def gossip_matrix(
     edge_probability: float | None,
     seed: int,
     connect_bandits: bool = False,
-) -> Edges:
-    """Return the probabilities with which the row's learner asks the column's, checked.
+) -> Edges | int:
+    """Return the probabilities with which the row's learner asks the column's, checked; N for the complete graph.
 
     Args:
         network: One of `NETWORKS`, each uniform over neighbours, N lists of N numbers, or their entries.
@@ -57,6 +58,8 @@ def gossip_matrix(
     if network == "erdos_renyi":
         probability = 0.3 if edge_probability is None else edge_probability
         return random_network(bandit, probability, seed, connect_bandits)
+    if network in ("complete", "server"):
+        return bandit.size
     if network in NETWORKS:
         return named_network(network, bandit)
     raise ValueError(
@@ -65,7 +68,7 @@ def gossip_matrix(
     )
 
 
-def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
+def resolve(parameters: Mapping[str, Any], default_size: int | None = _LEARNERS) -> dict[str, Any]:
     """Replace a file by the means in it and a graph by its gossip matrix, whose size is the default of ``n_learners``.
 
     The names of the nodes go to ``learner_names``, and an ``assignment`` by name becomes a list in their order.
@@ -92,6 +95,10 @@ def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
         size = len(names)
         learners = replace(learners, n=size)
     network = parameters.get("network")
+    if isinstance(network, str):
+        if network == "random_pair":
+            raise ValueError("'random_pair' chooses among the links of a network: write active_links='random_pair'")
+        plain["network"] = network = _OTHER_NAMES.get(network, network)
     if is_given_graph(network, NETWORKS) and not _holds_entries(network, learners.n):
         plain["network"], size, names = _read(network, learners, names, assignment)
     if keyed is not None:
@@ -101,7 +108,7 @@ def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
     plain.pop("learner_names", None)
     if names is not None:
         plain["learner_names"] = list(names)
-    if size not in (None, _LEARNERS):  # stored declarations that rely on the default stay as they are
+    if size not in (None, default_size):  # stored declarations that rely on the default stay as they are
         plain.setdefault("n_learners", size)
     return plain
 

@@ -28,12 +28,11 @@ class Instance(NamedTuple):
 
 
 class Outcome(NamedTuple):
-    """The arrays that a round fills, each (N, B); ``total_regret`` is the sum over all rounds so far."""
+    """The arrays that a round fills, each (N, B)."""
 
     noise: FloatArray
     reward: FloatArray
     regret: FloatArray
-    total_regret: FloatArray
 
 
 @lean_kernel
@@ -91,14 +90,10 @@ def play_round(
     noise: FloatArray,
     reward: FloatArray,
     regret: FloatArray,
-    total_regret: FloatArray,
 ) -> None:
-    """Draw the noise of round t, `pay` all learners, and add up each one's regret.
+    """Draw the noise of round t, and `pay` all learners.
 
     It takes the fields of an `Instance` and an `Outcome` one by one: numba is slow to find the type of a named tuple.
     """
     draw_noise(key, t, sd >= 0.0, noise)
     pay(Instance(means, best_mean, bandit, sd), everyone, noise, action, reward, regret)
-    for i in range(action.shape[0]):
-        for b in range(action.shape[1]):
-            total_regret[i, b] += regret[i, b]

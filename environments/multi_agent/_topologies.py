@@ -6,7 +6,8 @@ import math
 
 import numpy as np
 
-from bandits.network.edges import Edges, edges_of_matrix, edges_of_pairs
+from bandits.network import Design
+from bandits.network.edges import Edges, edges_of_pairs, edges_to_peers
 from bandits.numerics.kernels import kernel
 from bandits.numerics.philox import Key, uniform_at
 from bandits.numerics.streams import Streams
@@ -14,18 +15,17 @@ from bandits.protocol import BoolArray, IntArray
 
 __all__ = ["NETWORKS", "named_network", "random_network", "reached"]
 
-NETWORKS = ("complete", "ring", "star", "grid", "erdos_renyi", "same_bandit")
+NETWORKS = ("complete", "ring", "star", "grid", "erdos_renyi", "same_bandit", "server")
 _ATTEMPTS = 10_000  # at a random graph that connects the learners of each bandit
 
 
 def named_network(network: str, bandit: IntArray) -> Edges:
-    """Return the gossip matrix of one of `NETWORKS` that is not random; ``bandit`` (N,) has each learner's bandit."""
+    """Return the gossip matrix of one of `NETWORKS` that is neither random nor complete; ``bandit`` is (N,)."""
     n = bandit.size
     learner = np.arange(n)
-    if network == "complete":
-        return _uniform(edges_of_matrix(~np.eye(n, dtype=np.bool_)))
     if network == "same_bandit":
-        return _uniform(edges_of_matrix((bandit[:, None] == bandit) & ~np.eye(n, dtype=np.bool_)))
+        design = Design(bandit)
+        return _uniform(edges_to_peers(design.groups(int(design.group_size.max()))))
     if network == "ring":
         return _undirected(n, learner, (learner + 1) % n)
     if network == "star":

@@ -33,6 +33,7 @@ UNREADABLE = (OSError, pa.ArrowException, ValueError, KeyError, TypeError)  # wh
 LATER_COLUMNS = frozenset(
     {"optimal", "optimal_sd", "optimal_quantile", "simple_regret"}
     | {"worst_regret", "worst_regret_sd", "worst_regret_quantile"}
+    | {"messages", "messages_sd", "messages_quantile", "bits", "bits_sd", "bits_quantile"}  # of users' environments
 )
 
 _FEW_VALUES = {"replication", "t", "step", "metric", "name", "optimal"}

@@ -24,6 +24,12 @@ class ParallelBanditEnv(ParallelEnv):  # type: ignore[misc]  # PettingZoo has no
         self._play = Replications(environment, horizon)
         if (n_learners := self._play.problem.n_learners) is None:
             raise BadParameter(f"{environment.label} has a single learner: use to_gymnasium")
+        problem = self._play.problem
+        if environment.inner_environment and (problem.absent or problem.has_side_observations):
+            raise BadParameter(
+                f"{environment.label} has sleeping arms or side observations for each learner, which this adapter "
+                "does not pass on: use simulate or step_through"
+            )
         self.metadata = {"name": f"bandits_{environment.name}", "render_modes": []}
         self.possible_agents = [f"learner_{i}" for i in range(n_learners)]
         self.agents: list[str] = []
@@ -62,4 +68,7 @@ class ParallelBanditEnv(ParallelEnv):  # type: ignore[misc]  # PettingZoo has no
 
     def _observations(self) -> ByAgent:
         """The observation of each learner. PettingZoo's checks expect NumPy's types, which have a dtype."""
+        if self._play.problem.context is not None and self._play.problem.context_per_learner:
+            contexts = self._play.observation()
+            return {name: contexts[..., i].copy() for i, name in enumerate(self.possible_agents)}
         return {name: np.asarray(self._play.observation())[()] for name in self.possible_agents}

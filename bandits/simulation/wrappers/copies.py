@@ -6,7 +6,6 @@ same ones in any batch. The agent sees a problem of one learner: no network, and
 
 from __future__ import annotations
 
-import dataclasses
 from collections.abc import Callable
 from typing import Any
 
@@ -18,17 +17,11 @@ from ...interfaces import SupportsPendingPlays, supports
 from ...numerics.arrays import BoolArray, IntArray, empty
 from ...numerics.kernels import kernel, unsigned
 from ...numerics.streams import Streams
-from ...problem import GrowingArms, Population
-from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
-from ...protocol import Agent, Feedback, Problem
+from ...problem import GrowingArms
+from ...protocol import Abilities, Agent, Feedback, Problem
+from ..delays.inbox import RewardInbox
 from ..validation import RoundValidator
-
-_SEED_STEP = 0x9E3779B97F4A7C15  # 2^64 / golden ratio, as in Philox's key schedule: far from any seed that users choose
-_PER_LEARNER = (
-    ONE_ARM_ONE_REWARD
-    | DENSE_CONTEXTS
-    | {Feature.MULTI_AGENT, Feature.SLEEPING_ARMS, Feature.SPARSE_CONTEXTS, Feature.EPISODES}
-)
+from .single_learner import make_streams, narrow_feedback, narrow_problem
 
 
 @kernel
@@ -68,8 +61,6 @@ class Copies:
         active: BoolArray | None = None,
         family: int = 0,
     ) -> None:
-        if reason := problem.why_unsupported(_PER_LEARNER):
-            raise UnsupportedProblem(f"playing as independent copies {reason}: use a multi-agent algorithm")
         if active is not None and problem.absent is not None:
             raise UnsupportedProblem("active sets cannot be combined with sleeping arms: a set may have no arm awake")
         if (end := streams.first + streams.size) * n > 2**32:
@@ -81,19 +72,25 @@ class Copies:
         self._action = empty((n, streams.size), np.int64)
         self._played = empty(lanes, np.int64)
         self._feedback = Feedback(empty(lanes), np.full(lanes, np.nan))
-        alone = self._problem_of_one()
-        seed = (streams.seed + (1 + family) * _SEED_STEP) % 2**64
-        own = Streams(seed, lanes, n * streams.first, used=n * streams.used)
+
+        alone = narrow_problem(problem, self._select, lambda t: t)
+        if self._inactive is not None:
+            alone = alone.replace(absent=self._inactive)
+        own = make_streams(streams.seed, n * streams.first, lanes, n * streams.used, family)
         self.agent = build(alone, own)
         own.agent.earliest = own.ties.earliest = 1
-        self._pending = self.agent.played if supports(self.agent, SupportsPendingPlays) else None
+
+        self._player = self.agent
+        if isinstance(problem.inbox, RewardInbox) and Abilities.of(self.agent).learns_from:
+            self._player = problem.inbox.delay_copies(self.agent, alone)
+        self._pending = self._player.played if supports(self._player, SupportsPendingPlays) else None
         self._validator = RoundValidator(alone, lanes, streams.first, copies=n)
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        """Choose an arm for each copy: int64, shape (n, B). The copies of a replication see the same context."""
+        """Choose an arm for each copy: int64, shape (n, B)."""
         if context is not None:
-            context = self._repeated(context)
-        action = self._validator.action(self.agent.act(t, context))
+            context = self._select(context, self._outer.context_per_learner)
+        action = self._validator.action(self._player.act(t, context))
         if self._inactive is not None and (lane := _first_absent(action, self._inactive(t))) >= 0:
             raise PlayError(f"the learner chose arm {action[lane]}, which problem.absent(t) marks as absent")
         self._action[:] = self._by_copy(action)
@@ -105,7 +102,7 @@ class Copies:
         self._by_copy(self._feedback.reward)[:] = feedback.reward
         if self._pending is not None:
             self._pending(t, self._played)
-        self.agent.update(t, self._played, self._feedback)
+        self._player.update(t, self._played, narrow_feedback(self._outer, feedback, self._feedback, self._by_lane))
 
     def activate(self, arms: BoolArray) -> None:
         """Add arms, bool (K, n, B), to the active sets."""
@@ -118,34 +115,16 @@ class Copies:
             return np.ones(self._action.shape, dtype=np.bool_)
         return ~self._inactive(0).reshape(self._outer.n_arms, -1, self._n)[arm, :, np.arange(self._n)]
 
-    def _problem_of_one(self) -> Problem:
-        """The problem as a copy sees it, with what is given per replication repeated for its lanes."""
-        outer = self._outer
-        changes: dict[str, Any] = dict.fromkeys(field.name for field in dataclasses.fields(Population))
-        changes["absent"] = self._inactive if outer.absent is None else self._absent
-        if outer.best_action is not None:
-            changes["best_action"] = self._best_action
-        if outer.context is not None and (features := outer.context.features) is not None and features.shape[-1] > 1:
-            changes["context"] = dataclasses.replace(outer.context, features=self._repeated(features))
-        return dataclasses.replace(outer, informed_action=None, best_single_arm=None, **changes)
-
-    def _absent(self, t: int) -> BoolArray:
-        assert self._outer.absent is not None  # see `_problem_of_one`
-        absent = self._outer.absent(t)
-        return absent if absent.shape[1] == 1 else self._repeated(absent)
-
-    def _best_action(self, t: int) -> IntArray:
-        assert self._outer.best_action is not None  # see `_problem_of_one`
-        return np.broadcast_to(self._outer.best_action(t), self._action.shape).T.flatten()
-
     def _by_copy(self, lanes: NDArray[Any]) -> NDArray[Any]:
         """A view of (n B,) as (n, B)."""
         return lanes.reshape(-1, self._n).T
 
     def _by_lane(self, values: NDArray[Any]) -> NDArray[Any]:
         """Merge the axes of copies and replications: (.., n, B) to (.., n B)."""
-        return np.ascontiguousarray(values.swapaxes(-1, -2)).reshape(*values.shape[:-2], -1)
+        return values.swapaxes(-1, -2).copy().reshape(*values.shape[:-2], -1)
 
-    def _repeated(self, values: NDArray[Any]) -> NDArray[Any]:
-        """Repeat each replication for its copies: (.., B) to (.., n B)."""
-        return np.repeat(values, self._n, axis=-1)
+    def _select(self, values: NDArray[Any], has_learners: bool) -> NDArray[Any]:
+        """Turn an array (.., n, B), or (.., B) if the copies share it, into (.., n B)."""
+        if not has_learners:
+            return np.repeat(values, self._n, axis=-1)
+        return self._by_lane(np.broadcast_to(values, (*values.shape[:-2], *self._action.shape)))

@@ -20,6 +20,7 @@ from ..delays.schedule import Arrivals
 from ..outcomes import play_outcomes, why_no_outcomes
 from .binding import Call, bind_method, by_position, is_required, parameters_of
 from .factory import Factory
+from .learner_streams import LearnerStreams, reseed_generators
 from .plain_hooks import find_common_bound, has_hook, list_ignored_hooks, stack_columns
 
 _NEED_A_BATCH = ("absent", "box", "n_places", "n_learners")  # fields of Problem
@@ -60,10 +61,18 @@ class _ExternalEnvironment:
         self.regret_unknown = bool(np.isnan(self.step(1, np.zeros(1, dtype=np.int64)).regret[0]))
 
         self._objects, self._switch = self.factory.make_batch(dict, _seeds(streams), parameters)
+        if isinstance(streams, LearnerStreams) and streams.learner:
+            self._reseed(streams.reward.integers(0, 2**32).tolist())
         if len({id(one) for one in (spare, *self._objects)}) <= streams.size:
             raise ValueError("make returned the same object twice: each replication needs a new one")
         if not all(_same(_problem_of(one), self.problem) for one in self._objects):
             raise ValueError("its problem differs between replications: draw the means from the seed, not the problem")
+
+    def _reseed(self, seeds: Sequence[int]) -> None:
+        """Give the objects noise of their own, after their constructors have drawn an instance that others share."""
+        self._switch.reseed(seeds)
+        for one, seed in zip(self._objects, seeds, strict=True):
+            reseed_generators(one, seed)
 
     def _call(self, name: str, t: int, arms: Sequence[int] = ()) -> list[Any]:
         """Call a method of every object, with the round and its arm if it takes them."""

@@ -9,19 +9,22 @@ from __future__ import annotations
 
 import inspect
 import operator
-from collections.abc import Callable, Mapping
-from dataclasses import dataclass
-from itertools import compress
-from typing import Any, NamedTuple, Protocol, TypeVar
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import Any, Protocol, TypeVar
 
 import numpy as np
 
 from ...errors import BadParameter, UnsupportedProblem
+from ...network import Network
 from ...numerics.streams import Streams
 from ...protocol import Feedback, IntArray, Problem, method
 from ...registry import register_agent
+from ..delays.inbox import RewardInbox
 from ..typed_values import copy_parameters
-from .learner_messages import Arm, pack
+from .binding import is_required
+from .learner_mail import Mail, Node
+from .learner_messages import Arm
 
 T = TypeVar("T", bound=type)
 
@@ -31,13 +34,16 @@ class LocalView:
     """The part of a multi-agent problem that one learner knows.
 
     Attributes:
-        number: The learner's own number, 0..N-1.
+        number: The learner's own number, 0..N-1. A server has the number N.
         n_learners: Number of learners N.
         n_arms: Number of arms K.
-        neighbours: The learners that it can send to.
+        neighbours: The learners that it can send to; with a server, only the server.
         reward_range: Interval that holds the rewards; None for Gaussian ones.
         noise_sd: Standard deviation of Gaussian rewards; else None.
         rng: Its random numbers, which depend only on the seed, the replication and the learner.
+        n_features: Number of features d of the contexts; None without contexts.
+        horizon: Number of rounds, if the class declares ``uses_horizon = True``; else None.
+        info: `Problem.info`, whose functions of the round answer for this learner.
     """
 
     number: int
@@ -47,6 +53,9 @@ class LocalView:
     reward_range: tuple[float, float] | None
     noise_sd: float | None
     rng: np.random.Generator
+    n_features: int | None = None
+    horizon: int | None = None
+    info: Mapping[str, Any] = field(default_factory=dict)
 
     def as_arm(self, number: int) -> int:
         """Mark a number in a message as an arm: it then costs ``ceil(log2 K)`` bits, as for the built-in agents.
@@ -77,48 +86,133 @@ class PlainLearner(Protocol):
         """Take in one message."""
 
 
-class _Message(NamedTuple):
-    """A message on one link. ``copy()`` returns its content for the receiver."""
+def _list_extras(function: Callable[..., Any], n_usual: int) -> dict[str, str]:
+    """Return the names of a method's parameters by their roles, for those behind ``self`` and the usual ones."""
+    extras: dict[str, str] = {}
+    for parameter in list(inspect.signature(function).parameters.values())[1 + n_usual :]:
+        if parameter.name in ("context", "available", "observations"):
+            extras[parameter.name] = parameter.name
+        elif parameter.kind is parameter.POSITIONAL_OR_KEYWORD and is_required(parameter):
+            extras.setdefault("context", parameter.name)
+    return extras
 
-    link: int
-    receiver: int
-    sender: int
-    lane: int
-    copy: Callable[[], Any]
-    bits: int
+
+def _find_server_class(learner: object) -> type | None:
+    """Return the class in a learner's attribute ``server``, if it has the methods of a server."""
+    server = getattr(learner, "server", None)
+    return server if isinstance(server, type) and method(server, "send") and method(server, "receive") else None
 
 
 class _Population:
     """Plays one object for each learner and replication, and carries their messages over the network."""
 
     plays_population = True
-    make: Callable[..., PlainLearner]
+    plays_arriving_learners = True
+    takes_delayed_rewards = True
+    reads_revealed = True
+    follows_graph = True
+    make: Any  # the user's class
 
     def __init__(self, problem: Problem, streams: Streams, **parameters: Any) -> None:
         if problem.network is None:
             raise UnsupportedProblem("sends messages, but the environment has no network: run it on collaborative")
-        self._network = problem.network
-        n_learners = self._network.n_learners
-        self._links: list[dict[int, int]] = [{} for _ in range(n_learners)]  # of each sender, by receiver
-        for link, (receiver, sender) in enumerate(self._network.pairs.tolist()):
-            self._links[sender][receiver] = link
-        self._learners: dict[tuple[int, int], PlainLearner] = {}  # by learner and lane
-        noise_sd = None if problem.noise_sd is None else float(problem.noise_sd.max())
-        for lane, replication in enumerate(streams.replications[: streams.used].tolist()):
-            for i, links in enumerate(self._links):
-                rng = np.random.default_rng(np.random.SeedSequence(streams.seed, spawn_key=(replication, i)))
-                view = LocalView(i, n_learners, problem.n_arms, tuple(links), problem.reward_range, noise_sd, rng)
-                self._learners[i, lane] = type(self).make(view, **copy_parameters(parameters))
-        self._action = np.zeros((n_learners, streams.size), dtype=np.int64)
-        self._under_way: dict[int, list[_Message]] = {}  # by round of arrival
+        network = problem.network
+        self._problem = problem
+        self._streams = streams
+        self._n_learners = network.n_learners
+        self._inbox = problem.inbox or RewardInbox(problem, None, streams, 0)
+        self._of_act = _list_extras(type(self).make.act, 1)
+        self._of_update = _list_extras(type(self).make.update, 3)
+        self._check_extras()
+
+        self._servers: dict[tuple[int, int], Node] = {}
+        if server_class := _find_server_class(type(self).make):
+            self._connect_servers(network, server_class, parameters)
+        else:
+            self._mail = Mail(network, network.pairs.tolist(), network.route)
+
+        self._learners: dict[tuple[int, int], Any] = {}  # by learner and lane
+        for lane, number in np.ndindex(streams.used, self._n_learners):
+            view = self._make_view(number, lane, self._mail)
+            self._learners[number, lane] = type(self).make(view, **copy_parameters(parameters))
+
+        self._action = np.zeros((self._n_learners, streams.size), dtype=np.int64)
+        self._context: Any = None
+        self._kept: dict[tuple[int, int, int], dict[str, Any]] = {}  # arguments of update, by round, learner and lane
+
+    def _check_extras(self) -> None:
+        """Refuse a learner that would match a delayed reward with the context of a later round."""
+        uses_contexts = "context" in self._of_act and self._problem.context is not None
+        if self._inbox.is_delayed and uses_contexts and "context" not in self._of_update:
+            raise UnsupportedProblem(
+                "rewards are delayed, so update needs the context of their round: write update(t, arm, reward, context)"
+            )
+
+    def _connect_servers(self, network: Network, server_class: type, parameters: Mapping[str, Any]) -> None:
+        """Construct the server of each replication, with those parameters that its constructor names."""
+        links = network.connect_server()
+        number = self._n_learners
+        self._mail = Mail(network, [(number, learner) for learner in range(number)], links.upload)
+        self._replies = Mail(network, [(learner, number) for learner in range(number)], links.download)
+
+        taken = inspect.signature(server_class).parameters
+        own = {name: value for name, value in parameters.items() if name in taken}
+        for lane in range(self._streams.used):
+            view = self._make_view(number, lane, self._replies)
+            self._servers[number, lane] = server_class(view, **copy_parameters(own))
+
+    def _make_view(self, number: int, lane: int, mail: Mail) -> LocalView:
+        problem = self._problem
+        entropy = np.random.SeedSequence(self._streams.seed, spawn_key=(self._streams.first + lane, number))
+
+        def narrow_info(value: Any) -> Any:
+            return (lambda t: self._select(value(t), number, lane)) if callable(value) else value
+
+        return LocalView(
+            number=number,
+            n_learners=self._n_learners,
+            n_arms=problem.n_arms,
+            neighbours=tuple(mail.get_receivers(number)),
+            reward_range=problem.reward_range,
+            noise_sd=None if problem.noise_sd is None else float(problem.noise_sd.max()),
+            rng=np.random.default_rng(entropy),
+            n_features=None if problem.context is None else problem.context.n_features,
+            horizon=problem.horizon,
+            info={name: narrow_info(value) for name, value in (problem.info or {}).items()},
+        )
+
+    def _select(self, values: Any, number: int, lane: int) -> Any:
+        """Return a copy of one learner's part of a context, or of an array that is laid out like one."""
+        if values is None:
+            return None
+        own = values[..., number, lane] if self._problem.context_per_learner else values[..., lane]
+        return own.copy()[()]
 
     def objects_of(self, lane: int) -> list[Any]:
         """Return the user's objects in a lane: one for each learner, or none if the lane only fills the batch."""
-        return [self._learners[i, lane] for i in range(len(self._links)) if (i, lane) in self._learners]
+        return [self._learners[i, lane] for i in range(self._n_learners) if (i, lane) in self._learners]
+
+    def _list_players(self, t: int) -> Iterable[tuple[int, int]]:
+        """Return the learner and lane of each object that plays in round t."""
+        if self._problem.arriving_learner is None:
+            return self._learners
+        return zip(self._problem.arriving_learner(t).tolist(), range(self._streams.used), strict=False)
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        for position, learner in self._learners.items():
-            arm = learner.act(t)
+        self._context = context
+        absent = np.zeros((self._problem.n_arms, 1), dtype=np.bool_)
+        if self._problem.absent is not None:
+            absent = self._problem.absent(t)
+            self._action[:] = absent.argmin(axis=0)  # for the lanes that only fill the batch
+        absent = np.broadcast_to(absent.reshape(len(absent), -1, absent.shape[-1]), (len(absent), *self._action.shape))
+
+        extras = {}
+        for position in self._list_players(t):
+            if "context" in self._of_act:
+                extras[self._of_act["context"]] = self._select(context, *position)
+            if "available" in self._of_act:
+                extras["available"] = np.flatnonzero(~absent[:, *position]).tolist()
+            arm = self._learners[position].act(t, **extras)
             try:
                 self._action[position] = operator.index(arm)
             except TypeError:
@@ -126,42 +220,35 @@ class _Population:
         return self._action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        """Let all learners learn and send, and only then receive: a message passes one link in a round."""
-        sent = []
-        for (i, lane), learner in self._learners.items():
-            learner.update(t, int(action[i, lane]), float(feedback.reward[i, lane]))
-            if (returned := learner.send(t)) is not None:
-                sent += self._address(i, lane, returned)
-        if sent:
-            links = [message.link for message in sent]
-            lanes = [message.lane for message in sent]
-            sizes = np.full((len(self._network.pairs), action.shape[1]), -1)
-            sizes[links, lanes] = [message.bits for message in sent]
-            arrives = self._network.route(t, sizes)[links, lanes]
-            self._under_way[t + self._network.delay] = list(compress(sent, arrives))
-        for message in self._under_way.pop(t, []):
-            self._learners[message.receiver, message.lane].receive(t, message.sender, message.copy())
+        """Let the learners learn from the rewards that are due, and then exchange messages."""
+        if self._of_update:
+            for number, lane in self._list_players(t):
+                self._kept[t, number, lane] = self._collect_extras(action, feedback, number, lane)
 
-    def _address(self, sender: int, lane: int, returned: Any) -> list[_Message]:
-        """Turn what ``send`` has returned into a message for each receiver."""
-        links = self._links[sender]
-        arm_bits = self._network.bits_per_message
-        if not isinstance(returned, Mapping):
-            packed = pack(returned, arm_bits)
-            return [_Message(link, receiver, sender, lane, *packed) for receiver, link in links.items()]
-        for receiver in returned:
-            if receiver not in links:
-                raise ValueError(
-                    f"send() of learner {sender} returned a message for {receiver!r}, expected one of its neighbours, "
-                    f"{list(links)}: a dict maps receivers to messages"
-                )
-        return [
-            _Message(links[receiver], int(receiver), sender, lane, *pack(content, arm_bits))
-            for receiver, content in returned.items()
-        ]
+        plays = self._inbox.collect(t, action, feedback.reward)
+        for number, lane, played_in, arm, reward in zip(*(column.tolist() for column in plays[:-1]), strict=True):
+            if lane < self._streams.used:
+                self._learners[number, lane].update(t, arm, reward, **self._kept.pop((played_in, number, lane), {}))
+
+        self._mail.exchange(t, self._learners, self._servers or self._learners)
+        if self._servers:
+            self._replies.exchange(t, self._servers, self._learners)
+
+    def _collect_extras(self, action: IntArray, feedback: Feedback, number: int, lane: int) -> dict[str, Any]:
+        """Return the further arguments of a learner's ``update`` for its play of this round."""
+        extras = {}
+        if "context" in self._of_update:
+            extras[self._of_update["context"]] = self._select(self._context, number, lane)
+        if "observations" in self._of_update and self._problem.has_side_observations:
+            lists = feedback.revealed(self._problem, action)
+            count, arms, values, _ = (self._select(column, number, lane) for column in lists)
+            extras["observations"] = dict(zip(arms[:count].tolist(), values[:count].tolist(), strict=True))
+        elif "observations" in self._of_update:
+            extras["observations"] = {int(action[number, lane]): float(feedback.reward[number, lane])}
+        return extras
 
 
-def _population_class(name: str, learner: type) -> type:
+def _population_class(name: str, learner: Any) -> type:
     """The agent that plays a learner's class, and has the parameters that its constructor takes after the view."""
     taken = list(inspect.signature(learner).parameters.values())
     if not taken or taken[0].kind is taken[0].KEYWORD_ONLY:
@@ -173,7 +260,11 @@ def _population_class(name: str, learner: type) -> type:
         "__module__": learner.__module__,
         "__signature__": inspect.Signature([*leading, *own]),
         "make": staticmethod(learner),
+        "uses_horizon": getattr(learner, "uses_horizon", False) is True,
+        "leaves_out_arms": "available" in _list_extras(learner.act, 1),
     }
+    if "observations" in _list_extras(learner.update, 3):
+        attributes["learns_from"] = ("reward", "observations")
     return type(name, (_Population,), attributes)
 
 
@@ -182,11 +273,20 @@ def register_learner(name: str, *, source: str = "", version: int = 1) -> Callab
 
     The class is constructed as ``cls(view, *, parameters...)`` for every learner of every replication. ``view`` has the
     learner's ``number``, ``n_learners``, ``n_arms``, the ``neighbours`` that it can send to, ``reward_range``,
-    ``noise_sd``, and ``rng``, a NumPy generator of its own. In each round t, from 1, the engine calls:
+    ``noise_sd``, ``n_features``, ``info``, and ``rng``, a NumPy generator of its own; also ``horizon``, if the class
+    sets ``uses_horizon = True``. In each round t, from 1, the engine calls:
 
     - ``act(t)``, which returns an arm, and ``update(t, arm, reward)``;
     - ``send(t)``, which returns None, a message for all neighbours, or a dict with a message for some of them;
     - ``receive(t, sender, message)``, for each message that arrives.
+
+    ``act`` may also take the learner's ``context``, (d,) or (d, K), and the list of ``available`` arms. ``update`` may
+    take the ``context`` of the play, and its ``observations``, a dict by arm. Where one learner arrives in a round,
+    only that learner acts, but all can send. A delayed reward calls ``update`` in the round of its arrival.
+
+    A federated algorithm names the class of its server in the class attribute ``server``. The server is constructed
+    like a learner, with the parameters that it names, and has ``receive`` and ``send``. Learners then send only to the
+    server, which can reply in the same round.
 
     A message is a number, an array, or a tuple of these, such as ``(arm, count, mean)``, whose fields keep their types.
     Each number costs the bits of its type: 64 for Python's, 8 for ``np.uint8``, and ``ceil(log2 K)`` for

@@ -1,0 +1,97 @@
+"""The delivery of plain learners' messages: to their neighbours, or to a server and back."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping, Sequence
+from itertools import compress
+from typing import Any, NamedTuple, Protocol
+
+import numpy as np
+
+from ...network import Network
+from ...numerics.arrays import BoolArray, IntArray
+from .learner_messages import pack
+
+
+class Node(Protocol):
+    """A learner or a server, as far as it communicates."""
+
+    def send(self, t: int) -> Any:
+        """Return None, a message for all neighbours, or a dict with a message for some of them."""
+
+    def receive(self, t: int, sender: int, message: Any) -> None:
+        """Take in one message."""
+
+
+class _Message(NamedTuple):
+    """A message on one link. ``copy()`` returns its content for the receiver."""
+
+    link: int
+    receiver: int
+    sender: int
+    lane: int
+    copy: Callable[[], Any]
+    bits: int
+
+
+class Mail:
+    """Carries messages over one set of directed links.
+
+    Args:
+        network: The network, for its delay and the size of an arm.
+        pairs: Receiver and sender of each link.
+        carry: Counts messages of given sizes on these links, (E, B), and returns whether each arrives.
+    """
+
+    def __init__(
+        self, network: Network, pairs: Sequence[Sequence[int]], carry: Callable[[int, IntArray], BoolArray]
+    ) -> None:
+        self._network = network
+        self._carry = carry
+        self._n_links = len(pairs)
+        self._links: dict[int, dict[int, int]] = {}  # by sender and receiver
+        for link, (receiver, sender) in enumerate(pairs):
+            self._links.setdefault(sender, {})[receiver] = link
+        self._under_way: dict[int, list[_Message]] = {}  # by round of arrival
+
+    def get_receivers(self, sender: int) -> Collection[int]:
+        """Return the nodes that a node can send to."""
+        return self._links.get(sender, {}).keys()
+
+    def exchange(
+        self, t: int, senders: Mapping[tuple[int, int], Node], receivers: Mapping[tuple[int, int], Node]
+    ) -> None:
+        """Let all senders send, and only then deliver: a message passes one link. Nodes are by number and lane."""
+        sent = []
+        for (number, lane), node in senders.items():
+            if (returned := node.send(t)) is not None:
+                sent += self._address(number, lane, returned)
+
+        if sent:
+            links = [message.link for message in sent]
+            lanes = [message.lane for message in sent]
+            sizes = np.full((self._n_links, self._network.messages.shape[1]), -1)
+            sizes[links, lanes] = [message.bits for message in sent]
+            arrives = self._carry(t, sizes)[links, lanes]
+            self._under_way[t + self._network.delay] = list(compress(sent, arrives))
+
+        for message in self._under_way.pop(t, []):
+            receivers[message.receiver, message.lane].receive(t, message.sender, message.copy())
+
+    def _address(self, sender: int, lane: int, returned: Any) -> list[_Message]:
+        """Turn what ``send`` has returned into a message for each receiver."""
+        links = self._links.get(sender, {})
+        arm_bits = self._network.bits_per_message
+        if not isinstance(returned, Mapping):
+            packed = pack(returned, arm_bits)
+            return [_Message(link, receiver, sender, lane, *packed) for receiver, link in links.items()]
+        for receiver in returned:
+            if receiver not in links:
+                raise ValueError(
+                    f"send() of learner {sender} returned a message for {receiver!r}, expected one of its neighbours, "
+                    f"{list(links)}: a dict maps receivers to messages"
+                )
+        return [
+            _Message(links[receiver], int(receiver), sender, lane, *pack(content, arm_bits))
+            for receiver, content in returned.items()
+        ]

@@ -1,0 +1,81 @@
+"""Random numbers for the environments of learners that share an instance, but not their contexts and noise."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Iterator
+from contextlib import suppress
+from functools import partial
+from types import BuiltinMethodType, FunctionType, MethodType, ModuleType
+
+import numpy as np
+
+from ...numerics.streams import Streams
+
+Generator = random.Random | np.random.Generator | np.random.RandomState
+
+
+class LearnerStreams(Streams):
+    """The streams of one learner's environment: ``instance`` is that of its bandit, and the others are its own.
+
+    Bandit 0 and learner 0 have the streams of a run with a single learner.
+
+    Attributes:
+        learner: The number of the learner.
+    """
+
+    def __init__(self, streams: Streams, bandit: int, learner: int) -> None:
+        super().__init__(streams.seed, streams.size, streams.first)
+        self.learner = learner
+        self.network = self.network.substream(f"learner {learner}")  # the run's own decides on lost messages
+        if bandit:
+            self.instance = self.instance.substream(f"bandit {bandit}")
+
+        if learner:
+            self.context = self.context.substream(f"learner {learner}")
+            self.reward = self.reward.substream(f"learner {learner}")
+        elif not bandit:  # the very objects, which the probe may be watching
+            self.instance = streams.instance
+            self.context = streams.context
+            self.reward = streams.reward
+
+
+def reseed_generators(holder: object, seed: int) -> None:
+    """Start the random generators of a plain object anew, so that only its constructor's draws are shared."""
+    for position, generator in enumerate(_find_generators(holder, set())):
+        if isinstance(generator, random.Random):
+            generator.seed(f"{seed} {position}")
+        elif isinstance(generator, np.random.RandomState):
+            generator.seed([seed, position])
+        else:
+            generator.bit_generator.state = type(generator.bit_generator)([seed, position, 1]).state
+
+
+def _find_generators(value: object, seen: set[int]) -> Iterator[Generator]:
+    """Yield the generators that a value holds, each once. The global generators have a switch of their own."""
+    if isinstance(value, int | float | str | np.ndarray | type | ModuleType) or id(value) in seen:
+        return
+    seen.add(id(value))
+
+    if not isinstance(value, Generator):
+        for part in _list_parts(value):
+            yield from _find_generators(part, seen)
+    elif not any(value is getattr(draw, "__self__", None) for draw in (random.random, np.random.random)):
+        yield value
+
+
+def _list_parts(value: object) -> list[object]:
+    if isinstance(value, dict):
+        return list(value.values())
+    if isinstance(value, list | tuple):
+        return list(value)
+    if isinstance(value, MethodType | BuiltinMethodType):
+        return [value.__self__]
+    if isinstance(value, partial):
+        return [value.func, *value.args, *value.keywords.values()]
+    if isinstance(value, FunctionType):
+        with suppress(ValueError):  # a cell is empty
+            return [cell.cell_contents for cell in value.__closure__ or ()]
+
+    in_slots = [getattr(value, name, None) for name in getattr(type(value), "__slots__", ())]
+    return [*getattr(value, "__dict__", {}).values(), *in_slots]

@@ -1,0 +1,49 @@
+"""The interface between a team of learners and the bandits that pay them."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+
+from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
+
+__all__ = ["Bandits"]
+
+
+class Bandits(ABC):
+    """M bandits, played by N learners in B replications. They know nothing of the network.
+
+    Attributes:
+        bandit: The bandit of each learner, (N,).
+        problem: The problem, without the network.
+    """
+
+    bandit: IntArray
+    problem: Problem
+
+    def observe(self, t: int) -> FloatArray | None:
+        """Begin round t, and return its contexts."""
+        return None
+
+    @abstractmethod
+    def step(self, t: int, action: IntArray) -> Feedback:
+        """Play the arms (N, B) of round t."""
+
+    def play_early(self, t: int, learners: IntArray, arm: IntArray) -> FloatArray:
+        """Play the arms (G, B) of some learners (G,), and return their rewards, which `step` repeats."""
+        raise ValueError("learners that arrive one at a time cannot play in turn: return the arm from act()")
+
+    @abstractmethod
+    def get_means(self, t: int) -> FloatArray:
+        """Return each learner's means in round t, (N, K, B) or (N, K, 1). Call it between `observe` and `step`."""
+
+    @abstractmethod
+    def best_action(self, t: int) -> IntArray:
+        """Return each learner's best arm, (N, B)."""
+
+    @abstractmethod
+    def mark_best_arms(self, t: int) -> BoolArray | None:
+        """Mark each learner's best arms, (N, K, B) or (N, K, 1); None if they are unknown, or depend on a context."""
+
+    @abstractmethod
+    def compute_bound(self, played: IntArray) -> FloatArray | None:
+        """Return the sum of the lower bounds of some bandits, as `Bound.constants`; None if one is unknown."""

@@ -1,0 +1,234 @@
+"""The environments inside `multi_agent`: one for each learner, or one for each bandit where learners arrive."""
+
+from __future__ import annotations
+
+import dataclasses
+from abc import abstractmethod
+from collections.abc import Sequence
+from functools import cached_property, partial
+from typing import Any, Literal
+
+import numpy as np
+from numpy.typing import NDArray
+
+from bandits.feedback_graph import Revealed
+from bandits.interfaces import SupportsBestAction, SupportsLogColumns, SupportsLowerBound, SupportsUsers, supports
+from bandits.numerics.streams import Streams
+from bandits.problem import SparseFeedback
+from bandits.protocol import BoolArray, Context, Environment, Feedback, FloatArray, IntArray
+from bandits.simulation.observation_checks import guard_step
+from bandits.simulation.outcomes import Outcomes, find_outcomes
+from bandits.simulation.validation import RoundValidator
+
+from ._bandits import Bandits
+
+__all__ = ["Arrival", "ArrivingLearners", "InnerBandits", "SimultaneousLearners"]
+
+Arrival = Literal["all", "random", "cyclic", "users"]
+
+
+class InnerBandits(Bandits):
+    """Bandits that are environments for a single learner, each with the B replications of the batch.
+
+    Args:
+        streams: Random streams of the batch.
+        environments: The environments.
+        bandit: The bandit of each learner, (N,).
+        environment_of: The position of each learner's environment, (N,).
+    """
+
+    def __init__(
+        self, streams: Streams, environments: Sequence[Environment], bandit: IntArray, environment_of: IntArray
+    ) -> None:
+        self.environments = environments
+        self.bandit = bandit
+        self._environment_of = environment_of
+        self._streams = streams
+        self._round = 0
+        self._feedback = Feedback(*np.zeros((2, bandit.size, streams.size)))
+        self.read_problems()
+
+    @abstractmethod
+    def _combine(self, arrays: Sequence[NDArray[Any]]) -> NDArray[Any]:
+        """Return the array that agents get for one array (.., B) of each environment."""
+
+    def read_problems(self) -> None:
+        """Set ``problem`` from the problems of the environments, anew after one of their methods has changed these."""
+        problems = [environment.problem for environment in self.environments]
+        first = problems[0]
+        changes: dict[str, Any] = {"n_items": None}
+        if first.context is not None:
+            changes["context"] = _merge_contexts([problem.context for problem in problems if problem.context])
+        if first.absent is not None:
+            changes["absent"] = partial(self._call_all, [problem.absent for problem in problems])
+        if first.info is not None:
+            changes["info"] = dict(first.info)
+            for name in (name for name, value in first.info.items() if callable(value)):
+                changes["info"][name] = partial(self._call_all, [(problem.info or {})[name] for problem in problems])
+        self.problem = first.replace(**changes)
+
+        self._steps = [guard_step(environment, warns=False) for environment in self.environments]
+        self._validators = [RoundValidator(problem, self._streams.size, self._streams.first) for problem in problems]
+
+    def _call_all(self, functions: Sequence[Any], t: int) -> NDArray[Any]:
+        """Combine the results of one function of the round for each environment."""
+        results = [np.atleast_1d(function(t)) for function in functions]
+        return self._combine([np.broadcast_to(result, (*result.shape[:-1], self._streams.size)) for result in results])
+
+    def _observe_all(self, t: int) -> list[FloatArray]:
+        self._round = t
+        pairs = zip(self.environments, self._validators, strict=True)
+        return [validator.context(environment.observe(t), last=False) for environment, validator in pairs]
+
+    def _play(self, position: int, t: int, arm: IntArray) -> Feedback:
+        return self._validators[position].feedback(self._steps[position](t, arm))
+
+    def _add_observations(self, feedbacks: Sequence[Feedback], arms: Sequence[IntArray]) -> Feedback:
+        """Return the round's feedback, with the side observations from each environment's feedback and arms."""
+        if not self.problem.has_side_observations:
+            return self._feedback
+
+        lists = [feedback.revealed(self.problem, arm) for feedback, arm in zip(feedbacks, arms, strict=True)]
+        combined = Revealed(*map(self._combine, zip(*lists, strict=True)))
+        return SparseFeedback(self._feedback.reward, self._feedback.regret, lists=combined, n_arms=self.problem.n_arms)
+
+    @cached_property
+    def _outcomes(self) -> list[Outcomes]:
+        return [find_outcomes(environment, "of", self._streams.size) for environment in self.environments]
+
+    def get_means(self, t: int) -> FloatArray:
+        return np.stack([outcomes(t)[0] for outcomes in self._outcomes])[self._environment_of]
+
+    def best_action(self, t: int) -> IntArray:
+        best = [each.best_action(t) for each in self.environments if supports(each, SupportsBestAction)]
+        return np.stack(best)[self._environment_of]
+
+    def mark_best_arms(self, t: int) -> BoolArray | None:
+        if self.problem.context or self.problem.absent or not supports(self.environments[0], SupportsBestAction):
+            return None
+        if self._round < t:  # before a run, on an environment that will not be played
+            self.observe(t)
+        is_best: BoolArray = self.best_action(t)[:, None] == np.arange(self.problem.n_arms)[:, None]
+        return is_best
+
+    def compute_bound(self, played: IntArray) -> FloatArray | None:
+        first_learner = np.unique(self.bandit, return_index=True)[1]
+        total = np.zeros(1)
+        for position in self._environment_of[first_learner[played]]:
+            environment = self.environments[position]
+            bound = environment.bound() if supports(environment, SupportsLowerBound) else None
+            if bound is None or len(bound.starts) > 1:
+                return None
+            total = total + bound.constants
+        return total
+
+    def collect_columns(self, t: int) -> dict[str, NDArray[Any]]:
+        """Return the environments' own log columns, for each learner."""
+        return {}
+
+
+class SimultaneousLearners(InnerBandits):
+    """All learners play in every round, each in its own environment. Arrays get an axis of learners: (.., N, B)."""
+
+    def __init__(self, streams: Streams, environments: Sequence[Environment], bandit: IntArray) -> None:
+        super().__init__(streams, environments, bandit, np.arange(bandit.size))
+        self._early: dict[int, Feedback] = {}  # by learner
+
+    def _combine(self, arrays: Sequence[NDArray[Any]]) -> NDArray[Any]:
+        return np.ascontiguousarray(np.stack(arrays, axis=-2))
+
+    def read_problems(self) -> None:
+        super().read_problems()
+        self.problem = self.problem.replace(context_per_learner=True)
+
+    def observe(self, t: int) -> FloatArray | None:
+        contexts = self._observe_all(t)
+        return None if self.problem.context is None else self._combine(contexts)
+
+    def play_early(self, t: int, learners: IntArray, arm: IntArray) -> FloatArray:
+        for learner, own in zip(learners, arm, strict=True):
+            self._early[learner] = self._play(learner, t, self._validators[learner].action(own.copy()))
+        return np.stack([self._early[learner].reward for learner in learners])
+
+    def step(self, t: int, action: IntArray) -> Feedback:
+        feedbacks = []
+        for learner, arm in enumerate(action):
+            feedback = self._early.pop(learner, None) or self._play(learner, t, arm)
+            self._feedback.reward[learner] = feedback.reward
+            self._feedback.regret[learner] = feedback.regret
+            feedbacks.append(feedback)
+        return self._add_observations(feedbacks, list(action))
+
+    def collect_columns(self, t: int) -> dict[str, NDArray[Any]]:
+        logs = [each.log(t) for each in self.environments if supports(each, SupportsLogColumns)]
+        return {name: self._combine([log[name] for log in logs]) for name in (logs[0] if logs else ())}
+
+
+class ArrivingLearners(InnerBandits):
+    """One learner plays in each round, in the environment of its bandit. Contexts are that learner's: (.., B).
+
+    All M environments play every round, so that their time passes, but only that of the arriving learner counts.
+    """
+
+    def __init__(
+        self, streams: Streams, environments: Sequence[Environment], bandit: IntArray, arrival: Arrival
+    ) -> None:
+        self._arrival = arrival
+        self._arrivals = streams.network.substream("arriving learner")
+        self._lane = np.arange(streams.size)
+        self._learner = np.zeros(streams.size, dtype=np.int64)
+        super().__init__(streams, environments, bandit, bandit)
+
+    def _combine(self, arrays: Sequence[NDArray[Any]]) -> NDArray[Any]:
+        combined = arrays[0].copy()
+        played = self.bandit[self._learner]
+        for bandit in np.unique(played[played > 0]):
+            np.copyto(combined, arrays[bandit], where=played == bandit)
+        return combined
+
+    def read_problems(self) -> None:
+        super().read_problems()
+        self.problem = self.problem.replace(arriving_learner=lambda t: self._learner)
+
+    def observe(self, t: int) -> FloatArray | None:
+        contexts = self._observe_all(t)
+        self._learner = self._choose_learner(t)
+        return None if self.problem.context is None else self._combine(contexts)
+
+    def _choose_learner(self, t: int) -> IntArray:
+        n_learners = self.bandit.size
+        if self._arrival == "random":
+            return self._arrivals.integers(t, n_learners)
+        if self._arrival == "cyclic":
+            return np.full_like(self._lane, (t - 1) % n_learners)
+
+        table = self.environments[0]
+        assert supports(table, SupportsUsers)
+        user = np.array(table.user(t), dtype=np.int64)
+        if user.shape != self._lane.shape or user.min() < 0 or user.max() >= n_learners:
+            raise ValueError(f"user(t) must return a user 0..{n_learners - 1} for each replication, got {user!s:.60}")
+        return user
+
+    def step(self, t: int, action: IntArray) -> Feedback:
+        arm = action[self._learner, self._lane]
+        feedbacks = [self._play(bandit, t, arm) for bandit in range(len(self.environments))]
+
+        out = self._feedback
+        out.reward.fill(0.0)
+        out.regret.fill(0.0)
+        out.reward[self._learner, self._lane] = self._combine([feedback.reward for feedback in feedbacks])
+        out.regret[self._learner, self._lane] = self._combine([feedback.regret for feedback in feedbacks])
+        return self._add_observations(feedbacks, [arm] * len(feedbacks))
+
+
+def _merge_contexts(contexts: Sequence[Context]) -> Context:
+    """Return a description that holds for the contexts of all bandits."""
+    first = contexts[0]
+    changes: dict[str, Any] = {}
+    for name in ("feature_norm", "parameter_norm"):
+        norms = [getattr(context, name) for context in contexts]
+        changes[name] = None if None in norms else max(norms)
+    for name in ("features", "feature_range"):
+        if not all(np.array_equal(getattr(context, name), getattr(first, name)) for context in contexts):
+            changes[name] = None
+    return dataclasses.replace(first, **changes)

@@ -1,0 +1,159 @@
+"""Checks that an environment can be a bandit of `multi_agent`: of its problem, and by short plays of spare copies."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+import numpy as np
+
+from bandits.errors import BadParameter
+from bandits.interfaces import SupportsBegin, SupportsMortalArms, SupportsRejection, SupportsWatch, supports
+from bandits.numerics.streams import Streams
+from bandits.problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
+from bandits.protocol import Environment, FloatArray, Problem, Traits
+from bandits.simulation.instances import SupportsDrawnGraphs
+from bandits.simulation.specs import Spec
+from bandits.simulation.wrappers.learner_streams import LearnerStreams
+
+from ..contextual.scored import Scored
+
+__all__ = ["check_alike", "check_inner", "check_noise_is_own", "check_plays_change_nothing", "find_equal_bandits"]
+
+_SUPPORTED = (
+    ONE_ARM_ONE_REWARD
+    | DENSE_CONTEXTS
+    | {Feature.SPARSE_CONTEXTS, Feature.SLEEPING_ARMS, Feature.ROUND_INFO}
+    | {Feature.SIDE_OBSERVATIONS, Feature.UNCERTAIN_GRAPH}
+)
+_ROUNDS = 24
+_LANES = 8
+
+
+def check_inner(spec: Spec, environment: Environment) -> None:
+    """Refuse an environment whose round is not one learner's arm with one reward."""
+    innermost = spec.layers[-1].entries[0].target
+    reason = environment.problem.why_unsupported(_SUPPORTED)
+    if supports(environment, SupportsRejection):
+        reason = reason or "does not support the replay of a log"
+    if supports(environment, SupportsMortalArms):
+        reason = reason or "does not support arms that are replaced"
+    if supports(innermost, SupportsWatch) and innermost.watch is not Scored.watch:
+        reason = reason or "does not support an environment that reads the agent's state"
+    if reason:
+        raise ValueError(f"the layer {reason}: use an environment with one learner, one arm and one reward a round")
+
+
+def check_alike(environments: Sequence[Environment]) -> None:
+    """Refuse bandits that differ in something that agents are told only once."""
+    first, *others = environments
+    if others and supports(first, SupportsDrawnGraphs) and first.draws_graphs():
+        raise ValueError("each bandit would draw its own feedback graph: use one fixed graph, or n_bandits=1")
+
+    expected = _list_facts(first.problem) if others else {}
+    for bandit, other in enumerate(others, start=1):
+        for name, value in _list_facts(other.problem).items():
+            if value != expected.get(name):
+                raise ValueError(f"bandits 0 and {bandit} differ in {name}, which all learners share: make them equal")
+
+
+def _list_facts(problem: Problem) -> dict[str, str]:
+    """Return the parts of a problem that must be the same for all bandits, as texts that can be compared."""
+    names = ("n_arms", "reward_range", "noise_sd", "family", "family_parameter", "arm_values", "arm_groups", "prices")
+    facts = {name: getattr(problem, name) for name in names}
+    facts["the kind of problem"] = sorted(feature.name for feature in problem.features)
+    if problem.context is not None:
+        facts["n_features"] = problem.context.n_features
+    if (graph := problem.feedback_graph) is not None:
+        facts["the feedback graph"] = (graph.start, graph.seen, graph.sd, problem.edge_probability)
+    facts |= {f"info['{name}']": value for name, value in (problem.info or {}).items() if not callable(value)}
+
+    with np.printoptions(threshold=2**62, floatmode="unique"):
+        return {name: str(value) for name, value in facts.items()}
+
+
+class _Sample(NamedTuple):
+    """The rewards and regrets of a short play, each (rounds, lanes)."""
+
+    reward: FloatArray
+    regret: FloatArray
+
+
+def _play_spare(spec: Spec, streams: Streams, early_shift: int = 0) -> _Sample:
+    """Play one arm in each lane of a new environment; in the first half of the rounds, another one by this shift."""
+    environment = spec.build(streams)
+    rounds = min(_ROUNDS, Traits.of(environment).most_rounds or _ROUNDS)
+    if supports(environment, SupportsBegin):
+        environment.begin(rounds)
+
+    problem = environment.problem
+    sample = _Sample(*np.empty((2, rounds, _LANES)))
+    for t in range(1, rounds + 1):
+        environment.observe(t)
+        arm = (np.arange(_LANES) // 2 + early_shift * (2 * t <= rounds)) % problem.n_arms
+        if problem.absent is not None:
+            arm = np.broadcast_to(problem.absent(t).argmin(axis=0), _LANES).copy()
+        feedback = environment.step(t, arm)
+        sample.reward[t - 1] = feedback.reward
+        sample.regret[t - 1] = feedback.regret
+    return sample
+
+
+def _make_streams(seed: int, bandit: int, learner: int) -> Streams:
+    return LearnerStreams(Streams(seed, _LANES), bandit, learner)
+
+
+def check_noise_is_own(spec: Spec, problem: Problem, seed: int) -> list[str]:
+    """Check that two learners of a user's bandit have the same means, and other noise. Return warnings.
+
+    Raises:
+        BadParameter: They get the same random rewards.
+    """
+    one, other = (_play_spare(spec, _make_streams(seed, 0, learner)) for learner in (0, 1))
+    changes = np.diff(one.reward, axis=0)
+    is_random = (changes[:, 0::2] != changes[:, 1::2]).any()  # neighbouring lanes play the same arm
+    is_noise_free = problem.noise_sd is not None and not problem.noise_sd.any()
+    if is_random and not is_noise_free and np.array_equal(one.reward, other.reward):
+        raise BadParameter(
+            f"all learners of {spec.label} would get the same noise: draw rewards in step, from streams.reward or, in "
+            "a plain class, from a generator that the object keeps"
+        )
+
+    has_fixed_arms = problem.context is None and problem.absent is None
+    has_other_gaps = has_fixed_arms and not np.allclose(one.regret, other.regret, equal_nan=True)
+    if has_other_gaps or _draws_instance_from_own_streams(spec, seed):
+        return [
+            f"learners of one bandit seem to have different means in {spec.label}. They share only the draws from "
+            "streams.instance or, in a plain class, the constructor's draws"
+        ]
+    return []
+
+
+def _draws_instance_from_own_streams(spec: Spec, seed: int) -> bool:
+    """Return whether the constructor draws for round 0 from a stream that learners do not share."""
+    streams = _make_streams(seed, 0, 0)
+    streams.context.earliest = streams.reward.earliest = 1
+    try:
+        spec.build(streams)
+    except BadParameter:
+        return True
+    return False
+
+
+def check_plays_change_nothing(spec: Spec, seed: int) -> None:
+    """Refuse an environment whose means depend on earlier plays, where it would also get those of other bandits."""
+    one, other = (_play_spare(spec, _make_streams(seed, 0, 0), shift) for shift in (0, 1))
+    same_gaps = np.array_equal(one.regret[-1], other.regret[-1])
+    if not same_gaps and not np.array_equal(one.reward[-1], other.reward[-1]):
+        raise BadParameter(
+            f"the rewards of {spec.label} depend on earlier plays, which arriving learners support only on one "
+            "bandit: use n_bandits=1, or arrival='all'"
+        )
+
+
+def find_equal_bandits(spec: Spec, seed: int) -> list[str]:
+    """Return a warning if an environment draws no instance, so that all bandits are the same."""
+    one, other = (_play_spare(spec, _make_streams(seed, bandit, 0)) for bandit in (0, 1))
+    if not np.array_equal(one, other, equal_nan=True):
+        return []
+    return [f"all bandits are the same, for {spec.label} draws no instance: give each its parameters in per_bandit"]

@@ -1,0 +1,321 @@
+"""The part that `collaborative` and `multi_agent` share: the network, malicious learners, the log and the bounds."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import cached_property
+from typing import Any
+
+import numpy as np
+
+from bandits import checks
+from bandits.interfaces import SupportsActiveArms, SupportsUpperBound, supports
+from bandits.io.graphs.graph import describe_edges, numbered
+from bandits.network import Design, Network
+from bandits.network.adversary import Adversary, Attack
+from bandits.network.edges import Edges
+from bandits.network.schedule import ActiveLinks
+from bandits.numerics.streams import Streams
+from bandits.protocol import Abilities, BoolArray, Bound, Feedback, FloatArray, IntArray, Problem
+
+from .._base import BaseEnvironment
+from ._bandits import Bandits
+from ._gossip_matrix import gossip_matrix
+from ._spreading import Unreached, spreading_warnings, unreached
+from ._stationary import StationaryBandits
+
+__all__ = ["Team", "assign_learners"]
+
+
+class Team(BaseEnvironment):
+    """N learners on a network, who play some `Bandits`.
+
+    Args:
+        assignment: The bandit of each learner, as a list or by name. Default: learner i learns bandit i mod M.
+        network: Communication graph: "complete", "ring", "star", "grid", "erdos_renyi" (one graph for all replications)
+            or "same_bandit"; a learner asks a uniformly random neighbour. "server" links every learner with a server,
+            which relays and aggregates, but does not play. Or an N x N gossip matrix, whose row i has
+            the probabilities with which learner i asks each learner, or zeros if it never asks. Or a graph,
+            which also gives ``n_learners``: an adjacency or weight matrix, an edge list, a networkx graph,
+            or a file (CSV, SNAP, KONECT, GML, GraphML, GEXF, Pajek, Matrix Market). In a directed graph, an edge from i
+            to j means that i asks j: messages run against the arrows. Pass ``G.reverse()`` to turn them.
+        edge_probability: Probability of an edge between two learners, for "erdos_renyi" only. None means 0.3.
+        connect_bandits: Draw "erdos_renyi" anew until the learners of each bandit are connected among themselves, as
+            gossip of arms needs. Edges are then more frequent within a bandit than between bandits.
+        active_links: A time-varying network: its links that exist in a round. "all"; "random_pair", for one link; the
+            probability of each link; or lists of pairs that take turns, such as [[[0, 1]], [[1, 2], [0, 3]]].
+        peers: Largest group of learners of one bandit that may know each other. None means no limit.
+        message_delay: Rounds until a message arrives.
+        loss: Message loss: probability that a message is lost.
+        budget: Communication budget: largest total number of messages that each learner may get.
+        away: Outages [learner, first round, last round], in which a learner plays on, but neither sends nor receives.
+        splits: Network partitions [first round, last round, n], in which nothing passes between the learners below n
+            and the others.
+        learner_names: Name of each learner, in order. Default: the names of the network's nodes.
+        malicious: The learners that recommend bad arms and report false statistics. Their regret does not count.
+        attack: Their lie: "hide_best" (the best arm never pays), "invert" (high rewards are low), "praise_worst" (the
+            five worst arms always pay), or "forge" ("hide_best", also in the name of others whose records they relay).
+
+    Attributes:
+        bandit: The bandit of each learner, (N,).
+        honest: Whether each learner is not malicious, (N,).
+    """
+
+    naming_parameters = ("learner_names",)
+    _cuts_in_transit = True
+
+    def __init__(
+        self,
+        streams: Streams,
+        bandits: Bandits,
+        *,
+        network: str | Sequence[Sequence[float]],
+        edge_probability: float | None,
+        connect_bandits: bool,
+        active_links: ActiveLinks,
+        peers: int | None,
+        message_delay: int,
+        loss: float,
+        budget: int | None,
+        away: Sequence[Sequence[int]],
+        splits: Sequence[Sequence[int]],
+        learner_names: Sequence[str] | None,
+        malicious: Sequence[int],
+        attack: Attack,
+    ) -> None:
+        n_learners = bandits.bandit.size
+        checks.at_least("message_delay", message_delay, 0)
+        checks.within("loss", loss, "[0, 1]")
+        checks.at_least("budget", budget, 0, optional=True)
+        checks.at_least("peers", peers, 1, optional=True)
+        _check_periods(n_learners, away, splits)
+        if network == "server" and active_links != "all":
+            raise ValueError("active_links are links between learners, but network='server' has none: use loss or away")
+
+        self._bandits = bandits
+        self.bandit = bandits.bandit
+        self.honest = _mark_honest(malicious, attack, n_learners)
+        self._names = learner_names or numbered(n_learners)
+        self._adversary = None if self.honest.all() else self._build_adversary(streams, attack)
+        self._false_rewards = True
+
+        self.network = Network(
+            streams.network,
+            gossip_matrix(network, self.bandit, edge_probability, streams.seed, connect_bandits),
+            bandits.problem.n_arms,
+            delay=message_delay,
+            loss=loss,
+            budget=budget,
+            away=away,
+            splits=splits,
+            adversary=self._adversary,
+            cuts_in_transit=self._cuts_in_transit,
+            relayed=network == "server",
+            active_links=active_links,
+        )
+        self.note = None if isinstance(network, str) else _describe_network(self.network.gossip)
+        self._design = Design(self.bandit, peers)
+        self.problem = self._describe_problem()
+
+        self._total_regret = np.zeros((n_learners, streams.size))
+        self._played = np.empty((n_learners, streams.size), dtype=np.int64)
+        self._has_played = np.zeros(n_learners, dtype=np.bool_)
+        self._in_turn = False  # whether any learner has played in this round yet
+        self._watched: SupportsActiveArms | None = None
+
+    def _describe_problem(self) -> Problem:
+        return self._bandits.problem.replace(n_learners=self.bandit.size, network=self.network, design=self._design)
+
+    def _build_adversary(self, streams: Streams, attack: Attack) -> Adversary:
+        means = np.zeros((self.bandit.size, self._bandits.problem.n_arms, 1))  # until a round shows them
+        if isinstance(self._bandits, StationaryBandits):
+            means = self._bandits.get_means(1)
+
+        liars = np.flatnonzero(~self.honest)
+        return Adversary(streams.network, liars, attack, means[liars], self._find_extremes(means))
+
+    def _find_extremes(self, means: FloatArray) -> FloatArray:
+        """Return the least and the largest reward that malicious learners pretend to get, (2, 1) or (2, B)."""
+        problem = self._bandits.problem
+        if problem.reward_range is not None:
+            return np.array(problem.reward_range)[:, None]
+        margin = 0.0 if problem.noise_sd is None else problem.noise_sd.max()
+        return np.array([means.min(axis=(0, 1)) - margin, means.max(axis=(0, 1)) + margin])
+
+    @cached_property
+    def gossip(self) -> FloatArray:
+        """The gossip matrix, shape (N, N). Playing does not need it in this form."""
+        return self.network.gossip.to_dense()
+
+    # --- a round
+
+    def step(self, t: int, action: IntArray) -> Feedback:
+        """Play one round of all learners: action, reward and regret are (N, B)."""
+        if self._in_turn:
+            if (action != self._played)[self._has_played].any():
+                raise ValueError(
+                    "a learner's action differs from the arm that it played in turn. act() must return the arms given "
+                    "to play_in_turn()."
+                )
+            self._has_played[:] = self._in_turn = False
+
+        feedback = self._pay_learners(t, action)
+        if self._adversary is not None:
+            feedback.regret[self._adversary.learners] = 0.0
+            if self._false_rewards:
+                self._adversary.falsify_rewards(action, feedback.reward)
+                feedback.reward[self.problem.mask_idle(t, action) < 0] = 0.0
+        self._total_regret += feedback.regret
+        return feedback
+
+    def _pay_learners(self, t: int, action: IntArray) -> Feedback:
+        return self._bandits.step(t, action)
+
+    def play_in_turn(self, t: int, learners: IntArray, arm: IntArray) -> FloatArray:
+        """Play the arms (G, B) of some learners (G,) before the others, and return their rewards, which `step` repeats.
+
+        Raises:
+            ValueError: One of them has played in this round.
+        """
+        if self._has_played[learners].any():
+            raise ValueError(
+                f"one of the learners {learners.tolist()} has already played in this round: each plays once"
+            )
+        self._has_played[learners] = self._in_turn = True
+        self._played[learners] = arm
+        return self._bandits.play_early(t, learners, arm)
+
+    def best_action(self, t: int) -> IntArray:
+        """The best arm of each learner: int64 (N, B)."""
+        return self._bandits.best_action(t)
+
+    # --- the log
+
+    def watch(self, agent: Any) -> None:
+        """Log from now on which learners hold their bandit's best arm, if the agent says so."""
+        if supports(agent, SupportsActiveArms):
+            self._watched = agent
+        self._false_rewards = not Abilities.of(agent).shares_outside_network  # no fault affects such a reference
+
+    def log(self, t: int) -> dict[str, Any]:
+        """Each learner's messages and bits so far, and whether it holds its bandit's best arm, each (N, B).
+
+        ``worst_regret`` has the regret of the honest learner that has most, and 0 for all others, so that its sum over
+        learners is their maximum.
+        """
+        regret = self._total_regret
+        is_worst = np.arange(len(regret))[:, None] == regret.argmax(axis=0)
+        columns: dict[str, Any] = {"messages": self.network.messages, "bits": self.network.bits}
+        columns["worst_regret"] = regret * is_worst
+
+        if self._watched is not None and (is_best := self._bandits.mark_best_arms(t)) is not None:
+            holders = np.zeros(regret.shape, dtype=np.bool_)
+            for arm in np.flatnonzero(is_best.any(axis=(0, 2))):
+                holders |= is_best[:, arm] & self._watched.holds(np.full_like(self.bandit, arm))
+            columns["holders"] = holders.astype(np.int64)
+        return columns
+
+    def remarks(self, agent: Any) -> list[str]:
+        """Warn of learners that a bandit's best arm cannot reach, and pass on the agent's own warnings."""
+        remarks = getattr(agent, "remarks", None)
+        lines = list(remarks) if isinstance(remarks, list | tuple) else []
+
+        missed = self._find_unreached(agent)
+        is_fixed = isinstance(self._bandits, StationaryBandits) and not self._bandits.is_drawn
+        where = "in the first replication, " if missed and not is_fixed else ""
+        return lines + [where + line for line in spreading_warnings(agent, self.network, missed, self._names)]
+
+    def _find_unreached(self, agent: Any) -> list[Unreached]:
+        is_best = self._bandits.mark_best_arms(1)
+        if is_best is None:
+            return []
+        return unreached(agent, self.network, self.bandit, is_best[:, :, 0] & self.honest[:, None])
+
+    # --- bounds
+
+    def bound(self) -> Bound | None:
+        """Lower bound on the group regret of any policy, even one that pools all rewards and knows who shares a bandit.
+
+        It is the sum of the bandits' own bounds, such as that of Lai and Robbins: the learners of a bandit together act
+        as one policy.
+        """
+        constants = self._bandits.compute_bound(np.unique(self.bandit[self.honest]))
+        return None if constants is None else Bound("lower bound, full cooperation", constants)
+
+    def bound_constants(self, count: int) -> FloatArray | None:
+        """The constant of `bound` in each of the first lanes, (count,); None unless the instance is drawn."""
+        bound = self.bound()
+        return bound.constants[0, :count] if bound is not None and bound.constants.ndim == 2 else None
+
+    def more_bounds(self) -> tuple[Bound, ...]:
+        """Lower bound on the group regret of policies that use a message only as a recommendation of an arm.
+
+        Each learner must then distinguish the best arms of all bandits by itself, which costs ``sum over learners i and
+        the bandits' best arms l of gap / kl(means[m(i)][l], best mean of m(i))``, times log T. With groups of r
+        learners that share everything, divide by r. The bound does not hold if learners know or find out who shares
+        their bandit, because arm indices can encode rewards.
+
+        Provenance: this project's own argument, without a written proof: the bound is conjectured.
+        """
+        if not isinstance(self._bandits, StationaryBandits):
+            return ()
+        return (Bound("lower bound, context unaware", self._bandits.compute_unaware_bound(self.honest)),)
+
+    def upper_bound_of(self, agent: Any) -> float | None:
+        """An agent's guarantee on group regret per ln T; None without one, with a prior, or if best arms are stuck."""
+        messages_may_end = self.network.silent or {"budget", "active_links"} & set(self.network.faults)
+        if messages_may_end or self._adversary is not None or not supports(agent, SupportsUpperBound):
+            return None
+        if not isinstance(self._bandits, StationaryBandits) or self._bandits.is_drawn or self._find_unreached(agent):
+            return None
+
+        constants = agent.upper_bound(self._bandits.gaps[self.bandit, :, 0])
+        return None if constants is None else float(np.sum(constants))
+
+
+def _describe_network(gossip: Edges) -> str:
+    """The line in which a run says which network it plays."""
+    described = describe_edges(gossip.n_learners, gossip.asker, gossip.partner)
+    if (gossip.look_up(gossip.partner, gossip.asker) > 0).all():
+        return f"Network: {described}."
+    return f"Network: {described}; an edge from i to j lets i hear j."
+
+
+def assign_learners(assignment: Sequence[int] | None, n_learners: int, n_bandits: int) -> IntArray:
+    """The bandit of each learner (N,), checked."""
+    if n_learners < n_bandits:
+        raise ValueError(f"n_learners is {n_learners} for {n_bandits} bandits: every bandit needs a learner")
+    if assignment is None:
+        return np.arange(n_learners, dtype=np.int64) % n_bandits
+    if len(assignment) != n_learners:
+        raise ValueError(f"assignment has {len(assignment)} entries, expected {n_learners}: one for each learner")
+    for i, m in enumerate(assignment):
+        if not 0 <= m < n_bandits:
+            raise ValueError(f"assignment[{i}] = {m}, expected a bandit 0..{n_bandits - 1}")
+    for m in sorted(set(range(n_bandits)) - set(assignment)):
+        raise ValueError(f"bandit {m} has no learner. Give it one in assignment, or remove the bandit.")
+    return np.array(assignment, dtype=np.int64)
+
+
+def _mark_honest(malicious: Sequence[int], attack: Attack, n_learners: int) -> BoolArray:
+    """Mark the learners that are not malicious, (N,), checked."""
+    if attack != "hide_best" and not malicious:
+        raise ValueError(f"attack='{attack}' needs malicious learners: name them, such as malicious=[0]")
+    for learner in malicious:
+        if not 0 <= learner < n_learners:
+            raise ValueError(f"malicious must list learners 0..{n_learners - 1}, got {learner}")
+    honest = ~np.isin(np.arange(n_learners), malicious)
+    if not honest.any():
+        raise ValueError(f"all {n_learners} learners are malicious, so there is no regret to count: leave one out")
+    return honest
+
+
+def _check_periods(n_learners: int, away: Sequence[Sequence[int]], splits: Sequence[Sequence[int]]) -> None:
+    for spell in away:
+        if len(spell) != 3 or not (0 <= spell[0] < n_learners and 1 <= spell[1] <= spell[2]):
+            raise ValueError(f"each entry of away must be [learner, first round, last round], got {list(spell)}")
+    for spell in splits:
+        if len(spell) != 3 or not (1 <= spell[0] <= spell[1] and 1 <= spell[2] < n_learners):
+            raise ValueError(
+                f"each entry of splits must be [first round, last round, n] with 1 <= n < N, got {list(spell)}"
+            )

@@ -1,0 +1,352 @@
+"""Multi-agent bandits as a layer: N learners on a network play M instances of any single-learner environment.
+
+The learners of a bandit share its *instance*: all that the environment draws from ``streams.instance``, such as means,
+a parameter vector or a drift. Of a plain class, they share the constructor's draws. Contexts, noise and any state that
+plays change are each learner's own. Either all learners play in every round, or one arrives, as in federated and
+recommender systems.
+
+On `bernoulli` and `gaussian` with given means, the layer has the bits of `collaborative`.
+
+Provenance: regret against a mix of own and average means follows the code of [1].
+
+References:
+    [1] Shi, Shen and Yang, "Federated Multi-armed Bandits with Personalization", AISTATS 2021;
+        https://github.com/ShenGroup/PF_MAB.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from functools import cached_property
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from bandits import checks
+from bandits.errors import BadParameter, BanditsError, with_location
+from bandits.fast_paths import has_user_methods
+from bandits.interfaces import (
+    SupportsBegin,
+    SupportsBestAction,
+    SupportsContextForms,
+    SupportsLogColumns,
+    SupportsRemarks,
+    SupportsStickyArms,
+    SupportsUsers,
+    SupportsWatch,
+    supports,
+)
+from bandits.network.adversary import Attack
+from bandits.network.schedule import ActiveLinks
+from bandits.numerics.streams import Streams
+from bandits.protocol import Bound, Environment, Feedback, FloatArray, IntArray, Traits
+from bandits.registry import register_environment
+from bandits.simulation.agent_log import unwrap
+from bandits.simulation.declarations import ignored_traits
+from bandits.simulation.instances import SupportsDrawnGraphs
+from bandits.simulation.outcomes import why_no_outcomes
+from bandits.simulation.specs import Spec
+from bandits.simulation.unbatched import build_batched
+from bandits.simulation.wrappers.learner_streams import LearnerStreams
+
+from ..stochastic.bernoulli import Bernoulli
+from ..stochastic.gaussian import Gaussian
+from ._bandits import Bandits
+from ._gossip_matrix import resolve
+from ._inner import Arrival, ArrivingLearners, InnerBandits, SimultaneousLearners
+from ._inner_checks import check_alike, check_inner, check_noise_is_own, check_plays_change_nothing, find_equal_bandits
+from ._stationary import StationaryBandits
+from ._team import Team, assign_learners
+
+__all__ = ["MultiAgent"]
+
+
+@register_environment("multi_agent", source="this project")
+class MultiAgent(Team):
+    """Learners on any environment: N learners play M instances of it, and communicate over a network or a server.
+
+    Args:
+        of: The environment of one learner, with one arm and one reward a round.
+        n_learners: Number of learners N. A given network, an assignment or ``arrival="users"`` implies it.
+        n_bandits: Number of bandits M, each with an instance that ``of`` draws. Default: as many as ``per_bandit`` or
+            ``assignment`` has, else 1.
+        per_bandit: Parameters of ``of`` with one value for each bandit, such as {"means": [[0.1, 0.9], [0.8, 0.2]]}.
+        arrival: The learners that play in a round: "all"; or one, who is "random" (uniform), "cyclic" (in turn), or
+            the user that a table of ratings has drawn ("users").
+        own_share: Personalisation: regret is measured in this share of a learner's own means, plus the rest of all
+            learners' average means. Rewards stay the learner's own.
+    """
+
+    examples = (
+        {"of": "linear(n_arms=4, n_features=3, sd=0.5)", "n_learners": 4, "network": "server"},
+        {"of": "linear(n_arms=4, n_features=3, sd=0.5)", "n_learners": 6, "n_bandits": 2, "arrival": "random"},
+        {"of": "drifting(n_arms=7, volatility=0.02)", "n_learners": 4, "active_links": "random_pair"},
+    )
+
+    @staticmethod
+    def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
+        """Replace a graph by its gossip matrix."""
+        return resolve(parameters, default_size=None)
+
+    def __init__(
+        self,
+        streams: Streams,
+        *,
+        of: Spec,
+        n_learners: int | None = None,
+        n_bandits: int | None = None,
+        per_bandit: Mapping[str, Sequence[Any]] | None = None,
+        assignment: Sequence[int] | None = None,
+        arrival: Arrival = "all",
+        own_share: float = 1.0,
+        network: str | Sequence[Sequence[float]] = "complete",
+        edge_probability: float | None = None,
+        connect_bandits: bool = False,
+        active_links: ActiveLinks = "all",
+        peers: int | None = None,
+        message_delay: int = 0,
+        loss: float = 0.0,
+        budget: int | None = None,
+        away: Sequence[Sequence[int]] = (),
+        splits: Sequence[Sequence[int]] = (),
+        learner_names: Sequence[str] | None = None,
+        malicious: Sequence[int] = (),
+        attack: Attack = "hide_best",
+    ) -> None:
+        self._own_share = checks.within("own_share", own_share, "[0, 1]")
+        self._specs = _specify_bandits(of, n_bandits, per_bandit, assignment)
+        self._seed = streams.seed
+        first = self._first = build_batched(self._specs[0], LearnerStreams(streams, 0, 0))
+        check_inner(of, first)
+        _check_means_are_known(of, first, own_share, malicious)
+
+        n_learners = _count_learners(first, n_learners, len(self._specs), assignment, arrival)
+        bandit = assign_learners(assignment, n_learners, len(self._specs))
+        bandits = _build_bandits(streams, self._specs, first, bandit, arrival)
+        self._environments = bandits.environments if isinstance(bandits, InnerBandits) else ()
+        super().__init__(
+            streams,
+            bandits,
+            network=network,
+            edge_probability=edge_probability,
+            connect_bandits=connect_bandits,
+            active_links=active_links,
+            peers=peers,
+            message_delay=message_delay,
+            loss=loss,
+            budget=budget,
+            away=away,
+            splits=splits,
+            learner_names=learner_names,
+            malicious=malicious,
+            attack=attack,
+        )
+
+        traits = Traits.of(first)
+        self.regret_unknown = traits.regret_unknown
+        self.regret_is_gap = traits.regret_is_gap
+        self.most_rounds = traits.most_rounds
+        self.leading_metric = traits.leading_metric if arrival == "all" else None
+        self.note = " ".join(filter(None, (traits.note, self.note))) or None
+        self._mixed_means: FloatArray | None = None  # of this round, (N, K, B) or (N, K, 1)
+        if own_share == 1 and not supports(first, SupportsBestAction):
+            vars(self)["best_action"] = None  # so that oracles are refused
+
+    # --- set-up
+
+    def begin(self, horizon: int) -> None:
+        for environment in self._environments:
+            if supports(environment, SupportsBegin):
+                environment.begin(horizon)
+        self._follow_problems()
+
+    def show_contexts(self, form: str) -> None:
+        for environment in self._environments:
+            if supports(environment, SupportsContextForms):
+                environment.show_contexts(form)
+        self._follow_problems()
+
+    def draws_graphs(self) -> bool:
+        return supports(self._first, SupportsDrawnGraphs) and self._first.draws_graphs()
+
+    def use_graphs(self, replications: Sequence[int]) -> None:
+        for environment in self._environments:
+            if supports(environment, SupportsDrawnGraphs):
+                environment.use_graphs(replications)
+        self._follow_problems()
+
+    def _follow_problems(self) -> None:
+        if isinstance(self._bandits, InnerBandits):
+            self._bandits.read_problems()
+            self.problem = self._describe_problem()
+
+    def watch(self, agent: Any) -> None:
+        super().watch(agent)
+        if self._specs[0].inner_environment and supports(self._first, SupportsWatch):
+            self._first.watch(unwrap(agent))  # an inner layer refuses agents there
+
+    def remarks(self, agent: Any) -> list[str]:
+        lines = [*self._sharing_warnings, *super().remarks(agent)]
+        if supports(self._first, SupportsRemarks):
+            lines += self._first.remarks(unwrap(agent))
+
+        context = self.problem.context
+        if context is not None and context.features is None and supports(agent, SupportsStickyArms):
+            lines.append("it recommends arms, but the best arm changes with the context: use dis_linucb or club")
+        if self.problem.arriving_learner is not None and supports(self._first, SupportsLogColumns):
+            lines.append(f"the log columns of {self._specs[0].name} are left out: they belong to no single learner")
+        return lines
+
+    @cached_property
+    def _sharing_warnings(self) -> list[str]:
+        """Check once before a run, on spare environments, that learners and bandits share what they should."""
+        spec, *others = self._specs
+        all_play = self.problem.arriving_learner is None
+        lines = [] if spec.built_in else ignored_traits(self._first)
+        try:
+            if all_play and not spec.built_in and self.bandit.size > len(self._specs):
+                lines += check_noise_is_own(spec, self._first.problem, self._seed)
+            if others and not all_play:
+                check_plays_change_nothing(spec, self._seed)
+            if others and all(other is spec for other in others):
+                lines += find_equal_bandits(spec, self._seed)
+        except BanditsError:
+            raise
+        except Exception as error:
+            raise BadParameter(f"environment {spec.label}: {with_location(error)}") from error
+        return lines
+
+    # --- a round
+
+    def observe(self, t: int) -> FloatArray | None:
+        context = self._bandits.observe(t)
+        is_known = isinstance(self._bandits, StationaryBandits) and t > 1
+        if is_known or (self._own_share == 1 and self._adversary is None):
+            return context
+
+        means = self._bandits.get_means(t)
+        if self._adversary is not None:
+            self._adversary.aim(means[self._adversary.learners], self._find_extremes(means))
+        if self._own_share < 1:
+            average = means.cumsum(axis=0)[-1] / len(means)  # unlike sum, cumsum adds in one order for any batch
+            self._mixed_means = self._own_share * means + (1 - self._own_share) * average
+        return context
+
+    def _pay_learners(self, t: int, action: IntArray) -> Feedback:
+        feedback = self._bandits.step(t, action)
+        if (means := self._mixed_means) is not None:
+            gap = means.max(axis=1) - np.take_along_axis(means, action[:, None], axis=1)[:, 0]
+            feedback.regret[:] = np.where(self.problem.mask_idle(t, action) < 0, 0.0, gap)
+        return feedback
+
+    def best_action(self, t: int) -> IntArray:
+        if self._mixed_means is None:
+            return super().best_action(t)
+        return np.broadcast_to(self._mixed_means.argmax(axis=1), self._played.shape).copy()
+
+    def log(self, t: int) -> dict[str, Any]:
+        columns = super().log(t)
+        if self.regret_unknown:
+            del columns["worst_regret"]
+        if isinstance(self._bandits, InnerBandits):
+            columns |= self._bandits.collect_columns(t)
+        return columns
+
+    # --- bounds, which hold for regret in the learners' own means
+
+    def bound(self) -> Bound | None:
+        return super().bound() if self._own_share == 1 else None
+
+    def upper_bound_of(self, agent: Any) -> float | None:
+        return super().upper_bound_of(agent) if self._own_share == 1 else None
+
+
+def _specify_bandits(
+    of: Spec, n_bandits: int | None, per_bandit: Mapping[str, Sequence[Any]] | None, assignment: Sequence[int] | None
+) -> list[Spec]:
+    """Return the specification of each bandit."""
+    if not per_bandit:
+        if n_bandits is None:
+            n_bandits = max(assignment or [0]) + 1
+        return [of] * checks.at_least("n_bandits", n_bandits, 1)
+
+    is_table = isinstance(per_bandit, Mapping) and all(isinstance(row, list) and row for row in per_bandit.values())
+    if not is_table:
+        raise ValueError(f"per_bandit must be like {{'means': [[0.1, 0.9], [0.8, 0.2]]}}, got {per_bandit!r:.60}")
+    for name, values in per_bandit.items():
+        n_bandits = checks.implied("n_bandits", n_bandits, len(values), f"per_bandit['{name}']")
+        if any(isinstance(value, str) and Path(value).is_file() for value in values):
+            raise ValueError(f"per_bandit['{name}'] names a file, whose content the run would not store: give numbers")
+
+    rows = zip(*per_bandit.values(), strict=True)
+    specs = [of.with_parameters(**dict(zip(per_bandit, row, strict=True))) for row in rows]
+    if any(spec.arrivals != of.arrivals for spec in specs):
+        raise ValueError("per_bandit sets delays, which are the same for all bandits: give them to multi_agent")
+    return specs
+
+
+def _count_learners(
+    first: Environment, n_learners: int | None, n_bandits: int, assignment: Sequence[int] | None, arrival: Arrival
+) -> int:
+    """Return the number of learners, as it is given or implied."""
+    if arrival == "users":
+        if not supports(first, SupportsUsers):
+            raise ValueError(
+                "arrival='users' needs a table of ratings, as in of=scored(...): else use arrival='random'"
+            )
+        if n_bandits > 1:
+            raise ValueError("with arrival='users', the table says how users differ: leave out n_bandits")
+        return checks.implied("n_learners", n_learners, first.n_users, "the table of users")
+
+    if n_learners is None and assignment is None:
+        raise ValueError("n_learners is missing, for example n_learners=8")
+    return checks.at_least("n_learners", len(assignment or ()) if n_learners is None else n_learners, 1)
+
+
+def _check_means_are_known(of: Spec, first: Environment, own_share: float, malicious: Sequence[int]) -> None:
+    """Refuse mixed regret and malicious learners where the means that they need are unknown, or mean something else."""
+    problem = first.problem
+    if own_share == 1 and not malicious:
+        return
+
+    needs = "malicious needs" if malicious else "own_share needs"
+    if reason := why_no_outcomes(first):
+        raise ValueError(f"{needs} the means of all arms, but {of.label} {reason}")
+    if problem.absent is not None:
+        raise ValueError(f"{needs} the means of all arms, but some arms of {of.label} sleep: leave it out")
+    if own_share < 1 and problem.context is not None and problem.context.features is None:
+        raise ValueError("own_share averages the means of an arm, but each learner has another context: leave it out")
+    if malicious and problem.has_side_observations:
+        raise ValueError("malicious learners falsify rewards, but not side observations: leave out one of the two")
+
+
+def _build_bandits(
+    streams: Streams, specs: Sequence[Spec], first: Environment, bandit: IntArray, arrival: Arrival
+) -> Bandits:
+    """Construct the environments; ``first`` is that of bandit 0."""
+    of_bandit = [first] + [specs[m].build(LearnerStreams(streams, m, m)) for m in range(1, len(specs))]
+    check_alike(of_bandit)
+    if arrival != "all":
+        return ArrivingLearners(streams, of_bandit, bandit, arrival)
+    if stationary := _build_stationary(streams, of_bandit, bandit):
+        return stationary
+
+    of_learner = [
+        of_bandit[m] if learner == m else specs[m].build(LearnerStreams(streams, m, learner))
+        for learner, m in enumerate(bandit.tolist())
+    ]
+    return SimultaneousLearners(streams, of_learner, bandit)
+
+
+def _build_stationary(streams: Streams, of_bandit: Sequence[Any], bandit: IntArray) -> StationaryBandits | None:
+    """Return the bandits of `collaborative`, which are faster and have more bounds; None unless these are such."""
+    first = of_bandit[0]
+    if type(first) not in (Bernoulli, Gaussian) or has_user_methods(type(first)):
+        return None
+    if any(each.bound() is None for each in of_bandit) or (first.sd is not None and np.ptp(first.sd) > 0):
+        return None
+
+    means = np.stack(np.broadcast_arrays(*(each.means for each in of_bandit)))
+    sd = None if first.sd is None else float(first.sd[0])
+    return StationaryBandits(streams, means[:, :, 0] if means.shape[2] == 1 else means, sd, bandit)
