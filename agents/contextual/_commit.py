@@ -55,6 +55,8 @@ class QueryAndCommit:
         reward_sum, received: Sum and number of the rewards of each query, (Q, B).
     """
 
+    learns_any_arm = False  # it keeps rewards only of the arms that it queries
+
     def __init__(self, problem: Problem, streams: Streams, arms: IntArray, repeats: IntArray) -> None:
         self.arms = arms
         self.repeats = repeats

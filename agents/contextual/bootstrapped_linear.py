@@ -88,7 +88,7 @@ class BootstrappedLinear(OraclePolicy):
         self._stream = streams.agent
         self._theta = np.empty((self._per_replicate, d, streams.size))
         self._round = 0
-        self._turn = 0  # numbers the rewards that arrive in one round: each needs weights of its own
+        self._turn = np.zeros(streams.size, np.int64)  # numbers a round's rewards: each needs weights of its own
 
     def score(self, t: int, x: FloatArray, out: FloatArray) -> None:
         """Write the prediction of every arm by the regression drawn for this round."""
@@ -104,9 +104,11 @@ class BootstrappedLinear(OraclePolicy):
     def learn(self, t: int, action: IntArray, reward: FloatArray, weight: FloatArray) -> None:
         """Absorb one observation in each lane, in every regression as often as it drew."""
         own = action if self._per_replicate > 1 else np.zeros_like(action)
-        self._turn = self._turn + 1 if t == self._round else 0
+        turn = self._turn * (t == self._round)
+        self._turn = turn + (weight > 0)
         self._round = t
-        uniforms = self._stream.uniforms(t, (self._turn + 1) * self.replicates)[-self.replicates :]
+        slots = turn * self.replicates + np.arange(self.replicates)[:, None]
+        uniforms = np.take_along_axis(self._stream.uniforms(t, int(slots.max()) + 1), slots, axis=0)
         counts = resample(uniforms, self._thresholds)
         if self.oracle is not None:
             self.oracle.add(action, self._chosen, reward, weight, counts)

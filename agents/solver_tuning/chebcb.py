@@ -195,6 +195,7 @@ class ChebCB(ScorePolicy):
             does; "regression" takes the residuals of all fits.
     """
 
+    learns_any_arm = False  # it keeps its prediction only for the arm played
     remembers = ("_features", "_prediction")
     drawn_from = "p"
 

@@ -89,6 +89,7 @@ class BayesOptimal(CountingPolicy):
         b: Second parameter of the prior.
     """
 
+    learns_any_arm = False  # its table is for one reward a round
     uses_horizon = True
     leaves_out_arms = False
 

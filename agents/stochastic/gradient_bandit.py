@@ -52,6 +52,7 @@ class GradientBandit(DrawnArm):
         baseline: Subtract the mean of the earlier rewards, which makes the agent indifferent to a shift of all rewards.
     """
 
+    learns_any_arm = False  # its gradient is unbiased only for an arm drawn from p
     learns_own_choices = False
     later_parameters = ("baseline",)
 

@@ -112,6 +112,7 @@ class SWUCB(FormulaPolicy):
         mean: Empirical means in the window, 0 for arms without plays in it, shape (K, B).
     """
 
+    learns_any_arm = False  # its window has room for one reward a round
     uses_horizon = True
     changes_played_arm_only = False
 
