@@ -422,7 +422,7 @@ class Problem(Truth, Population, Rewards, Arms):
         found = {feature for feature in Feature if any(map(self._is_set, feature.fields))}
         if self.noise_sd is not None and len(np.unique(self.noise_sd)) > 1:
             found.add(Feature.UNEQUAL_NOISE)
-        if self.info is not None and any(map(callable, self.info.values())):
+        if isinstance(self.info, Mapping) and any(map(callable, self.info.values())):
             found.add(Feature.ROUND_INFO)
         if self.context is not None:
             if self.context.per_arm:

@@ -14,7 +14,8 @@ from __future__ import annotations
 
 import copy
 import hashlib
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from functools import lru_cache
 from typing import Any
 
@@ -216,6 +217,21 @@ class Stream:
             number = int(self.key.stream) >> 24
             self._substreams[name] = type(self)(int.from_bytes(digest), int(self.key.first), number, self.size)
         return self._substreams[name]
+
+    @contextmanager
+    def repeated(self, repetition: int) -> Iterator[None]:
+        """Draw other numbers inside the block, for a call that is repeated in one round; for 0, the usual ones."""
+        if not repetition:
+            yield
+            return
+
+        other = self.substream(f"repetition {repetition}")
+        usual = self.key, self._blocks, self._substreams
+        self.key, self._blocks, self._substreams = other.key, other._blocks, other._substreams
+        try:
+            yield
+        finally:
+            self.key, self._blocks, self._substreams = usual
 
     def move(self, first: int) -> None:
         """Go on as the stream of other replications, of which this is the first."""

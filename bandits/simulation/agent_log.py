@@ -21,13 +21,14 @@ from ..numerics.arrays import FloatArray
 from ..protocol import Problem, method
 from .delays.agent import DelayedAgent
 from .wrappers.copies import Copies
+from .wrappers.observation_updates import ObservationUpdates
 from .wrappers.shuffled_arms import Shuffled
 from .wrappers.slate import SlateAgent
 
 Columns = dict[str, FloatArray]  # each in the shape of a reward, or with a further first axis, such as the arms
 AgentLog = Callable[[int], Columns]
 
-_WRAPPERS = (Copies, DelayedAgent, Shuffled, SlateAgent)
+_WRAPPERS = (Copies, DelayedAgent, ObservationUpdates, Shuffled, SlateAgent)
 
 
 class AgentColumn(str):

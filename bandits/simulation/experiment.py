@@ -414,8 +414,9 @@ def _ignored_declarations(spec: Spec, player: Any) -> list[str]:
     """Return warnings about the attributes of a user's agent, which ``player`` is or wraps."""
     from .agent_log import ignored_log, unwrap
     from .overrides import check_overrides
+    from .pairing import find_chooser
 
-    entry = lookup("agent", spec.name)
+    entry = lookup("agent", find_chooser(spec).name)
     if entry.built_in or not isinstance(entry.target, type):
         return []
     check_overrides(unwrap(player))

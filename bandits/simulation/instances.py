@@ -17,6 +17,7 @@ from ..interfaces import supports
 from ..numerics.arrays import FloatArray
 from ..registry import Entry
 from .cell import Cell
+from .pairing import find_chooser
 
 BOUND_COLUMN = "bound_constant"
 
@@ -44,6 +45,8 @@ class SupportsInstanceBounds(Protocol):
 def plays_alone(cell: Cell, environment: Any) -> bool:
     """Return whether each replication needs a batch of its own, because the agent cannot tell their graphs apart."""
     if not supports(environment, SupportsDrawnGraphs) or not environment.draws_graphs():
+        return False
+    if find_chooser(cell.agent) is not cell.agent:  # the learner inside sees no graph
         return False
     return _has_unseen_rewards(environment) or not all(map(_takes_graph_per_replication, cell.agent.entries))
 

@@ -31,6 +31,7 @@ from .delays.schedule import Arrivals
 from .specs import Spec
 from .unbatched import build_batched_agent
 from .wrappers.copies import Copies
+from .wrappers.observation_updates import ObservationUpdates
 from .wrappers.shuffled_arms import Shuffled, why_not_shuffled
 from .wrappers.slate import SlateAgent
 
@@ -39,6 +40,7 @@ _FOR_ALL_AGENTS = (
     ONE_ARM_ONE_REWARD
     | DENSE_CONTEXTS
     | {Feature.MULTI_AGENT, Feature.EPISODES, Feature.BUDGETS, Feature.SIDE_OBSERVATIONS, Feature.UNCERTAIN_GRAPH}
+    | {Feature.ROUND_INFO}
 )
 _WHY_NOT_PLAYED = {
     Feature.SLEEPING_ARMS: "does not support sleeping (absent) arms: use ucb1 or linucb",
@@ -60,6 +62,7 @@ _WHY_NOT_DELAYED = {
     Feature.MULTI_AGENT: "multi-agent environments do not support it",
     Feature.EPISODES: "in episodic RL, agents see the next state at once",
     Feature.BUDGETS: "with knapsacks, agents see their costs at once",
+    Feature.ROUND_INFO: "problem.info tells of the present round only. Put such numbers into the context",
 }
 
 
@@ -105,6 +108,10 @@ def build_player(agent: Spec, spec: Spec, environment: Any, streams: Any, *, hor
         raise BadParameter(
             f"the arms of {spec.label} cannot be shuffled: they are replaced during the run (mortal arms)"
         )
+    if renewed and spec.arrivals and can.reads_revealed and problem.has_side_observations:
+        raise UnsupportedProblem(
+            f"agent {agent.label}: a delayed side observation may be of an arm that was replaced: leave out the delay"
+        )
     # `DelayedAgent` also calls played() and resets replaced arms, so it is needed for these even without a delay.
     if can.learns_from and (spec.arrivals or supports(player, SupportsPendingPlays) or renewed):
         _check_late(agent, spec, player, problem, horizon)
@@ -118,9 +125,16 @@ def build_player(agent: Spec, spec: Spec, environment: Any, streams: Any, *, hor
 
 def match_contexts(agent: Spec, environment: Any) -> None:
     """Let an environment show its contexts in the form that the agent reads."""
-    can = lookup("agent", agent.name).abilities
+    can = lookup("agent", find_chooser(agent).name).abilities
     if supports(environment, SupportsContextForms) and _reads_context(can):
         environment.show_contexts(can.context_form)
+
+
+def find_chooser(agent: Spec) -> Spec:
+    """Return the agent that chooses the arms: the learner inside `each_observation`, or else this one."""
+    target = lookup("agent", agent.name).target
+    is_wrapper = isinstance(target, type) and issubclass(target, ObservationUpdates)
+    return agent.parameters.get("learner", agent) if is_wrapper else agent
 
 
 def _reads_context(can: Abilities) -> bool:
@@ -197,7 +211,7 @@ def problem_for(agent: Spec, problem: Problem, horizon: int | None) -> Problem:
     """
     can = lookup("agent", agent.name).abilities
     reason = _why_feedback_is_misread(problem, can.learns_from) or _why_graph_is_misread(problem, can)
-    if reason := reason or _why_not_played(problem, can):
+    if reason := reason or _why_not_played(problem, lookup("agent", find_chooser(agent).name).abilities):
         raise UnsupportedProblem(f"agent {agent.label}: {reason}")
     return problem.replace(horizon=horizon if can.uses_horizon else None)
 
@@ -297,7 +311,7 @@ def _check_late(agent: Spec, spec: Spec, player: Any, problem: Problem, horizon:
         raise BadParameter(f"agent {agent.label} has a method played, which is for single-agent problems: use update")
     handled = _DELAYABLE
     if not spec.arrivals:  # the wrapper only calls played() and resets arms: feedback comes at once
-        handled |= {Feature.EPISODES, Feature.BUDGETS}
+        handled |= {Feature.EPISODES, Feature.BUDGETS, Feature.ROUND_INFO}
     if reason := problem.why_unsupported(handled, _WHY_NOT_DELAYED):
         raise BadParameter(f"rewards of {spec.label} cannot be delayed: {reason}")
     if Abilities.of(player).needs_each_value:

@@ -13,6 +13,7 @@ from ..protocol import Abilities, Agent, Problem
 from .delays.agent import DelayedAgent
 from .state import is_deterministic
 from .validation import RoundValidator
+from .wrappers.observation_updates import ObservationUpdates
 from .wrappers.shuffled_arms import Shuffled
 
 
@@ -63,7 +64,7 @@ class Traced:
 
 def _propensity_of(agent: Any, *, single_arm: bool) -> Callable[[int, IntArray], FloatArray | float]:
     """The probability of the action that an agent has just chosen, (B,); NaN unless it is known exactly."""
-    if isinstance(agent, DelayedAgent):
+    if isinstance(agent, DelayedAgent | ObservationUpdates):
         return _propensity_of(agent.agent, single_arm=single_arm)
     if isinstance(agent, Shuffled):
         inner = _propensity_of(agent.agent, single_arm=single_arm)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import inspect
 import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from functools import cache
 from typing import Any
 
@@ -51,6 +51,10 @@ def check_environment(spec: Spec, environment: Any) -> None:
             needs = f"needs a method {name}({', '.join(arguments)}) for all replications at once"
             raise BadParameter(f"environment {spec.label} {needs}. {REMEDY}")
 
+    if not isinstance(environment.problem.info, Mapping | None):
+        raise BadParameter(
+            f"environment {spec.label}: info must be a dict by name, got {environment.problem.info!r:.60}"
+        )
     try:
         check_noise_matrix(environment.problem)
     except ValueError as error:

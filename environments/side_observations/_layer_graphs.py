@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+import math
+from collections.abc import Callable, Mapping, Sequence, Sized
 from dataclasses import replace
 from functools import partial
 from typing import Any, get_args
@@ -52,7 +53,8 @@ def store_graph(parameters: Mapping[str, Any]) -> dict[str, Any]:
     given = rename_sd(parameters)
     graphs = given["graphs"] if isinstance(given.get("graphs"), list | tuple) else [given.get("graph")]
     is_sigma_stored = isinstance(given.get("sigma"), int | float | list | tuple | None)
-    if "of" in given and not (is_sigma_stored and all(map(_is_stored, graphs))):
+    n_names = len(given["arm_names"]) if isinstance(given.get("arm_names"), Sized) else math.inf
+    if "of" in given and not (is_sigma_stored and all(_is_stored(graph, n_names) for graph in graphs)):
         return _fit_to_arms(given, build_inner(given["of"], Streams(0, 2)).problem)
 
     renamed = [resolve({"graph": graph})["graph"] if isinstance(graph, str) else graph for graph in graphs]
@@ -61,11 +63,11 @@ def store_graph(parameters: Mapping[str, Any]) -> dict[str, Any]:
     return given | {"graph": renamed[0]} if "graph" in given else given
 
 
-def _is_stored(graph: object) -> bool:
-    """Return whether a graph is a name, or lists of arms that are no matrix of more than two arms."""
+def _is_stored(graph: object, n_arms: float) -> bool:
+    """Return whether a graph is a name, or lists of arms by position that are no matrix of more than two arms."""
     if not isinstance(graph, list):
         return not is_given_graph(graph, (*get_args(BuiltIn), SIMILAR))
-    if not all(type(row) is list and all(type(arm) is int for arm in row) for row in graph):
+    if not all(type(row) is list and all(type(arm) is int and 0 <= arm < n_arms for arm in row) for row in graph):
         return False
     return len(graph) <= 2 or any(len(row) != len(graph) for row in graph)
 

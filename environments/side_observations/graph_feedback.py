@@ -22,7 +22,7 @@ import numpy as np
 
 from bandits import checks
 from bandits.errors import UnsupportedProblem
-from bandits.fast_paths import has_user_methods
+from bandits.fast_paths import has_user_methods, is_built_in
 from bandits.feedback_graph import Revealed
 from bandits.interfaces import (
     SupportsBegin,
@@ -50,7 +50,7 @@ from bandits.simulation.agent_log import unwrap
 from bandits.simulation.declarations import ignored_traits
 from bandits.simulation.outcomes import find_outcomes
 from bandits.simulation.specs import Spec
-from bandits.simulation.used_names import list_functions, list_names
+from bandits.simulation.used_names import list_reachable_names
 
 from ..stochastic.bernoulli import Bernoulli
 from ..stochastic.gaussian import Gaussian
@@ -193,7 +193,7 @@ class GraphFeedback:
         self._rounds.use_graphs(replications)
 
     def watch(self, agent: object) -> None:
-        if self.problem.absent is not None and _reads_table(agent):
+        if self.problem.absent is not None and _reads_table(unwrap(agent)):
             raise UnsupportedProblem(
                 "reads feedback.observations, where an absent neighbour would count as a reward of 0: read "
                 "feedback.revealed, and declare reads_revealed"
@@ -207,8 +207,8 @@ class GraphFeedback:
             lines += self._inner.remarks(agent)
 
         learner = unwrap(agent)
-        is_built_in = type(learner).__module__.startswith("bandits.agents.")
-        if self._guesses_scale and is_built_in and "observations" in Abilities.of(learner).learns_from:
+        is_of_package = type(learner).__module__.startswith("bandits.agents.")
+        if self._guesses_scale and is_of_package and "observations" in Abilities.of(learner).learns_from:
             lines.append(
                 "rewards are neither Gaussian nor bounded, so it is told the noise level 1: give graph_feedback a scale="
             )
@@ -272,10 +272,6 @@ def _draw_along_edges(
 
 def _reads_table(agent: object) -> bool:
     """Return whether a user's agent may take side observations from the table of all arms."""
-    if Abilities.of(agent).reads_revealed:
+    if Abilities.of(agent).reads_revealed or is_built_in(update := method(agent, "update")):
         return False
-    own_classes = [cls for cls in type(agent).__mro__ if not cls.__module__.startswith("bandits.")]
-    functions = [
-        function for cls in own_classes for member in vars(cls).values() for function in list_functions(member)
-    ]
-    return any("observations" in list_names(function.__code__) for function in functions)
+    return "observations" in list_reachable_names(update, type(agent))

@@ -19,7 +19,7 @@ from ...registry import lookup
 from ...simulation.specs import Spec, plain
 
 _SERVED = (
-    ONE_ARM_ONE_REWARD
+    (ONE_ARM_ONE_REWARD - {Feature.INFO})  # which a saved policy could not hold
     | DENSE_CONTEXTS
     | {Feature.SPARSE_CONTEXTS, Feature.SLATES, Feature.FEASIBLE_SLATES, Feature.BUDGETS, Feature.SIDE_OBSERVATIONS}
 )

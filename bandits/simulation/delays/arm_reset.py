@@ -7,12 +7,24 @@ it has never played. This needs agents that keep what they know of each arm apar
 
 from __future__ import annotations
 
+from abc import abstractmethod
+from typing import Protocol
+
 import numpy as np
 
 from ...errors import UnsupportedProblem
+from ...interfaces import supports
 from ...numerics.arrays import IntArray
 from ...protocol import Abilities, Agent, Problem
 from ..state import leaves, part
+
+
+class SupportsInnerLearner(Protocol):
+    """A wrapper that knows nothing of the arms itself."""
+
+    @abstractmethod
+    def _get_learner(self) -> Agent:
+        """Return the agent inside."""
 
 
 class ArmReset:
@@ -31,6 +43,8 @@ class ArmReset:
     """
 
     def __init__(self, agent: Agent, problem: Problem, size: int) -> None:
+        if supports(agent, SupportsInnerLearner):
+            agent = agent._get_learner()
         if not Abilities.of(agent).changes_played_arm_only:
             raise UnsupportedProblem("cannot reset its state for a replaced (mortal) arm: use ucb1 or thompson_beta")
         self.times = np.zeros((problem.n_arms, size), dtype=np.int64)

@@ -41,6 +41,7 @@ _NAMES = {
     "chosen_features": r"chosenfeatures",
     "observations": r"observations|sideobs(ervations)?",
     "costs": r"costs",
+    "info": r"info",
     "available": r"(available|awake)(arms|actions)?",
     "absent": r"(absent|sleeping)(arms|actions)?",
     "point": r"xs?|point|params|solution|candidate",

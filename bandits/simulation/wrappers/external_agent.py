@@ -17,7 +17,7 @@ from typing import Any, ClassVar, Protocol
 
 import numpy as np
 
-from ...errors import BadParameter, UnsupportedProblem
+from ...errors import BadParameter, PlayError, UnsupportedProblem
 from ...numerics.arrays import BoolArray
 from ...numerics.streams import Streams
 from ...protocol import Abilities, Feedback, IntArray, Problem, method
@@ -121,6 +121,8 @@ class _ForeignAgent:
         if "available" in roles or "absent" in roles:
             columns["available"] = (np.flatnonzero(~self._absent[:, b]).tolist() for b in lanes)
             columns["absent"] = (np.flatnonzero(self._absent[:, b]).tolist() for b in lanes)
+        if "info" in roles:
+            columns["info"] = _split_info(self._problem, t, lanes, self._arms.size)
         chosen = self._call(self._select, lanes, columns)
         self._arms[lanes] = [_arm(arm, self._select.name) for arm in chosen]
         return self._arms.copy()
@@ -162,6 +164,8 @@ class _ForeignAgent:
             columns["observations"] = map(revealed.of_replication, lanes)  # a dict: no unobserved arm reads as a 0
         if "costs" in roles and feedback.costs is not None:
             columns["costs"] = [feedback.costs[:, b].copy() for b in lanes]
+        if "info" in roles:
+            columns["info"] = _split_info(self._problem, t, lanes, action.size)
         self._call(self._learn, lanes, columns)
 
 
@@ -178,6 +182,23 @@ def _contexts(context: Any, lanes: Sequence[int]) -> dict[str, Iterable[Any]]:
     """Return the contexts of some lanes in their forms. They are copies, because the environment reuses its array."""
     copies = [context[..., b].copy() for b in lanes]
     return {"context": copies, "features": copies, "arm_features": (each.T for each in copies)}
+
+
+def _offer_info(problem: Problem) -> tuple[str, ...]:
+    """Return the role "info" only where a problem has some: elsewhere, a parameter of that name may mean anything."""
+    return () if problem.info is None else ("info",)
+
+
+def _split_info(problem: Problem, t: int, lanes: Sequence[int], size: int) -> list[dict[str, Any]]:
+    """Return `Problem.info` of round t for each of some lanes, with the values of its functions."""
+    info = dict(problem.info or {})
+    of_round = {name: np.asarray(value(t)) for name, value in info.items() if callable(value)}
+    for name, values in of_round.items():
+        if values.shape[-1:] != (size,):
+            raise PlayError(
+                f"problem.info['{name}'](t) must return an array of shape (..., {size}), got {values.shape}"
+            )
+    return [info | {name: values.take(b, axis=-1) for name, values in of_round.items()} for b in lanes]
 
 
 def _rehearse(factory: Factory, problem: Problem, parameters: Mapping[str, Any]) -> set[str] | None:
@@ -239,7 +260,9 @@ def _selecting(policy: Any, problem: Problem) -> _Method:
     """
     name = _method_name(policy, SELECTING, "select_arm(), which returns an arm")
     function = getattr(policy, name)
-    call = bind_method(function, (), ("t", "context", "features", "arm_features", "available", "absent"))
+    call = bind_method(
+        function, (), ("t", "context", "features", "arm_features", "available", "absent", *_offer_info(problem))
+    )
     if problem.absent is not None and not call.names.keys() & {"available", "absent"}:
         raise UnsupportedProblem(
             f"does not support sleeping (absent) arms or slates: give {name} a parameter available, the list of arms "
@@ -257,7 +280,9 @@ def _learning(policy: Any, problem: Problem, select: _Method) -> _Method:
     """
     name = _method_name(policy, _LEARNING, "update(arm, reward)")
     function = getattr(policy, name)
-    call = bind_method(function, ("arm", "reward"), ("t", *_CONTEXTS, "observations", "costs", "loss"))
+    call = bind_method(
+        function, ("arm", "reward"), ("t", *_CONTEXTS, "observations", "costs", "loss", *_offer_info(problem))
+    )
     if "loss" in call.required:
         raise BadParameter(
             f"{written_call(function)} takes a {call.names['loss']}, but environments give rewards, of which more is "

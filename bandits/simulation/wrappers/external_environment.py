@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Callable, Sequence
+import pickle
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from itertools import repeat
 from typing import Any, ClassVar
 
 import numpy as np
+from numpy.typing import NDArray
 
 from ...errors import PlayError
 from ...numerics.streams import Streams
@@ -20,9 +23,11 @@ from ..delays.schedule import Arrivals
 from ..outcomes import play_outcomes, why_no_outcomes
 from .binding import Call, bind_method, by_position, is_required, parameters_of
 from .factory import Factory
+from .plain_graphs import OwnGraphs
 from .plain_hooks import find_common_bound, has_hook, list_ignored_hooks, stack_columns
 
 _NEED_A_BATCH = ("absent", "box", "n_places", "n_learners")  # fields of Problem
+_COMPARED_GRAPHS = 16  # if so many replications have one graph, all others must have it, too
 _COMPARED_BOUNDS = 32  # replications that must have the same bound, for it to count as that of all
 
 
@@ -56,14 +61,58 @@ class _ExternalEnvironment:
             self.outcomes = self._collect_outcomes
         elif self.why_no_outcomes is None:
             self.why_no_outcomes = "has a method outcomes with other parameters than outcomes() or outcomes(t)"
+        if has_hook(spare, "adjacency"):
+            self.adjacency = self._collect_adjacency
+        self._own_graphs: OwnGraphs | None = None
         self.observe(1)
         self.regret_unknown = bool(np.isnan(self.step(1, np.zeros(1, dtype=np.int64)).regret[0]))
 
         self._objects, self._switch = self.factory.make_batch(dict, _seeds(streams), parameters)
         if len({id(one) for one in (spare, *self._objects)}) <= streams.size:
             raise ValueError("make returned the same object twice: each replication needs a new one")
-        if not all(_same(_problem_of(one), self.problem) for one in self._objects):
-            raise ValueError("its problem differs between replications: draw the means from the seed, not the problem")
+        self._join_problems(streams.first)
+
+    def _join_problems(self, first: int) -> None:
+        """Make one problem of those of all objects, which may differ in their graphs and functions only."""
+        spare = self.problem
+        problems = [_problem_of(one) for one in self._objects]
+        if spare.has_side_observations and problems[0] is not spare and self._has_own_graphs():
+            self._own_graphs = OwnGraphs(spare, problems, first)
+            self.use_graphs([first])
+            spare, *problems = (problem.replace(observation_sd=None) for problem in (spare, *problems))
+        if not all(_same(problem, spare) for problem in problems):
+            raise ValueError(
+                "its problem differs between replications: draw the means from the seed, not the problem. For a graph "
+                "of its own, use graph_feedback and a method adjacency(); for info of its own, a function of t"
+            )
+
+        if isinstance(spare.info, Mapping):
+            functions = {name: partial(self._tell, name) for name, value in spare.info.items() if callable(value)}
+            self.problem = self.problem.replace(info={**spare.info, **functions})
+
+    def _has_own_graphs(self) -> bool:
+        """Return whether the first replications differ in their graphs. Every batch must get the same answer."""
+        for seed in _seeds(Streams(self._seed, _COMPARED_GRAPHS))[1:]:
+            (one,), _ = self.factory.make_batch(dict, [seed], self._parameters)
+            if not _same(vars(_problem_of(one))["observation_sd"], vars(self.problem)["observation_sd"]):
+                return True
+        return False
+
+    def draws_graphs(self) -> bool:
+        return self._own_graphs is not None
+
+    def use_graphs(self, replications: Sequence[int]) -> None:
+        assert self._own_graphs is not None
+        self.problem = self.problem.replace(observation_sd=self._own_graphs.select(replications))
+
+    def _tell(self, name: str, t: int) -> NDArray[Any]:
+        """Call a function in ``problem.info`` of every object."""
+        values = (one.problem.info[name](t) for one in self._objects)
+        return np.stack(self._switch.collect(range(len(self._objects)), values), axis=-1)
+
+    def _collect_adjacency(self) -> FloatArray:
+        matrices = self._switch.collect(range(len(self._objects)), (one.adjacency() for one in self._objects))
+        return _stacked(matrices, (self.problem.n_arms,) * 2, "the result of adjacency")
 
     def _call(self, name: str, t: int, arms: Sequence[int] = ()) -> list[Any]:
         """Call a method of every object, with the round and its arm if it takes them."""
@@ -96,12 +145,15 @@ class _ExternalEnvironment:
             shapes["observations"] = (self.problem.n_arms,)
         if self.problem.budgets is not None:
             shapes["costs"] = (len(self.problem.budgets),)
-        return Feedback(
+        feedback = Feedback(
             **{
                 name: _stacked([getattr(result, name) for result in results], shape, f"the {name} from step")
                 for name, shape in shapes.items()
             }
         )
+        if self._own_graphs is not None:
+            self._own_graphs.fill_borrowed_lanes(feedback)
+        return feedback
 
     def _collect_outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
         """Call ``outcomes`` of every object only once in a round, for a second call would draw other rewards."""
@@ -173,7 +225,10 @@ def _bind_methods(one: Any) -> dict[str, Call]:
 def _same(a: Any, b: Any) -> bool:
     """Whether two problems, or fields of them, are equal."""
     if dataclasses.is_dataclass(a) and type(a) is type(b):
-        return all(_same(value, vars(b)[name]) for name, value in vars(a).items())
+        return all(_same(vars(a)[field.name], vars(b)[field.name]) for field in dataclasses.fields(a))
+    if isinstance(a, Mapping) and isinstance(b, Mapping):  # `Problem.info`, whose values may be of any type
+        constants = [name for name in a if not callable(a[name]) and a[name] is not b.get(name)]
+        return a.keys() == b.keys() and all(pickle.dumps(a[name]) == pickle.dumps(b[name]) for name in constants)
     return a is b or np.array_equal(a, b)
 
 

@@ -13,7 +13,12 @@ from ...numerics.arrays import FloatArray
 from ...protocol import Bound, method
 
 # With any other parameters, these methods are a user's helpers.
-_PARAMETERS: dict[str, list[list[str]]] = {"log": [[], ["t"]], "bound": [[]], "outcomes": [[], ["t"]]}
+_PARAMETERS: dict[str, list[list[str]]] = {
+    "log": [[], ["t"]],
+    "bound": [[]],
+    "adjacency": [[]],
+    "outcomes": [[], ["t"]],
+}
 _NEED_ARRAYS = (
     "begin", "refuse", "renewed", "watch", "remarks", "more_bounds", "fewest_samples", "gap_of", "best_single_arm",
     "informed_action",
@@ -21,7 +26,7 @@ _NEED_ARRAYS = (
 
 
 def has_hook(one: object, name: str) -> bool:
-    """Return whether an object has ``log``, ``bound`` or ``outcomes`` in the form that the engine calls."""
+    """Return whether an object has an optional method, such as ``log``, in the form that the engine calls."""
     function = method(one, name)
     return function is not None and list(inspect.signature(function).parameters) in _PARAMETERS[name]
 

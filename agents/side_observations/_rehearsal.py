@@ -1,0 +1,151 @@
+"""A test of whether a user's agent takes each update as a sample of the arm named, as `each_observation` needs.
+
+Spare copies of the agent get the same made-up samples. What they learn must not depend on the order within a round, as
+it does with a window or a discount per update. Nor may it depend on calls of ``act``, as it does with importance
+weights. The test errs on the side of refusal, which ``learns_any_arm = True`` overrules.
+"""
+
+from __future__ import annotations
+
+import pickle
+import random
+import warnings
+from contextlib import suppress
+from typing import NamedTuple
+
+import numpy as np
+
+from bandits.fast_paths import is_built_in
+from bandits.interfaces import SupportsMaskedUpdate, supports
+from bandits.numerics.global_generators import GlobalGenerators
+from bandits.numerics.streams import Stream, Streams
+from bandits.protocol import Agent, Feedback, FloatArray, Problem, method
+from bandits.simulation.agent_log import SupportsPlainObjects
+from bandits.simulation.delays.agent import learns_each
+from bandits.simulation.pairing import build_for
+from bandits.simulation.specs import Spec
+from bandits.simulation.state import leaves
+
+Path = tuple[object, ...]
+State = dict[Path, FloatArray | bytes]
+
+_ROUNDS = 4
+_ROUNDING = 1e-7  # of the largest entry; a discount of 0.99999 still shows
+_LEARNING_METHODS = ("update", "update_some", "learn_each", "learn", "_learn", "_see")
+_GENERATORS = (Stream, Streams, GlobalGenerators, random.Random, np.random.Generator, np.random.RandomState)
+_REMEDY = (
+    "If it may learn from several arms in a round, also from arms that it did not choose, set learns_any_arm = True"
+)
+
+
+class _Rehearsal(NamedTuple):
+    """The last state of a spare agent; the parts that updates changed; and those that a round's last update changed."""
+
+    state: State
+    learnt: set[Path]
+    counted: set[Path]
+
+
+def why_updates_are_no_samples(
+    learner: Spec, agent: Agent, problem: Problem, size: int, is_declared: bool
+) -> str | None:
+    """Return the reason why a user's agent may be wrong with several updates in a round; None if none shows.
+
+    Args:
+        learner: Its declaration.
+        agent: The agent of the batch, which is left as it is.
+        problem: The problem that it plays.
+        size: Number of replications B.
+        is_declared: Whether it sets ``learns_any_arm = True``.
+    """
+    own_methods = [name for name in _LEARNING_METHODS if method(agent, name) and not is_built_in(method(agent, name))]
+    masks_itself = supports(agent, SupportsMaskedUpdate) or learns_each(agent) is not None
+    if not (own_methods or supports(agent, SupportsPlainObjects)) or (is_declared and masks_itself):
+        return None
+
+    try:
+        with warnings.catch_warnings(action="ignore"):
+            usual = _rehearse(learner, problem, size, swaps=False, acts=True)
+            swapped = _rehearse(learner, problem, size, swaps=True, acts=True)
+            passive = _rehearse(learner, problem, size, swaps=False, acts=False)
+    except Exception as error:
+        return None if is_declared else f"raised {error!r:.80} in a trial with several updates a round. {_REMEDY}"
+
+    shared = [path for path in usual.counted if len(path) == 1 and np.shape(usual.state.get(path)) == ()]
+    if not masks_itself and (numbers := [path for path in shared if isinstance(usual.state.get(path), np.ndarray)]):
+        return (
+            f"changes the number '{_name_first(set(numbers))}' with each update, but replications observe different "
+            "numbers of arms: use the round t, or an array whose last axis is the replication"
+        )
+    if is_declared:
+        return None
+    if paths := usual.learnt & _find_differences(usual.state, passive.state):
+        return f"learns '{_name_first(paths)}' from its own choices, as with importance weights. {_REMEDY}"
+    if paths := usual.learnt & _find_differences(usual.state, swapped.state):
+        return f"keeps the order of updates in '{_name_first(paths)}', as a window or a discount does. {_REMEDY}"
+    return None
+
+
+def _rehearse(learner: Spec, problem: Problem, size: int, *, swaps: bool, acts: bool) -> _Rehearsal:
+    """Give a spare agent three samples a round; perhaps with the first two swapped, or with only one ``act``."""
+    if problem.absent is not None:
+        all_present = np.zeros((problem.n_arms, size), dtype=np.bool_)
+        problem = problem.replace(absent=lambda t: all_present)
+    agent = build_for(learner, problem, Streams(0, size, used=1))
+    context = _make_context(problem, size)
+    low, high = problem.reward_range or (1.0, 2.0)  # the ends of a range are not rounded at random
+
+    learnt: set[Path] = set()
+    for t in range(1, _ROUNDS + 1):
+        if acts or t == 1:
+            agent.act(t, context)
+        pair = [(t - 1, low), (t, high)]
+        state = _copy_state(agent)
+        for arm, reward in (*(pair[::-1] if swaps else pair), (t + 1, high)):
+            feedback = Feedback(np.full(size, float(reward)), np.full(size, np.nan))
+            agent.update(t, np.full(size, arm % problem.n_arms), feedback)
+            before, state = state, _copy_state(agent)
+            changed = _find_differences(before, state)
+            learnt |= changed
+    return _Rehearsal(state, learnt, changed)
+
+
+def _make_context(problem: Problem, size: int) -> FloatArray | None:
+    """Return a dense context of at most unit length, the same in all replications."""
+    if problem.context is None:
+        return None
+    d = problem.context.n_features
+    shape = (d, problem.n_arms, 1) if problem.context.per_arm else (d, 1)
+    if problem.context.sparse:
+        raise ValueError("a trial has no sparse contexts")
+    return np.repeat(np.random.default_rng(0).random(shape) / np.sqrt(d), size, axis=-1)
+
+
+def _copy_state(agent: Agent) -> State:
+    """Return an agent's numbers as arrays, and its other data as bytes, without its sources of random numbers."""
+    state: State = {}
+    for leaf in leaves(agent.objects_of(0)[0] if supports(agent, SupportsPlainObjects) else agent):
+        if (
+            isinstance(leaf.value, int | float | np.generic | np.ndarray)
+            and np.asarray(leaf.value).dtype.kind in "biuf"
+        ):
+            state[leaf.path] = np.array(leaf.value, dtype=np.float64)
+        elif not isinstance(leaf.value, _GENERATORS):
+            with suppress(Exception):  # such as an open file
+                state[leaf.path] = pickle.dumps(leaf.value)
+    return state
+
+
+def _find_differences(one: State, other: State) -> set[Path]:
+    return {path for path in one.keys() | other.keys() if not _are_close(one.get(path), other.get(path))}
+
+
+def _are_close(one: FloatArray | bytes | None, other: FloatArray | bytes | None) -> bool:
+    if not isinstance(one, np.ndarray) or not isinstance(other, np.ndarray):
+        return type(one) is type(other) and one == other
+    largest = min(1.0, np.abs(one[np.isfinite(one)]).max(initial=0.0))  # a huge entry may stand for infinity
+    return one.shape == other.shape and np.allclose(one, other, _ROUNDING, _ROUNDING * largest, equal_nan=True)
+
+
+def _name_first(paths: set[Path]) -> str:
+    return min(str(path[0]) for path in paths)

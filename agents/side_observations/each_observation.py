@@ -1,0 +1,92 @@
+"""Side observations for an ordinary agent: every revealed reward counts as a play of its arm.
+
+Around `ucb1` this is UCB-N of [1], and around `thompson_beta` it is TS-N of [2]. A contextual agent learns from each
+revealed arm with the context of the round. The learner is not told the graph, so it never plays an arm for what that
+arm reveals. Therefore every arm must observe itself.
+
+That is right only for a learner that takes an update as a sample of the arm named. Importance weights, and a window or
+discount that counts updates, would be wrong. Such learners are refused: see ``learns_any_arm`` of `Abilities`.
+
+Provenance: both references are from memory, not checked against their texts.
+
+References:
+    [1] Caron, Kveton, Lelarge and Bhagat, "Leveraging Side Observations in Stochastic Bandits", UAI 2012.
+    [2] Tossou, Dimitrakakis and Dubhashi, "Thompson Sampling for Stochastic Bandits with Graph Feedback", AAAI 2017.
+"""
+
+from __future__ import annotations
+
+from bandits.errors import UnsupportedProblem
+from bandits.interfaces import SupportsPendingPlays, supports
+from bandits.numerics.streams import Streams
+from bandits.protocol import Abilities, Problem
+from bandits.registry import register_agent
+from bandits.simulation.agent_log import SupportsPlainObjects
+from bandits.simulation.pairing import build_for, problem_for
+from bandits.simulation.specs import Spec
+from bandits.simulation.wrappers.observation_updates import UNEQUAL_NOISE, ObservationUpdates, remove_graph
+
+from ._rehearsal import why_updates_are_no_samples
+
+__all__ = ["EachObservation"]
+
+
+@register_agent("each_observation", source="this project, after Caron et al. (2012)")
+class EachObservation(ObservationUpdates):
+    """Any ordinary or contextual agent on a feedback graph: it learns from each side observation as from a play.
+
+    Args:
+        learner: The agent, such as thompson_beta or linucb_auto.
+    """
+
+    examples = ({"learner": "imed"}, {"learner": "linucb_auto"})
+    uses_horizon = True  # like the next, only if the learner does
+    leaves_out_arms = True
+
+    def __init__(self, problem: Problem, streams: Streams, *, learner: Spec) -> None:
+        graph = problem.feedback_graph
+        if graph is None:
+            raise UnsupportedProblem(
+                "needs side observations: put the environment into graph_feedback(of=..., graph=...)"
+            )
+        if (graph.sd != graph.own_sd[graph.seen]).any():
+            raise UnsupportedProblem(UNEQUAL_NOISE)
+        _refuse(learner, _why_class_is_unsuitable(learner))
+
+        alone = problem_for(learner, remove_graph(problem), problem.horizon)
+        agent = build_for(learner, alone, streams)
+        can = Abilities.of(agent.objects_of(0)[0] if supports(agent, SupportsPlainObjects) else agent)
+        _refuse(learner, _why_declared_unsuitable(can))
+        _refuse(learner, why_updates_are_no_samples(learner, agent, alone, streams.size, bool(can.learns_any_arm)))
+
+        super().__init__(agent, problem, streams)
+
+
+def _refuse(learner: Spec, reason: str | None) -> None:
+    if reason:
+        raise UnsupportedProblem(f"{learner.label} {reason}")
+
+
+def _why_class_is_unsuitable(learner: Spec) -> str | None:
+    """Return the reason why a learner's class rules out further updates; None if it does not."""
+    entry = learner.entries[0]
+    can = entry.abilities
+    if not can.learns_from:
+        return "learns nothing: play it without each_observation"
+    if not supports(entry.target, SupportsPlainObjects) and (can.reads_revealed or "observations" in can.learns_from):
+        return "learns from side observations itself: play it without each_observation"
+    if can.plays_population:
+        return "is a multi-agent algorithm: use an agent for one learner, such as imed"
+    if learner.gives_answers:
+        return "does best-arm identification, and plans its own samples: use a regret minimiser, such as imed"
+    if supports(entry.target, SupportsPendingPlays):
+        return "expects one reward for each of its plays: use an agent that does not count pending plays, such as imed"
+    return _why_declared_unsuitable(can)
+
+
+def _why_declared_unsuitable(can: Abilities) -> str | None:
+    if can.learns_own_choices:
+        return "weights a reward by the probability of playing its arm, not of observing it: use exp3_set or exp3_g"
+    if can.learns_any_arm is not None and not can.learns_any_arm:
+        return "counts on one update a round, for the arm that it chose: use imed, linucb_auto, or with drift d_ucb"
+    return None

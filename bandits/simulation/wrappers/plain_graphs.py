@@ -1,0 +1,47 @@
+"""Feedback graphs of a plain environment whose objects each declare their own, in ``problem.observation_sd``."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import numpy as np
+
+from ...feedback_graph import FeedbackGraph
+from ...protocol import Feedback, Problem
+from ..observation_checks import check_noise_matrix
+
+
+class OwnGraphs:
+    """The graph of each replication of a batch.
+
+    Args:
+        spare: The problem of replication 0, whose graph trial plays ask for.
+        problems: The problem of each lane.
+        first: Replication of the first lane.
+
+    Raises:
+        ValueError: The graphs differ in their self-loops.
+    """
+
+    def __init__(self, spare: Problem, problems: Sequence[Problem], first: int) -> None:
+        self._replications = np.arange(first, first + len(problems))
+        self._is_borrowed = np.zeros(len(problems), dtype=np.bool_)
+        self._graphs: dict[int, FeedbackGraph] = {}
+
+        assert spare.feedback_graph is not None
+        for replication, problem in ((0, spare), *enumerate(problems, first)):
+            check_noise_matrix(problem)
+            graph = problem.feedback_graph
+            if graph is None or not np.array_equal(graph.own_sd, spare.feedback_graph.own_sd):
+                raise ValueError("the diagonal of observation_sd differs between replications: only other edges may")
+            self._graphs[replication] = graph
+
+    def select(self, replications: Sequence[int]) -> FeedbackGraph:
+        """Return the graphs of these replications, one for all lanes or one for each."""
+        self._is_borrowed = self._replications != np.asarray(replications)
+        return FeedbackGraph.stack([self._graphs[replication] for replication in replications])
+
+    def fill_borrowed_lanes(self, feedback: Feedback) -> None:
+        """Give valid observations to lanes that were told another's graph. Their results are never kept."""
+        assert feedback.observations is not None
+        feedback.observations[:, self._is_borrowed] = feedback.reward[self._is_borrowed]
