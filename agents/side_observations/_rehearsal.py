@@ -71,10 +71,10 @@ def why_updates_are_no_samples(
     except Exception as error:
         return None if is_declared else f"raised {error!r:.80} in a trial with several updates a round. {_REMEDY}"
 
-    shared = [path for path in usual.counted if len(path) == 1 and np.shape(usual.state.get(path)) == ()]
-    if not masks_itself and (numbers := [path for path in shared if isinstance(usual.state.get(path), np.ndarray)]):
+    numbers = {path for path in usual.counted if len(path) == 1 and getattr(usual.state.get(path), "ndim", 1) == 0}
+    if numbers and not masks_itself:
         return (
-            f"changes the number '{_name_first(set(numbers))}' with each update, but replications observe different "
+            f"changes the number '{_name_first(numbers)}' with each update, but replications observe different "
             "numbers of arms: use the round t, or an array whose last axis is the replication"
         )
     if is_declared:
@@ -83,6 +83,13 @@ def why_updates_are_no_samples(
         return f"learns '{_name_first(paths)}' from its own choices, as with importance weights. {_REMEDY}"
     if paths := usual.learnt & _find_differences(usual.state, swapped.state):
         return f"keeps the order of updates in '{_name_first(paths)}', as a window or a discount does. {_REMEDY}"
+
+    if counters := {path for path in numbers if usual.state[path] in (3 * _ROUNDS, 3 * _ROUNDS + 1)}:
+        warnings.warn(
+            f"'{_name_first(counters)}' of {learner.label} counts observations here, not rounds. For the round, take "
+            "the parameter t. If that count is meant, set learns_any_arm = True",
+            stacklevel=1,
+        )
     return None
 
 

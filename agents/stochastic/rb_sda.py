@@ -124,6 +124,7 @@ class RBSDA:
         phase: Number of the current phase, (B,).
     """
 
+    learns_any_arm = False  # its leader is the arm with the most rewards, which on a graph may be a bad one
     ignores_context = True
     remembers = ()
 

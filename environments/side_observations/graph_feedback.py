@@ -210,7 +210,7 @@ class GraphFeedback:
         is_of_package = type(learner).__module__.startswith("bandits.agents.")
         if self._guesses_scale and is_of_package and "observations" in Abilities.of(learner).learns_from:
             lines.append(
-                "rewards are neither Gaussian nor bounded, so it is told the noise level 1: give graph_feedback a scale="
+                "rewards are neither Gaussian nor bounded, so it assumes the noise level 1: give the graph a scale="
             )
         return lines
 

@@ -141,7 +141,7 @@ class _ForeignAgent:
             absent = self._problem.absent(t)
             changed |= (absent != self._absent).any(axis=0)
             self._absent[:] = absent
-            self._arms[self._used :] = absent[:, self._used :].argmin(axis=0)  # any arm that is there
+            self._arms[self._used :] = self._absent[:, self._used :].argmin(axis=0)  # any arm that is there
         self._asked = t
         self._last = now
         lanes: list[int] = np.flatnonzero(changed[: self._used]).tolist()
