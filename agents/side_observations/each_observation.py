@@ -24,11 +24,14 @@ from bandits.registry import register_agent
 from bandits.simulation.agent_log import SupportsPlainObjects
 from bandits.simulation.pairing import build_for, problem_for
 from bandits.simulation.specs import Spec
+from bandits.simulation.wrappers.external_agent import NeedsSideObservations
 from bandits.simulation.wrappers.observation_updates import UNEQUAL_NOISE, ObservationUpdates, remove_graph
 
 from ._rehearsal import why_updates_are_no_samples
 
 __all__ = ["EachObservation"]
+
+_READS_THEM_ITSELF = "learns from side observations itself: play it without each_observation"
 
 
 @register_agent("each_observation", source="this project, after Caron et al. (2012)")
@@ -54,7 +57,10 @@ class EachObservation(ObservationUpdates):
         _refuse(learner, _why_class_is_unsuitable(learner))
 
         alone = problem_for(learner, remove_graph(problem), problem.horizon)
-        agent = build_for(learner, alone, streams)
+        try:
+            agent = build_for(learner, alone, streams)
+        except NeedsSideObservations as error:
+            raise UnsupportedProblem(f"{learner.label} {_READS_THEM_ITSELF}") from error
         can = Abilities.of(agent.objects_of(0)[0] if supports(agent, SupportsPlainObjects) else agent)
         _refuse(learner, _why_declared_unsuitable(can))
         _refuse(learner, why_updates_are_no_samples(learner, agent, alone, streams.size, bool(can.learns_any_arm)))
@@ -74,7 +80,7 @@ def _why_class_is_unsuitable(learner: Spec) -> str | None:
     if not can.learns_from:
         return "learns nothing: play it without each_observation"
     if not supports(entry.target, SupportsPlainObjects) and (can.reads_revealed or "observations" in can.learns_from):
-        return "learns from side observations itself: play it without each_observation"
+        return _READS_THEM_ITSELF
     if can.plays_population:
         return "is a multi-agent algorithm: use an agent for one learner, such as imed"
     if learner.gives_answers:

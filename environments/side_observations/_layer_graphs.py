@@ -185,6 +185,8 @@ class LayerGraphs:
     # --- computed graphs
 
     def _compute_graphs(self) -> Graphs:
+        if self._parameters["graphs"] is not None:
+            raise ValueError("graphs and graph exclude each other. Remove one.")
         for name in _ONLY_FOR_GIVEN_GRAPHS:
             if self._parameters[name]:
                 raise ValueError(f"{name} needs a given or random graph. Pass one as graph, or remove {name}.")

@@ -115,11 +115,17 @@ class GaussianSideObservations(GraphBandit):
         "prior",
     )
     naming_parameters = ("arm_names",)
-    alternatives = ("sigma", "sd")
+    alternatives: tuple[str, ...] = ("sigma", "sd")
+
+    def __init_subclass__(cls) -> None:
+        """Keep a subclass's own parameter ``sd`` apart from ``sigma``."""
+        super().__init_subclass__()
+        if "sd" in keywords(cls) and cls.alternatives == ("sigma", "sd"):
+            cls.alternatives = ()
 
     @classmethod
     def resolve(cls, parameters: Mapping[str, Any]) -> dict[str, Any]:
-        """Replace a graph in any form by its edges. A subclass may have a parameter ``sd`` of its own."""
+        """Replace a graph in any form by its edges."""
         return resolve(parameters if "sd" in keywords(cls) else rename_sd(parameters))
 
     def __init__(

@@ -37,6 +37,10 @@ _NOT_OFFERED = {
 }
 
 
+class NeedsSideObservations(UnsupportedProblem):
+    """A plain class takes ``observations``, and its problem has none."""
+
+
 class ForeignPolicy(Protocol):
     """Interface of an external agent's object. `external_agent` lists what else its methods can take."""
 
@@ -341,7 +345,7 @@ def _fitted(call: Call, function: Callable[..., Any], problem: Problem) -> Call:
             )
     for role, reason in reasons.items():
         if role in call.required:
-            raise UnsupportedProblem(reason)
+            raise NeedsSideObservations(reason) if role == "observations" else UnsupportedProblem(reason)
     unneeded = {"t"} if problem.absent is not None else {"t", "available", "absent"}
     return call.without([*reasons, *(unneeded - call.required)])
 

@@ -63,7 +63,7 @@ class _ExternalEnvironment:
         elif self.why_no_outcomes is None:
             self.why_no_outcomes = "has a method outcomes with other parameters than outcomes() or outcomes(t)"
         if has_hook(spare, "adjacency"):
-            self.adjacency = self._collect_adjacency
+            self.adjacency = partial(self._collect_adjacency, streams)
         self._own_graphs: OwnGraphs | None = None
         self.observe(1)
         self.regret_unknown = bool(np.isnan(self.step(1, np.zeros(1, dtype=np.int64)).regret[0]))
@@ -113,8 +113,11 @@ class _ExternalEnvironment:
         values = (one.problem.info[name](t) for one in self._objects)
         return np.stack(self._switch.collect(range(len(self._objects)), values), axis=-1)
 
-    def _collect_adjacency(self) -> FloatArray:
-        matrices = self._switch.collect(range(len(self._objects)), (one.adjacency() for one in self._objects))
+    def _collect_adjacency(self, streams: Streams) -> FloatArray:
+        objects, switch = self._objects, self._switch
+        if isinstance(streams, LearnerStreams) and streams.learner:  # reseeded objects would draw another graph
+            objects, switch = self.factory.make_batch(dict, _seeds(streams), self._parameters)
+        matrices = switch.collect(range(len(objects)), (one.adjacency() for one in objects))
         return _stacked(matrices, (self.problem.n_arms,) * 2, "the result of adjacency")
 
     def _reseed(self, seeds: Sequence[int]) -> None:

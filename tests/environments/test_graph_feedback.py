@@ -1,0 +1,326 @@
+"""The layer graph_feedback: its graphs, observations and bounds, on built-in environments and on users' own."""
+
+import json
+
+import networkx
+import numpy as np
+import pandas as pd
+import pytest
+
+from bandits import Feedback, Problem, Streams, agent, environment, simulate, step_through
+from bandits.environments.side_observations.gaussian_side_observations import GaussianSideObservations
+from bandits.environments.stochastic.bernoulli import Bernoulli
+from bandits.environments.stochastic.gaussian import Gaussian
+from bandits.errors import BadParameter, BanditsError, PlayError
+from bandits.simulation.cell import Cell
+from bandits.simulation.job import SimulationJob
+from bandits.simulation.specs import Spec
+
+MEANS = [0.2, 0.7, 0.5, 0.4, 0.6]
+GAUSSIAN = environment("gaussian", means=MEANS)
+BERNOULLI = environment("bernoulli", means=MEANS)
+DRAWN = environment("bernoulli", prior="uniform", n_arms=6)
+WEIGHTED = {"graph": [[0, 1, 0.5], [1, 2, 2.5], [3, 4, 0.25]], "weights": "sigma"}
+EACH = "each_observation(learner='ucb1')"
+
+
+def on_graph(of, **parameters):
+    return environment("graph_feedback", of=of, **parameters)
+
+
+def play(problem, player="pooled_ucb", **options):
+    player = agent("each_observation", learner="ucb1") if player == EACH else agent(player)
+    rows = SimulationJob(Cell(problem, player, 0, (40,), 4), **options).rows(0, 4)
+    return rows.select(["reward", "regret"]).to_pydict()
+
+
+class Coins:
+    n_arms, reward_range = 6, (0, 1)
+
+    def __init__(self, rng):
+        self.rng = rng
+        self.means = rng.random(6)
+
+    def adjacency(self):
+        return abs(self.means[:, None] - self.means) < 0.3
+
+    def outcomes(self):
+        return self.means, self.rng.random(6) < self.means
+
+
+class CoinsWithTheirGraph(Coins):
+    def __init__(self, rng):
+        super().__init__(rng)
+        self.problem = Problem(n_arms=6, reward_range=(0, 1), observation_sd=np.where(self.adjacency(), 0.5, np.inf))
+
+    def step(self, arm):
+        means, paid = self.outcomes()
+        return Feedback(paid[arm], means.max() - means[arm], np.where(self.adjacency()[arm], paid, np.nan))
+
+
+class SimilarArms(Bernoulli):
+    def adjacency(self):
+        return abs(self.means[:, None] - self.means) < 0.3
+
+
+class OwnGaussian(Gaussian):
+    """Plays through outcomes, and not through the fast path."""
+
+
+class SoldOut:
+    def __init__(self, streams):
+        self.size = streams.size
+        self.problem = Problem(n_arms=3, reward_range=(0, 1), absent=lambda t: np.array([[False], [False], [t < 3]]))
+
+    def outcomes(self, t):
+        means = np.array([0.25, 0.5, np.nan if t < 3 else 1.0])
+        return means, np.tile(means[:, None], self.size)
+
+
+# --- graphs
+
+
+@pytest.mark.parametrize(
+    "graph",
+    [
+        {"graph": "cycle"},
+        {"graph": "revealing", "self_loops": False},
+        {"graph": [[0, 1, 2], [3, 4]], "edge_probability": 0.5},
+        {"graph": [[0, 3], [3, 1]], "directed": True},
+        {"graph": np.tri(5)},
+        {"graph": networkx.path_graph(5)},
+        {"graph": "random", "density": 0.4, "draw": 3, "sigma": [0.5, 2.0]},
+        {"graph": "barabasi_albert", "attachments": 1},
+        {"graphs": ["ring", networkx.star_graph(4)]},
+        {"sigma": 2.0 - np.eye(5)},
+        WEIGHTED,
+    ],
+)
+def test_on_gaussian_arms_it_has_the_bits_and_the_bound_of_the_built_in_environment(graph):
+    layer = Spec.from_json("environment", json.loads(json.dumps(on_graph(GAUSSIAN, **graph).as_json())))
+    built_in = environment("gaussian_side_observations", means=MEANS, **graph)
+    assert play(layer) == play(built_in)
+    assert layer.build(Streams()).bound().constant == built_in.build(Streams()).bound().constant
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("player", ["ucb1", "pooled_ucb", "information_index", "lp_tracking"])
+@pytest.mark.parametrize("of", [GAUSSIAN, DRAWN, environment("drifting", n_arms=4)], ids=lambda of: of.name)
+def test_the_compiled_loop_has_the_bits_of_the_python_loop(of, player):
+    layer = on_graph(of, graph="cycle")
+    assert play(layer, player, compiled=True) == play(layer, player, compiled=False)
+
+
+@pytest.mark.parametrize("graph", [{"graph": "star"}, {"graph": "cycle", "sigma": 3.0}, WEIGHTED])
+def test_the_fast_path_reveals_the_outcomes(graph):
+    fast, plain = (
+        on_graph(environment(of, means=MEANS, sd=[1, 2, 1, 3, 1]), **graph) for of in ("gaussian", OwnGaussian)
+    )
+    first, second = (spec.build(Streams(1, 5)).step(3, np.arange(5)) for spec in (fast, plain))
+    assert first.observations == pytest.approx(second.observations, abs=1e-12)
+    assert first.reward.tolist() == second.reward.tolist()
+
+
+def test_nodes_are_matched_to_the_names_of_the_arms_and_the_file_is_not_needed_again(tmp_path):
+    table = environment("scored", data=pd.DataFrame(np.eye(3), columns=list("cab")), scores=list("cab"))
+    (path := tmp_path / "edges.csv").write_text("source,target\nb,c\n")
+    layer = on_graph(table, graph=str(path))
+    path.unlink()
+    assert layer.build(Streams(0, 2)).problem.observation_sd[0].tolist() == [0.5, np.inf, 0.5]
+    with pytest.raises(BadParameter, match="the graph is for the arms"):
+        layer.with_parameters(**{"of.scores": list("abc")}).build(Streams())
+
+
+@pytest.mark.parametrize("spec", [on_graph(GAUSSIAN), environment("gaussian_side_observations", means=MEANS)])
+def test_the_words_of_the_multi_agent_setting_give_the_same_key(spec):
+    for theirs, ours in (("ring", "cycle"), ("complete", "full")):
+        changed = spec.with_parameters(graph=theirs, sigma=3.0).with_parameters(sd=2.0)
+        assert changed.identity == spec.with_parameters(graph=ours, sigma=2.0).identity
+
+
+def test_a_subclass_keeps_its_own_sd():
+    class TwoLevels(GaussianSideObservations):
+        def __init__(self, streams, *, sd=1.0, sigma=1.0):
+            super().__init__(streams, means=[0, 1], sigma=[[sd, sigma], [sigma, sd]])
+
+    assert environment(TwoLevels, sigma=3.0).with_parameters(sd=2.0).build(Streams()).sigma[0].tolist() == [2, 3]
+
+
+# --- a graph for each replication
+
+
+@pytest.mark.parametrize("player", ["ucb_n", "exp3_set", EACH])
+def test_a_drawn_graph_is_the_same_in_any_batch(player):
+    layer = on_graph("drifting(n_arms=6)", graph="random", density=0.4, draw="each")
+    assert play(layer, player) == play(layer, player, batch=1)
+    assert len({layer.build(Streams(0, 2, first)).problem.observation_sd.tobytes() for first in range(4)}) == 4
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("player", ["ucb_n", "exp3_set", EACH])
+def test_all_ways_to_compute_a_graph_agree(player):
+    own = on_graph(environment(SimilarArms, **DRAWN.given))
+    assert play(own, player) == play(on_graph(DRAWN, graph="similar", radius=0.3), player, batch=1)
+    assert play(environment(CoinsWithTheirGraph), player) == play(on_graph(Coins), player, batch=1)
+
+
+def test_a_replication_with_its_own_graph_can_be_stepped_through():
+    rounds = step_through(environment(CoinsWithTheirGraph), agent("ucb_n"), horizon=40, replication=2)
+    assert sum(now.reward for now in rounds) == play(on_graph(Coins), "ucb_n")["reward"][2]
+
+
+def test_learners_share_the_graph_that_a_plain_environment_draws():
+    class RandomEdges(Coins):
+        def adjacency(self):
+            return self.rng.random((6, 6)) < 0.5
+
+    team = environment("multi_agent", of=on_graph(RandomEdges), n_learners=3).build(Streams(0, 2))
+    assert len({each.problem.observation_sd.tobytes() for each in team._environments}) == 1
+
+
+# --- rounds
+
+
+def test_an_absent_arm_is_not_revealed_and_does_not_count_for_regret():
+    layer = on_graph(SoldOut, graph="full").build(Streams(0, 2))
+    action = np.array([0, 1])
+    for t, seen, regret in ((2, {0: 0.25, 1: 0.5}, [0.25, 0]), (3, {0: 0.25, 1: 0.5, 2: 1.0}, [0.75, 0.5])):
+        feedback = layer.step(t, action)
+        assert feedback.revealed(layer.problem, action).of_replication(0) == seen
+        assert feedback.regret.tolist() == regret
+
+
+def test_a_plain_agent_plays_one_replication_of_sleeping_arms():
+    class LastArm:
+        def select_arm(self, available):
+            return available[-1]
+
+        def update(self, arm, reward, observations):
+            assert max(observations) == arm
+
+    assert play(on_graph(SoldOut, graph="full"), LastArm, batch=1)["regret"] == [0] * 4
+
+
+def test_an_agent_may_not_take_an_absent_arm_for_a_reward_of_0():
+    class ReadsTable:
+        leaves_out_arms = True
+
+        def __init__(self, problem, streams):
+            self.total = np.zeros((3, streams.size))
+
+        def act(self, t, context=None):
+            return self.total.argmax(axis=0)
+
+        def update(self, t, action, feedback):
+            self.total += feedback.observations
+
+    with pytest.raises(BanditsError, match="an absent neighbour would count as a reward of 0"):
+        simulate(on_graph(SoldOut, graph="full"), ReadsTable, horizon=5)
+
+
+def test_the_inner_step_keeps_its_state_regret_and_log():
+    class Rotting:
+        n_arms, reward_range = 2, (0, 1)
+
+        def __init__(self, seed):
+            self.means = np.array([1.0, 0.5])
+
+        def outcomes(self):
+            return self.means, self.means
+
+        def step(self, arm):
+            result = self.means[arm], self.means.max() - self.means[arm]
+            self.means[arm] *= 0.9
+            return result
+
+        def log(self):
+            return {"left": self.means.sum()}
+
+    alone, layered = (simulate(e, "ucb1", horizon=30).to_pandas() for e in (Rotting, on_graph(Rotting, graph="full")))
+    assert alone[["reward", "regret", "left"]].equals(layered[["reward", "regret", "left"]])
+
+
+def test_edges_fire_with_their_probability():
+    layer = on_graph("drifting(n_arms=5)", graph="full", edge_probability=0.25).build(Streams(0, 4000))
+    assert layer.step(1, np.zeros(4000, np.int64)).lists.count.mean() == pytest.approx(2.0, abs=0.06)
+
+
+@pytest.mark.parametrize(
+    ("slip", "message"),
+    [
+        (lambda means, rewards: (rewards, means), "in this order"),
+        (lambda means, rewards: (means, rewards[:, 0]), "both of shape"),
+        (lambda means, rewards: rewards, "both of shape"),
+        (lambda means, rewards: (means, rewards * np.nan), "NaN or infinite"),
+    ],
+)
+def test_a_slip_in_outcomes_is_named(slip, message):
+    class Slipping(Gaussian):
+        def outcomes(self, t):
+            return slip(*super().outcomes(t))
+
+    with pytest.raises(PlayError, match=message):
+        play(on_graph(environment(Slipping, means=MEANS), graph="cycle"))
+
+
+# --- bounds
+
+
+def test_the_bound_of_poisson_arms_explores_with_the_cheaper_neighbour():
+    layer = on_graph("arms(family='poisson', means=[3, 2, 1])", graph=[[1, 2]])
+    assert layer.build(Streams()).bound().constant == pytest.approx(1 / (1 + 2 * np.log(2 / 3)))
+
+
+def test_each_drawn_instance_has_its_bound():
+    built_in = environment("bernoulli_side_observations", graph="cycle", **DRAWN.given)
+    ours, theirs = (spec.build(Streams(0, 3)).bound_constants(3) for spec in (on_graph(DRAWN, graph="cycle"), built_in))
+    assert ours.tolist() == theirs.tolist()
+
+
+def test_there_is_no_bound_where_arms_change_or_may_tell_of_each_other():
+    others = ["drifting", "linear(n_arms=3, n_features=2, fixed=True)", "gaussian(prior='smooth', n_arms=4)"]
+    others += ["piecewise(means=[[0, 1], [1, 0]], starts=[1, 5])", environment(OwnGaussian, means=MEANS), Coins]
+    for spec in (*(on_graph(of, graph="star") for of in others), on_graph(DRAWN, graph="similar", radius=0.2)):
+        layer = spec.build(Streams(0, 2))
+        assert layer.bound() is None
+        assert layer.bound_constants(2) is None
+
+
+@pytest.mark.slow
+def test_the_figure_of_the_graph_has_a_panel_for_the_bound_and_the_agent():
+    log = simulate(on_graph(BERNOULLI, graph="cycle"), "ucb_n", horizon=50, replications=2, extras=["pulls"])
+    assert len(log.plot("graph").axes) == 2
+
+
+# --- bad input
+
+
+@pytest.mark.parametrize(
+    ("of", "parameters", "message"),
+    [
+        (GAUSSIAN, {}, "needs the parameter 'graph'"),
+        (GAUSSIAN, {"graph": "circle"}, "graph must be"),
+        (GAUSSIAN, {"graph": [[0, 9]]}, "contains arm 9"),
+        (GAUSSIAN, {"graph": networkx.path_graph(4)}, "has 4 nodes"),
+        (GAUSSIAN, {"graph": [["a", "b"]]}, "Pass their order as arm_names"),
+        (GAUSSIAN, {"graph": "cycle", "draw": "each"}, "selects a random graph"),
+        (GAUSSIAN, {"graph": "cycle", "scale": 2.0}, "Remove scale"),
+        (GAUSSIAN, {"graph": "cycle", "sd": 2.0, "sigma": 2.0}, "Remove one"),
+        (GAUSSIAN, {"graph": "similar"}, "need each other"),
+        (GAUSSIAN, {"graph": "similar", "radius": 0.1, "graphs": ["star"]}, "exclude each other"),
+        (GAUSSIAN, {"sigma": np.full((5, 5), 2.0)}, "its reward has 1"),
+        (BERNOULLI, WEIGHTED, "need Gaussian rewards"),
+        ("wheel", {"graph": "similar", "radius": 0.1}, "without contexts"),
+        ("river_swim", {"graph": "cycle"}, "does not support episodes"),
+        ("collaborative", {"graph": "cycle"}, r"use multi_agent\(of=graph_feedback"),
+        (on_graph(GAUSSIAN, graph="star"), {"graph": "cycle"}, "is there already"),
+    ],
+)
+def test_a_combination_without_sense_is_refused(of, parameters, message):
+    with pytest.raises(BadParameter, match=message):
+        on_graph(of, **parameters).build(Streams(0, 2))
+
+
+def test_an_agent_that_needs_the_noise_level_of_unbounded_rewards_gets_a_warning():
+    with pytest.warns(UserWarning, match="give the graph a scale="):
+        simulate(on_graph("arms(family='poisson', means=[3, 2])", graph="full"), "pooled_ucb", horizon=5)

@@ -1,0 +1,83 @@
+"""Problem.info tells agents something more, for the run or for each round."""
+
+import networkx
+import numpy as np
+import pytest
+
+from bandits import Feedback, Problem, environment, simulate
+from bandits.errors import BanditsError
+
+
+class PlainHints:
+    """The best arm is the tree's successor of the round's hint."""
+
+    def __init__(self, rng):
+        self.rng = rng
+        info = {"tree": networkx.cycle_graph(3, networkx.DiGraph), "hint": lambda t: self.hint}
+        self.problem = Problem(n_arms=3, reward_range=(0, 1), info=info)
+
+    def observe(self):
+        self.hint = self.rng.integers(3)
+
+    def outcomes(self):
+        return (np.eye(3)[(self.hint + 1) % 3],) * 2
+
+
+class ArrayHints:
+    def __init__(self, streams):
+        self.stream = streams.context
+        info = {"tree": networkx.cycle_graph(3, networkx.DiGraph), "hint": lambda t: self.hint}
+        self.problem = Problem(n_arms=3, reward_range=(0, 1), info=info)
+
+    def observe(self, t):
+        self.hint = self.stream.integers(t, 3)
+
+    def step(self, t, action):
+        reward = 1.0 * (action == (self.hint + 1) % 3)
+        return Feedback(reward, 1 - reward)
+
+
+class PlainReader:
+    def select_arm(self, info):
+        return next(info["tree"].successors(info["hint"]))
+
+    def update(self, arm, reward, info):
+        assert info["tree"].has_edge(info["hint"], arm)
+
+
+class ArrayReader:
+    def __init__(self, problem, streams):
+        self.successor = networkx.to_numpy_array(problem.info["tree"]).argmax(axis=1)
+        self.hint = problem.info["hint"]
+
+    def act(self, t, context=None):
+        return self.successor[self.hint(t)]
+
+    def update(self, t, action, feedback):
+        assert (self.successor[self.hint(t)] == action).all()
+
+
+def test_each_replication_is_told_its_own_round():
+    problems = [PlainHints, ArrayHints, environment("graph_feedback", of=PlainHints, graph="full")]
+    rows = simulate(problems, [PlainReader, ArrayReader, "ucb1"], horizon=12, replications=3).to_pandas(at=12)
+    assert len(rows) == 27
+    assert ((rows["regret"] > 0) == (rows["agent"] == "ucb1")).all()
+
+
+def test_it_is_refused_where_it_would_belong_to_another_round_arm_or_learner():
+    with pytest.raises(BanditsError, match="present round only"):
+        simulate(environment(ArrayHints, delay=2), ArrayReader, horizon=9)
+    with pytest.raises(BanditsError, match=r"problem\.info"):
+        simulate(ArrayHints, ArrayReader, horizon=9, shuffle_arms=True)
+    with pytest.raises(BanditsError, match=r"problem\.info"):
+        simulate(environment("multi_agent", of=ArrayHints, n_learners=2), ArrayReader, horizon=9)
+
+
+def test_a_constant_of_a_plain_environment_must_not_differ_between_replications():
+    class OwnTree(PlainHints):
+        def __init__(self, rng):
+            self.rng = rng
+            self.problem = Problem(n_arms=3, info={"tree": rng.random(3)})
+
+    with pytest.raises(BanditsError, match="a function of t"):
+        simulate(OwnTree, "uniform", horizon=3)
