@@ -198,7 +198,7 @@ class Revealed(NamedTuple):
     def table(self, n_arms: int) -> FloatArray:
         """Return the observations by arm, (K, B), with 0 where an arm was not observed; of N learners, (K, N, B)."""
         if self.count.ndim == 2:
-            flat = Revealed(*(field.reshape(*field.shape[:-2], -1) for field in self))
+            flat = Revealed._make(field.reshape(*field.shape[:-2], -1) for field in self)
             return flat.table(n_arms).reshape(n_arms, *self.count.shape)
 
         table = np.zeros((n_arms, self.count.size))

@@ -121,8 +121,8 @@ class Consensus(Family, ABC):
             return
 
         plays = self._inbox.collect(t, action, reward)
-        np.add.at(statistics, (plays.learner, 0, plays.arm, plays.lane), 1.0)
-        np.add.at(statistics, (plays.learner, 1, plays.arm, plays.lane), plays.reward)
+        np.add.at(statistics[:, 0], (plays.learner, plays.arm, plays.lane), 1.0)
+        np.add.at(statistics[:, 1], (plays.learner, plays.arm, plays.lane), plays.reward)
 
 
 def _peers(design: Design, r: int | None) -> IntArray | None:

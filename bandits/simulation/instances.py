@@ -44,9 +44,10 @@ class SupportsInstanceBounds(Protocol):
 
 def plays_alone(cell: Cell, environment: Any) -> bool:
     """Return whether each replication needs a batch of its own, because the agent cannot tell their graphs apart."""
+    has_learners = environment.problem.n_learners is not None
     if not supports(environment, SupportsDrawnGraphs) or not environment.draws_graphs():
         return False
-    if environment.problem.n_learners is not None:  # the lanes of copies are not those of the graphs
+    if has_learners:  # the lanes of copies are not those of the graphs
         return True
     if find_chooser(cell.agent) is not cell.agent:  # the learner inside sees no graph
         return False

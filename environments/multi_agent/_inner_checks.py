@@ -8,10 +8,10 @@ from typing import NamedTuple
 import numpy as np
 
 from bandits.errors import BadParameter
-from bandits.interfaces import SupportsBegin, SupportsMortalArms, SupportsRejection, SupportsWatch, supports
+from bandits.interfaces import SupportsBegin, SupportsMortalArms, SupportsRejection, supports
 from bandits.numerics.streams import Streams
 from bandits.problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
-from bandits.protocol import Environment, FloatArray, Problem, Traits
+from bandits.protocol import Environment, FloatArray, Problem, Traits, method
 from bandits.simulation.instances import SupportsDrawnGraphs
 from bandits.simulation.specs import Spec
 from bandits.simulation.wrappers.learner_streams import LearnerStreams
@@ -38,7 +38,7 @@ def check_inner(spec: Spec, environment: Environment) -> None:
         reason = reason or "does not support the replay of a log"
     if supports(environment, SupportsMortalArms):
         reason = reason or "does not support arms that are replaced"
-    if supports(innermost, SupportsWatch) and innermost.watch is not Scored.watch:
+    if method(innermost, "watch") not in (None, Scored.watch):  # that of a table is for best-arm identification
         reason = reason or "does not support an environment that reads the agent's state"
     if reason:
         raise ValueError(f"the layer {reason}: use an environment with one learner, one arm and one reward a round")

@@ -26,7 +26,10 @@ COINS, CHANNELS = environment("bernoulli", means=[0.25, 0.75]), environment("cha
 @pytest.mark.filterwarnings("ignore:.*For Box action spaces, we recommend")  # a search space keeps its units
 def test_every_environment_passes_the_checks_of_the_package(spec):
     env = build(spec, 2)
-    if env.problem.n_learners is not None:
+    if env.problem.arriving_learner is not None:
+        with pytest.raises(UsageError, match="one at a time"):
+            to_pettingzoo(spec, horizon=10)
+    elif env.problem.n_learners is not None:
         parallel_api_test(to_pettingzoo(spec, horizon=10), num_cycles=20)
         parallel_seed_test(lambda: to_pettingzoo(spec, horizon=10))
     elif method(env, "refuse") and env.problem.context is not None:

@@ -55,7 +55,7 @@ class RewardInbox:
         for late in self._queue.receive(t):
             late_learner, late_round = late.notes[0][:2].astype(np.int64)
             plays = Plays(late_learner, lane, late_round, late.action, late.reward, late.notes[0][2:])
-            arrived = slice(None) if late.arrived is None else late.arrived
+            arrived = np.ones(lane.size, dtype=np.bool_) if late.arrived is None else late.arrived
             due.append([field[..., arrived] for field in plays])
         return Plays(*(np.ascontiguousarray(np.concatenate(parts, axis=-1)) for parts in zip(*due, strict=True)))
 

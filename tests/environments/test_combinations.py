@@ -1,0 +1,114 @@
+"""Plays the combinations of layers, environments and agents. Run this file to write docs/reference/combinations.md."""
+
+import warnings
+from functools import partial
+from pathlib import Path
+
+import pytest
+
+from bandits import Experiment, agent, environment
+from bandits.errors import UsageError
+from bandits.registry import entries
+from bandits.simulation.job import SimulationJob
+
+PAGE = Path(__file__).parents[2] / "docs" / "reference" / "combinations.md"
+TEXT = """# Combinations of settings
+
+The layers [`multi_agent`](../multi-agent.md) and [`graph_feedback`](../side-observations.md) go on top of other
+environments, and [delays](../delayed-feedback.md) on top of both. A "yes" was played, with the same bits in two
+batch sizes. A "no" is refused with a reason.
+`python tests/environments/test_combinations.py` writes this page, and a test keeps it current.
+
+## Environments
+
+Each row is the first example of an environment. UCB1 plays it, inside `each_observation` where there is a graph.
+
+{environments}
+
+These environments have other actions or feedback, and UCB1 plays them in neither layer:
+{others}.
+
+## Multi-agent algorithms
+
+Four learners play one bandit: `linear` for `club` and `dis_linucb`, and `drifting` for the others.
+`ucb1` stands for any single-learner agent.
+
+{agents}
+"""
+DELAY = "exponential:3"
+
+
+def add_graph(inner, **parameters):
+    return environment("graph_feedback", of=inner, graph="cycle", **parameters)
+
+
+def add_learners(inner, **parameters):
+    return environment("multi_agent", of=inner, n_learners=4, **parameters)
+
+
+LAYERS = {
+    "learners": add_learners,
+    "arriving learners": partial(add_learners, arrival="random"),
+    "learners, delay": partial(add_learners, delay=DELAY),
+    "graph": add_graph,
+    "graph, delay": partial(add_graph, delay=DELAY),
+    "learners, graph, delay": lambda inner: add_learners(add_graph(inner), delay=DELAY),
+}
+OPTIONS = {
+    "ring with faults": {"network": "ring", "loss": 0.2, "message_delay": 1},
+    "server": {"network": "server", "loss": 0.2},
+    "changing links": {"active_links": 0.5},
+    "delayed rewards": {"delay": DELAY},
+    "arriving learners": {"arrival": "random"},
+    "malicious learners": {"malicious": [0]},
+}
+
+
+def play_combination(where, who):
+    with warnings.catch_warnings(action="ignore", category=UserWarning):  # advice on scales and sticky sets
+        try:
+            (cell,) = Experiment(name="pair", environments=[where], agents=[who], horizon=30, replications=5).cells()
+        except UsageError:
+            return "no"
+        assert SimulationJob(cell, 2).rows(0, 5).to_pandas().equals(SimulationJob(cell, 5).rows(0, 5).to_pandas())
+    return "yes"
+
+
+def format_table(headings, rows):
+    lines = [headings, ["---"] * len(headings), *([f"`{name}`", *row] for name, row in rows.items())]
+    return "\n".join(f"| {' | '.join(line)} |" for line in lines)
+
+
+def write_page():
+    by_environment = {}
+    for entry in entries("environment"):
+        if entry.built_in and entry.name not in ("multi_agent", "graph_feedback", "gymnasium"):
+            inner = environment(entry.name, **entry.target.examples[0])
+            by_environment[entry.name] = [
+                play_combination(layer(inner), "each_observation(learner=ucb1)" if "graph" in name else "ucb1")
+                for name, layer in LAYERS.items()
+            ]
+
+    by_agent = {}
+    for entry in entries("agent"):
+        if entry.name == "ucb1" or (entry.built_in and entry.abilities.plays_population):
+            is_linear = entry.name in ("club", "dis_linucb")
+            inner = "linear(n_arms=4, n_features=2)" if is_linear else "drifting(n_arms=12, volatility=0.02)"
+            who = agent(entry.name, **getattr(entry.target, "examples", [{}])[0])
+            by_agent[entry.name] = [play_combination(add_learners(inner, **each), who) for each in OPTIONS.values()]
+
+    layered = {name: row for name, row in by_environment.items() if "yes" in row}
+    return TEXT.format(
+        environments=format_table(["environment", *LAYERS], layered),
+        others=", ".join(f"`{name}`" for name in by_environment if name not in layered),
+        agents=format_table(["agent", *OPTIONS], by_agent),
+    )
+
+
+@pytest.mark.slow
+def test_the_reference_has_the_combinations_that_play():
+    assert PAGE.read_text() == write_page()
+
+
+if __name__ == "__main__":
+    PAGE.write_text(write_page())

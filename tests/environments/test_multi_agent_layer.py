@@ -1,0 +1,267 @@
+"""The layer multi_agent: reference numbers, identities, users' environments, and refusals."""
+
+import random
+import tracemalloc
+
+import numpy as np
+import pandas as pd
+import pytest
+
+from bandits import Feedback, Problem, Streams, agent, environment, simulate, step_through
+from bandits.environments.stochastic.bernoulli import Bernoulli
+from bandits.errors import BanditsError
+from bandits.network import Network
+
+LINEAR = environment("linear", n_arms=10, n_features=5, sd=0.5)
+DRIFT = environment("drifting", n_arms=8, volatility=0.02)
+COINS = environment("bernoulli", means=[0.2, 0.5, 0.8])
+LINUCB = agent("linucb", alpha=1.0)
+
+
+def team(of, n_learners=4, **parameters):
+    return environment("multi_agent", of=of, n_learners=n_learners, **parameters)
+
+
+def final_rows(where, who, horizon=40, replications=3, **options):
+    return simulate(where, who, horizon=horizon, replications=replications, checkpoints=1, **options).to_pandas()
+
+
+class PooledLinUCB:
+    """LinUCB whose learners exchange their new statistics every ten rounds."""
+
+    def __init__(self, view):
+        self.shared, self.new = np.zeros((2, view.n_features + 1, view.n_features + 1))
+
+    def act(self, t, context):
+        self.context = context
+        known = self.shared + self.new
+        solved = np.linalg.solve(known[:-1, :-1] + np.eye(len(context)), context)
+        return (known[-1, :-1] @ solved + np.sqrt((solved * context).sum(axis=0))).argmax()
+
+    def update(self, t, arm, reward):
+        play = np.append(self.context[:, arm], reward)
+        self.new += np.outer(play, play)
+
+    def send(self, t):
+        if t % 10:
+            return None
+        message, self.new = self.new, np.zeros_like(self.new)
+        self.shared += message
+        return message
+
+    def receive(self, t, sender, message):
+        self.shared += message
+
+
+# Mean regret and its standard error in 3,000 runs of independent NumPy loops
+REFERENCES = {
+    "alone": (team(LINEAR, 8), LINUCB, 300, 400, 90.9, 0.2),
+    "pooled": (team(LINEAR, 8), PooledLinUCB, 300, 40, 37.7, 0.1),
+    "on a graph": (
+        team(environment("graph_feedback", of=DRIFT, graph="cycle")),
+        "each_observation(learner=thompson_beta)", 500, 1000, 169.6, 1.3,
+    ),
+    "personalised": (
+        team(DRIFT.with_parameters(volatility=0.0), n_bandits=4, own_share=0.5), "thompson_beta", 500, 1000, 89.4, 0.7
+    ),
+}  # fmt: skip  # a table
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", REFERENCES)
+def test_regret_agrees_with_an_independent_loop(name):
+    *simulation, expected, error = REFERENCES[name]
+    rows = final_rows(*simulation)
+    assert rows["regret"].mean() == pytest.approx(expected, abs=3 * np.hypot(error, rows["regret"].sem()))
+    assert (rows["bits"] == (3_870_720 if name == "pooled" else 0)).all()
+
+
+@pytest.mark.parametrize("name", ["thompson_beta", "gosine_context_unaware", "centralised"])
+@pytest.mark.filterwarnings("ignore:.*cannot be relied on")
+def test_given_means_have_the_bits_and_bounds_of_collaborative(name):
+    means = [[0.1, 0.5, 0.9, 0.3], [0.7, 0.2, 0.4, 0.6]]
+    shared = {"n_learners": 6, "loss": 0.2, "malicious": [1]}
+    layer = team("bernoulli", per_bandit={"means": means}, network="cycle", message_delay=2, **shared)
+    built_in = environment("collaborative", means=means, network="ring", delay=2, **shared)
+
+    one, other = (final_rows(each, name).select_dtypes("number") for each in (layer, built_in))
+    pd.testing.assert_frame_equal(one, other)
+    assert layer.build(Streams()).bound().constant == built_in.build(Streams()).bound().constant
+
+
+def test_collaborative_takes_the_names_of_feedback_graphs():
+    usual = environment("collaborative", rewards="gaussian", sd=2.0, network="complete")
+    assert usual.with_parameters(sigma=2.0, network="full").identity == usual.identity
+
+
+def test_a_subclass_of_stationary_arms_plays_its_own_step():
+    class Halved(Bernoulli):
+        def step(self, t, action):
+            feedback = super().step(t, action)
+            return Feedback(feedback.reward / 2, feedback.regret / 2)
+
+    rows = final_rows(team(environment(Halved, means=[1.0, 1.0])), "full_sharing")
+    assert (rows["reward"] == 4 * 40 / 2).all()
+    assert (rows["bits"] == 4 * 3 * 40 * (1 + 64)).all()
+
+
+@pytest.mark.parametrize("late", [{}, {"delay": "exponential:3"}], ids=str)
+def test_a_lone_learner_and_a_pooled_one_play_as_without_the_layer(late):
+    alone = final_rows(LINEAR.with_parameters(**late), LINUCB)["regret"].tolist()
+    assert final_rows(team(LINEAR, 1, **late), LINUCB)["regret"].tolist() == alone
+
+    arriving = team(LINEAR.with_parameters(**late), arrival="random")
+    assert final_rows(arriving, agent("centralised", learner=LINUCB))["regret"].tolist() == alone
+
+
+def test_an_arriving_learner_counts_only_its_own_rounds():
+    rows = final_rows(team(COINS, arrival="cyclic"), agent("etc", m=2), 24, extras=("learners", "pulls"))
+    assert np.stack(rows["pulls"]).tolist() == [[2, 2, 2]] * 12
+    assert rows["regret"].tolist() == pytest.approx([1.8] * 12)
+
+
+@pytest.mark.parametrize("name", ["ucb1", "centralised(learner=ucb1)", "club", "oracle"])
+def test_the_users_of_a_table_are_learners(name):
+    table = pd.DataFrame({"u": [*"aabbcc"], "i": [*"xyyzzx"], "r": [1, 2, 3, 4, 5, 1], "f": [0.0, 1, 1, 2, 2, 0]})
+    ratings = environment("scored", data=table, user="u", item="i", rating="r", item_features=["f"])
+    rows = final_rows(environment("multi_agent", of=ratings, arrival="users"), name, extras=("learners", "pulls"))
+
+    pulls = np.stack(rows["pulls"]).reshape(3, 3, 3)
+    assert (pulls.sum(axis=(1, 2)) == 40).all()
+    assert rows["reward"].tolist() == (pulls * [[1, 2, 0], [0, 3, 4], [1, 0, 5]]).sum(axis=2).ravel().tolist()
+
+
+def test_regret_mixes_own_and_average_means():
+    clients = team("bernoulli", 2, per_bandit={"means": [[1.0, 0.8], [0.0, 0.8]]}, own_share=0.5)
+    rows = final_rows(clients, agent("etc", m=1), 2, 2, extras=("learners",))
+    assert rows["regret"].tolist() == pytest.approx([0.05, 0.55] * 2)
+    assert not final_rows(clients, "oracle")["regret"].any()
+    assert clients.build(Streams()).bound() is None
+
+
+def test_malicious_learners_follow_changing_means():
+    flipping = environment("piecewise", means=[[1.0, 0.0], [0.0, 1.0]], starts=[1, 20])
+    rows = final_rows(team(flipping, 2, malicious=[1]), "oracle", extras=("learners",))
+    assert rows["reward"].tolist() == [40, 0] * 3
+
+
+# --- users' environments
+
+
+class OnArrays:
+    def __init__(self, streams, *, means_from="instance", noise_from="reward"):
+        self.means = getattr(streams, means_from).uniforms(0, 3)
+        self.noise = getattr(streams, noise_from)
+        self.problem = Problem(n_arms=3, noise_sd=np.ones(3))
+
+    def observe(self, t):
+        """There is no context."""
+
+    def step(self, t, action):
+        mean = self.means[action, np.arange(action.size)]
+        return Feedback(mean + self.noise.normal(t), self.means.max(axis=0) - mean)
+
+
+class Plain:
+    n_arms = 3
+
+    def __init__(self, seed, *, source="numpy"):
+        generators = {
+            "numpy": np.random.default_rng(seed),
+            "legacy": np.random.RandomState(seed),
+            "python": random.Random(seed),
+            "global": random,
+        }
+        self.draw = generators[source].random
+        self.means = [self.draw() for _ in range(3)]
+
+    def step(self, arm):
+        return self.means[arm] + self.draw() - 0.5, max(self.means) - self.means[arm]
+
+
+@pytest.mark.parametrize("source", ["arrays", "numpy", "legacy", "python", "global"])
+def test_learners_of_a_bandit_share_its_means_and_not_its_noise(source):
+    own = environment(OnArrays) if source == "arrays" else environment(Plain, source=source)
+    rows = final_rows(team(own, n_bandits=2), agent("etc", m=1), 3, extras=("learners",))
+
+    regret = rows["regret"].to_numpy().reshape(3, 4)
+    assert (regret[:, :2] == regret[:, 2:]).all()
+    assert rows["regret"].nunique() == 6
+    assert rows["reward"].nunique() == 12
+
+
+def test_a_centralised_learner_gets_the_rewards_that_are_logged():
+    *_, last = rounds = list(step_through(team(environment(Plain)), "centralised(learner=etc(m=9))", horizon=6))
+    copies, _ = last.agent._teams[0]
+    assert copies.agent.reward_sum[:, 0].sum() == pytest.approx(sum(each.reward.sum() for each in rounds))
+
+
+def test_draws_from_the_wrong_stream_are_found():
+    with pytest.raises(BanditsError, match="would get the same noise"):
+        final_rows(team(environment(OnArrays, noise_from="instance")), "ucb1")
+    with pytest.warns(UserWarning, match="seem to have different means"):
+        final_rows(team(environment(OnArrays, means_from="reward")), "ucb1")
+    with pytest.warns(UserWarning, match="all bandits are the same"):
+        final_rows(team(COINS, n_bandits=2), "ucb1")
+
+
+def test_arms_that_wear_out_get_no_plays_of_other_bandits():
+    class Rotting(Plain):
+        def step(self, arm):
+            self.means[arm] *= 0.9
+            return super().step(arm)
+
+    with pytest.raises(BanditsError, match="depend on earlier plays"):
+        final_rows(team(environment(Rotting), n_bandits=2, arrival="random"), "uniform")
+
+
+def test_the_network_of_a_users_environment_is_logged():
+    class OwnTeam:
+        def __init__(self, streams):
+            network = Network(streams.network, 1 - np.eye(2), 3)
+            self.problem = Problem(n_arms=3, reward_range=(0.0, 1.0), n_learners=2, network=network)
+
+        def observe(self, t):
+            self.problem.network.charge(np.ones((2, 1), dtype=int), 8)
+
+        def step(self, t, action):
+            return Feedback(action / 2, 1 - action / 2)
+
+    assert final_rows(OwnTeam, "uniform")[["messages", "bits"]].to_numpy().tolist() == [[80, 640]] * 3
+
+
+# --- limits
+
+
+def test_memory_follows_the_learners():
+    team(COINS, arrival="random").build(Streams(0, 2))
+    tracemalloc.start()
+    team(COINS, 20_000, arrival="random", network="server").build(Streams(0, 2)).network.connect_server()
+    peak = tracemalloc.get_traced_memory()[1]
+    tracemalloc.stop()
+    assert peak < 20_000 * 1000
+
+
+@pytest.mark.parametrize(
+    ("where", "who", "message"),
+    [
+        (team(agent("ucb1")), "ucb1", "of must be an environment"),
+        (team(COINS, None), "ucb1", "n_learners is missing"),
+        (team(team(COINS)), "ucb1", "does not support multi-agent"),
+        (team(COINS, arrival="users"), "ucb1", "needs a table of ratings"),
+        (team(COINS, arrival="random"), "gossip", "needs all learners to play"),
+        (team(COINS, delay=3), "gosine", "needs each reward in the round of its play"),
+        (team(COINS.with_parameters(delay=2), delay=3), "ucb1", "in two layers"),
+        (team(COINS, per_bandit={"means": [[0.1], [0.1, 0.2]]}), "ucb1", "differ in n_arms"),
+        (team(COINS, per_bandit=[1, 2]), "ucb1", "per_bandit must be like"),
+        (team(COINS, active_links=0.5), "dducb", "needs a fixed mixing matrix"),
+        (team(COINS, network="ring", active_links=[[[0, 2]]]), "ucb1", "does not link"),
+        (team(LINEAR, own_share=0.5), "linucb", "another context"),
+        (team(LINEAR, network="ring"), "dis_linucb", "needs a server"),
+        (team(LINEAR, delay=3), PooledLinUCB, "update needs the context"),
+    ],
+)
+def test_a_combination_without_sense_gets_one_line(where, who, message):
+    with pytest.raises(BanditsError, match=message) as refusal:
+        final_rows(where, who)
+    assert "\n" not in str(refusal.value)
