@@ -144,6 +144,13 @@ def absorb_own(
         absorb_one(a, b, weights[a], reward[b], information, mean, width)
 
 
+@kernel
+def count_pulls_where(seen: BoolArray, action: IntArray, pulls: IntArray) -> None:
+    """Add the arms played to ``pulls`` (K, B), where ``seen`` (B,) is true."""
+    for b in range(action.size):
+        pulls[unsigned(action[b]), b] += seen[b]
+
+
 @inline
 def is_overpaid(plays: float, cost: float, width: float, t: int) -> bool:
     """Whether exploration has cost more than the doubt that remains could have cost in all t rounds.
@@ -265,6 +272,21 @@ class PooledPolicy(ScorePolicy, CapturedKernels):
             launch(absorb_own, self._own_weights, action, feedback.reward, *state)
         else:
             launch(absorb_seen, self._weights, self.side.visible, action, feedback.observations, *state)
+
+    def _update_where(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
+        """Update where ``seen`` (B,) is true: the other replications get empty lists of observations."""
+        if self._problem.has_side_observations:
+            count, *entries = feedback.revealed(self._problem, action)
+            revealed = Revealed(count * seen, *entries)
+        else:
+            sd = self.side.graph.own_sd[action]
+            revealed = Revealed(seen.astype(np.int64), action[None], feedback.reward[None], sd[None])
+
+        estimates = Estimates(self.information, self.mean, self.width)
+        if self._problem.graph_at is None:
+            absorb_revealed(self._weighted_graph, estimates, revealed, t, action, feedback.reward, None)
+        else:
+            absorb_by_precision(revealed, *estimates)
 
     def estimate_rewards(self, context: Any = None) -> FloatArray:
         """Return the weighted means of all observations, (K, B)."""

@@ -12,7 +12,7 @@ from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.theory.covering import power_of_2
 from bandits.theory.information_lp import Kind, WarmSimplex
 
-from ._pooled import PooledPolicy
+from ._pooled import PooledPolicy, count_pulls_where
 from ._side_information import warn_of_dense_cost
 from ._sparse_program import SparseSolver
 
@@ -107,6 +107,10 @@ class ProgramPolicy(PooledPolicy):
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         launch(count_pulls, action, self.pulls)
         super().update(t, action, feedback)
+
+    def _update_where(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
+        count_pulls_where(seen, action, self.pulls)
+        super()._update_where(t, action, feedback, seen)
 
     def _can_capture(self) -> bool:
         return False  # the solver may stop for Python, which only a round captured with its environment allows

@@ -206,3 +206,7 @@ class TrackingPolicy(ProgramPolicy):
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         launch(count_exploration, self._exploring, self.explored)
         super().update(t, action, feedback)
+
+    def _update_where(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
+        count_exploration(self._exploring * seen, self.explored)
+        super()._update_where(t, action, feedback, seen)

@@ -116,6 +116,10 @@ class OSSB(ProgramPolicy):
         launch(count_exploration, self._exploring, self.explored)
         super().update(t, action, feedback)
 
+    def _update_where(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
+        count_exploration(self._exploring * seen, self.explored)
+        super()._update_where(t, action, feedback, seen)
+
 
 @former_version(2, last_release="0.4.0")
 class _Version2(OSSB):

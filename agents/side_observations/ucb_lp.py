@@ -37,7 +37,7 @@ from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._requirements import known_horizon
-from ._pooled import PooledPolicy
+from ._pooled import PooledPolicy, count_pulls_where
 
 __all__ = ["UCBLP"]
 
@@ -140,6 +140,10 @@ class UCBLP(PooledPolicy):
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         count_pulls(action, self.pulls)
         super().update(t, action, feedback)
+
+    def _update_where(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
+        count_pulls_where(seen, action, self.pulls)
+        super()._update_where(t, action, feedback, seen)
 
 
 def phase_table(horizon: int, sigma: float, cover: float, cover_while: str) -> FloatArray:
