@@ -9,10 +9,11 @@ from __future__ import annotations
 
 import copy
 import pickle
-from collections.abc import Iterator
+from abc import abstractmethod
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any
+from typing import Any, Protocol
 
 import numpy as np
 from numpy.typing import NDArray
@@ -51,6 +52,17 @@ def put_back(table: Words, lanes: IntArray, action: IntArray, aside: Words) -> N
             table[i, unsigned(action[b] * by_arm), b] = aside[i, j]
 
 
+class SupportsFastMaskedUpdate(Protocol):
+    """A built-in agent that can skip replications, which is faster than saving and restoring their state.
+
+    Unlike ``update_some``, the method asks nothing of a subclass: with another ``update``, the state is restored.
+    """
+
+    @abstractmethod
+    def _update_where(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
+        """Do what ``update`` does, where ``seen`` (B,) is true."""
+
+
 class MaskedUpdate:
     """Updates an agent only in the replications that a mask selects.
 
@@ -64,7 +76,7 @@ class MaskedUpdate:
         self._agent = agent
         self._problem = problem
         self._size = size
-        self._own = agent.update_some if supports(agent, SupportsMaskedUpdate) else None
+        self._own = _find_own_masked_update(agent)
         self._skips_override = _skips_overridden_update(agent)
         self._n_arms = problem.n_arms if Abilities.of(agent).changes_played_arm_only else 0
         self._arrays: list[tuple[Leaf, Words | None]] = []
@@ -156,6 +168,18 @@ class MaskedUpdate:
                 rows = self._n_arms if array.shape[-2:-1] == (self._n_arms,) else 1
                 of_words = array.itemsize == 8 and array.flags.c_contiguous
                 yield leaf, array.view(np.uint64).reshape(-1, rows, self._size) if of_words else None
+
+
+def _find_own_masked_update(agent: Agent) -> Callable[[int, IntArray, Feedback, BoolArray], None] | None:
+    """Return the agent's ``update_some``, or else a fast path that stands for its ``update``; None without either."""
+    if supports(agent, SupportsMaskedUpdate):
+        return agent.update_some
+    if not supports(agent, SupportsFastMaskedUpdate) or not stands_for(agent, "_update_where", ["update"]):
+        return None
+
+    # Through super(), a built-in update may reach that of a user's second base class.
+    updates = [vars(cls)["update"] for cls in type(agent).__mro__ if "update" in vars(cls)]
+    return agent._update_where if all(map(is_built_in, [agent._update_where, *updates])) else None
 
 
 def _skips_overridden_update(agent: Agent) -> bool:
