@@ -7,11 +7,9 @@ from typing import cast
 import numpy as np
 
 from bandits.feedback_graph import Revealed
-from bandits.numerics.arrays import empty
 from bandits.numerics.capture import ROUND, Capture, can_call_addresses
-from bandits.problem import SparseFeedback
 from bandits.protocol import Agent, RoundKernels
-from bandits.simulation.captured_round import LastingKernels
+from bandits.simulation.captured_round import LastingKernels, capture_update
 
 
 class CapturedKernels:
@@ -30,14 +28,10 @@ class CapturedKernels:
 
         with Capture() as acting:
             action = agent.act(ROUND)
-        feedback = SparseFeedback(empty(action.size), empty(action.size), lists=revealed)
-        with Capture() as learning:
-            agent.update(ROUND, action, feedback)
-
         unused_stop = np.zeros(1, dtype=np.int64)
         act = acting.fuse(unused_stop, ROUND, action)
-        learn = learning.fuse(unused_stop, ROUND, action, feedback.reward, None)
-        return LastingKernels(act, learn, action, revealed)
+
+        return LastingKernels(act, capture_update(agent, action, revealed), action, revealed)
 
     def _can_capture(self) -> bool:
         """Return whether all rounds from now on only launch kernels."""

@@ -27,6 +27,7 @@ import numpy as np
 
 from bandits import checks
 from bandits.errors import UnsupportedProblem
+from bandits.numerics.capture import launch
 from bandits.numerics.kernels import HUGE, exp, inline, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
@@ -198,7 +199,7 @@ class BayesUCB(IndexPolicy):
         if self.sd is not None:
             super().learn_each(t, action, reward, lanes)
         else:
-            _learn(*self._leaders.state(self), self._action, 0, t, action, reward, lanes)
+            launch(_learn, *self._leaders.state(self), self._action, 0, t, action, reward, lanes)
 
     def round_kernels(self, last: int) -> RoundKernels | None:
         """Return kernels that put off the leader's record until round ``last``, which a capture could not."""

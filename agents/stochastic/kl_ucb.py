@@ -30,6 +30,7 @@ import numpy as np
 
 from bandits import checks
 from bandits.errors import UnsupportedProblem
+from bandits.numerics.capture import launch
 from bandits.numerics.kernels import HUGE, exp, inline, kernel, lane_of, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
@@ -267,7 +268,7 @@ class KLUCB(IndexPolicy):
         if self.sd is not None or not self._can_skip_index():
             super().learn_each(t, action, self._family.statistic(reward) if self._family else reward, lanes)
         else:
-            _learn(*self._leaders.state(self), self._action, 0, t, action, reward, lanes)
+            launch(_learn, *self._leaders.state(self), self._action, 0, t, action, reward, lanes)
         self.refresh_offset(action, lanes)
 
     def round_kernels(self, last: int) -> RoundKernels | None:

@@ -10,10 +10,13 @@ from typing import Any, Protocol
 import numpy as np
 
 from ..errors import PlayError, with_location
-from ..interfaces import supports
-from ..numerics.arrays import IntArray
+from ..feedback_graph import Revealed
+from ..interfaces import SupportsRoundKernels, supports
+from ..numerics.arrays import IntArray, empty
 from ..numerics.capture import ROUND, Capture
+from ..problem import SparseFeedback
 from ..protocol import Agent, Environment, RoundKernels
+from .delays.agent import DelayedAgent
 
 
 class SupportsCapture(Protocol):
@@ -33,12 +36,49 @@ class LastingKernels(RoundKernels):
     """Kernels that hold for all later rounds, so that the loop need not ask for them at each checkpoint."""
 
 
+def capture_update(agent: Agent, action: IntArray, revealed: Revealed | None) -> partial[None]:
+    """Return an ``update`` that never stops for Python as the kernel ``learn`` of `RoundKernels`."""
+    feedback = SparseFeedback(empty(action.size), empty(action.size), lists=revealed)
+    with Capture() as learning:
+        agent.update(ROUND, action, feedback)
+    unused_stop = np.zeros(1, dtype=np.int64)
+    return learning.fuse(unused_stop, ROUND, action, feedback.reward, None)
+
+
+class DelayedKernels:
+    """Round kernels of a built-in agent under a constant delay.
+
+    The agent's kernel ``learn`` may count on a reward of the arm just chosen, as that of KL-UCB does. So only ``act``
+    is kept, and the delayed ``update`` is captured.
+
+    Args:
+        agent: The agent.
+        delayed: The wrapper around the agent.
+    """
+
+    def __init__(self, agent: SupportsRoundKernels, delayed: DelayedAgent) -> None:
+        self._agent = agent
+        self._delayed = delayed
+
+    def round_kernels(self, last: int) -> RoundKernels | None:
+        """Return the kernels of all later rounds; None while the agent has none."""
+        if (own := self._agent.round_kernels(last)) is None:
+            return None
+        learn = capture_update(self._delayed, own.action, own.revealed)
+        return LastingKernels(own.act, learn, own.action, own.revealed)
+
+
 class CapturedRound:
     """The four calls of a round as three kernels. It stands for both agent and environment in the compiled loop.
 
     A round is captured as soon as the agent allows it, and again after each `recapture_if` that has held.
 
+    Args:
+        environment: The environment.
+        agent: The agent, or the wrapper that delays its feedback.
+
     Attributes:
+        played: The array from which the environment's kernel reads the arms.
         feedback: The arrays into which the environment's kernel writes reward and regret.
         has_lists: Whether a kernel has a typed list of `launch_each` among its arguments.
         stops: Shape (2,); not 0 once the kernel of ``act``, or that of ``update``, has stopped for Python.
@@ -49,11 +89,12 @@ class CapturedRound:
         self.has_lists = False
         self._environment = environment
         self._agent = agent
+        self._unwrapped = agent.agent if isinstance(agent, DelayedAgent) else agent
         self._kernels: RoundKernels | None = None
 
     def round_kernels(self, last: int) -> RoundKernels | None:
         """Return ``observe`` and ``act`` as one kernel, and ``update`` as another; None if they cannot be captured."""
-        if self._kernels is None and is_capturable(self._agent):
+        if self._kernels is None and is_capturable(self._unwrapped):
             self._kernels = self._capture()
         return self._kernels
 
@@ -64,13 +105,14 @@ class CapturedRound:
     def _capture(self) -> RoundKernels:
         with Capture() as self._acting:
             action = self._agent.act(ROUND, self._environment.observe(ROUND))
+        self.played = np.zeros_like(action)
         with Capture() as stepping:
-            self.feedback = self._environment.step(ROUND, action)
+            self.feedback = self._environment.step(ROUND, self.played)
         with Capture() as self._learning:
             self._agent.update(ROUND, action, self.feedback)
         assert not any(one.in_python for one in stepping.launches), "the loop cannot stop inside a step"
         reward = self.feedback.reward
-        self._step = stepping.fuse(self.stops[1:], ROUND, action, reward, self.feedback.regret)
+        self._step = stepping.fuse(self.stops[1:], ROUND, self.played, reward, self.feedback.regret)
         act = self._acting.fuse(self.stops[:1], ROUND, action)
         learn = self._learning.fuse(self.stops[1:], ROUND, action, reward, None)
         self.has_lists = any(isinstance(one, MutableSequence) for one in (*act.args, *self._step.args, *learn.args))

@@ -5,6 +5,9 @@ into one loop. It calls the same kernels in the same order, so the bits are the 
 checkpoints that it passes: returning to Python for one takes as long as a hundred rounds of a small batch.
 
 Where a round is many kernels, as with contexts or an LP, a `CapturedRound` fuses those that the four methods launch.
+
+Two wrappers stay inside the loop. The loop itself translates shuffled arms, between ``act`` and ``step``. A constant
+delay is captured as a part of ``update``.
 """
 
 from __future__ import annotations
@@ -22,16 +25,19 @@ from ..feedback_graph import Revealed
 from ..interfaces import SupportsRecommendation, SupportsRejection, SupportsRoundKernel, SupportsRoundKernels, supports
 from ..numerics.arrays import FloatArray, IntArray, empty
 from ..numerics.capture import can_call_addresses
-from ..numerics.kernels import count_pulls, inline, kernel
+from ..numerics.kernels import count_pulls, inline, kernel, unsigned
 from ..protocol import Agent, Environment, Feedback, RoundKernels
-from .captured_round import CapturedRound, LastingKernels, SupportsCapture, is_capturable
+from .captured_round import CapturedRound, DelayedKernels, LastingKernels, SupportsCapture, is_capturable
+from .delays.agent import DelayedAgent
 from .record import Record, Rows, add_round
 from .validation import RoundValidator, first_invalid
+from .wrappers.shuffled_arms import Shuffled
 
 _WORK_OF_A_CALL = 2**23  # rounds times arms times lanes: some milliseconds, after which Ctrl-C is heard
 _FIRST_CAPTURED_ROUNDS = 16  # such a round may take milliseconds, so the length of later calls follows the clock
 _SECONDS_OF_A_CALL = 0.2
 _NO_STOPS = np.zeros(2, dtype=np.int64)  # for kernels that never stop for Python
+_NOT_SHUFFLED = np.zeros((0, 0), dtype=np.int64)
 _NO_ROWS = Rows(empty((0, 0)), empty((0, 0)), empty((0, 0)))
 
 
@@ -53,8 +59,9 @@ class SupportsRevealingKernel(Protocol):
 
 
 class _Outcome(NamedTuple):
-    """The arrays that the loop writes: reward and regret of the latest round, and `Record.totals`."""
+    """The arrays that the loop writes: the latest round, with the environment's arms, and `Record.totals`."""
 
+    played: IntArray
     reward: FloatArray
     regret: FloatArray
     total_reward: FloatArray
@@ -72,6 +79,7 @@ class CompiledLoop:
         size: Number of replications B.
         record: Adds up the rounds.
         validator: Raises the error for an invalid action.
+        order: With shuffled arms, the environment's arm for each arm of the agent, (K, B).
     """
 
     def __init__(
@@ -82,6 +90,7 @@ class CompiledLoop:
         size: int,
         record: Record,
         validator: RoundValidator,
+        order: IntArray = _NOT_SHUFFLED,
     ) -> None:
         self._environment = environment
         has_lists = supports(environment, SupportsRevealingKernel)
@@ -93,6 +102,8 @@ class CompiledLoop:
         self._has_no_step = False
         self._kernels: RoundKernels | None = None
         self._captured = agent if isinstance(agent, CapturedRound) else None
+        self._order = order
+        self._played = np.zeros(size, dtype=np.int64)
         self._latest = Feedback(empty(size), empty(size))
         self._most_rounds = max(1, _WORK_OF_A_CALL // (n_arms * size))
         if self._captured is not None:
@@ -106,7 +117,8 @@ class CompiledLoop:
         kernels = find_kernels(environment, agent)
         if kernels is None:
             return None
-        return CompiledLoop(*kernels, environment.problem.n_arms, size, record, validator)
+        order = agent.get_order() if isinstance(agent, Shuffled) else _NOT_SHUFFLED
+        return CompiledLoop(*kernels, environment.problem.n_arms, size, record, validator, order)
 
     def play(self, t: int, checkpoint: int, recorded: tuple[int, ...] = ()) -> int:
         """Play on after round t.
@@ -136,10 +148,12 @@ class CompiledLoop:
         states = (agent.act.args, step.args, agent.learn.args)
         rows = self._record.unwritten or _NO_ROWS
         latest, stops = (self._latest, _NO_STOPS) if captured is None else (captured.feedback, captured.stops)
-        outcome = _Outcome(latest.reward, latest.regret, *self._record.totals)
+        played = self._played if captured is None else captured.played
+        arms = (self._n_arms, self._order, agent.action)
+        outcome = _Outcome(played, latest.reward, latest.regret, *self._record.totals)
         has_acted = captured is not None and captured.finish_act(t + 1)
         start = perf_counter()
-        reached: int = loop(*states, t, last, has_acted, self._n_arms, agent.action, outcome, passed, rows, stops)
+        reached: int = loop(*states, t, last, has_acted, *arms, outcome, passed, rows, stops)
         if reached == t and stops[0]:  # Python must not play that round from its start
             return self.play(t, checkpoint, recorded)
         if reached < last:
@@ -171,8 +185,15 @@ def find_kernels(environment: Environment, agent: Agent) -> tuple[SupportsRoundK
     if supports(environment, SupportsRejection) or supports(agent, SupportsRecommendation):
         return None
 
+    if isinstance(agent, Shuffled) and stands_for(agent, "get_order"):
+        agent = agent.agent
+    delayed = None
+    if isinstance(agent, DelayedAgent) and stands_for(agent, "only_delays") and agent.only_delays():
+        delayed = agent
+        agent = delayed.agent
+
     if _has_capture(agent) and _has_capture(environment) and is_capturable(environment) and can_call_addresses():
-        captured = CapturedRound(environment, agent)
+        captured = CapturedRound(environment, delayed or agent)
         return captured, captured
 
     if problem.context:  # the kernels below never call `observe`
@@ -181,7 +202,11 @@ def find_kernels(environment: Environment, agent: Agent) -> tuple[SupportsRoundK
         return None
     if not supports(agent, SupportsRoundKernels) or not stands_for(agent, "round_kernels"):
         return None
-    return environment, agent
+    if delayed is None:
+        return environment, agent
+    if is_built_in(agent.round_kernels) and can_call_addresses():  # a user's `update` cannot be captured
+        return environment, DelayedKernels(agent, delayed)
+    return None
 
 
 def _has_capture(holder: object) -> bool:
@@ -189,6 +214,17 @@ def _has_capture(holder: object) -> bool:
     if not supports(holder, SupportsCapture):
         return False
     return is_built_in(holder.is_capturable) and stands_for(holder, "is_capturable")
+
+
+@inline
+def _translate_arms(order: IntArray, action: IntArray, played: IntArray) -> None:
+    """Write the agent's arms (B,) as the environment numbers them."""
+    if order.size:
+        for b in range(action.size):
+            played[b] = order[unsigned(action[b]), b]
+    else:
+        for b in range(action.size):
+            played[b] = action[b]
 
 
 @cache
@@ -201,19 +237,20 @@ def _compose(act: Any, step: Any, learn: Any, has_lists: bool) -> Any:
 
     def play_rounds(
         of_act: Any, of_step: Any, of_learn: Any, before: int, last: int, has_acted: bool, n_arms: int,
-        action: IntArray, outcome: _Outcome, checkpoints: IntArray, rows: Rows, stops: IntArray,
+        order: IntArray, action: IntArray, outcome: _Outcome, checkpoints: IntArray, rows: Rows, stops: IntArray,
     ) -> int:  # fmt: skip  # arguments in rows that belong together
-        reward, regret, total_reward, total_regret, pulls = outcome
+        played, reward, regret, total_reward, total_regret, pulls = outcome
         row = 0
         for t in range(before + 1, last + 1):
             if t > before + 1 or not has_acted:
                 act(*of_act, t, action)
             if stops[0] or first_invalid(action, n_arms, 0) >= 0:
                 return t - 1
-            step(*of_step, t, action, reward, regret)
+            _translate_arms(order, action, played)
+            step(*of_step, t, played, reward, regret)
             add_round(reward, regret, total_reward, total_regret)
             if pulls.size:
-                count_pulls(action, pulls)
+                count_pulls(played, pulls)
             learn(*of_learn, t, action, reward, None)
             if row < checkpoints.size and t == checkpoints[row]:
                 for b in range(action.size):

@@ -27,8 +27,11 @@ _verdicts: dict[Hashable, str | None] = {}
 
 def compare_loops(cell: Cell, n_arms: int, play_in_python: Play, play_compiled: Play) -> str | None:
     """Return a warning if the loops log other bits in the first rounds of a cell; None if they agree."""
-    rounds = min(cell.horizon, _ROUNDS + n_arms)
-    key = (_identify(cell.agent), _identify(cell.environment), cell.problem_kind, rounds)
+    arrivals = cell.environment.arrivals
+    delay = 0 if arrivals is None else arrivals.constant
+    opening = n_arms * (1 + delay)  # an arm is played until its first reward arrives
+    rounds = min(cell.horizon, opening + _ROUNDS)
+    key = (_identify(cell.agent), _identify(cell.environment), cell.problem_kind, delay, rounds)
     if key not in _verdicts:
         _verdicts[key] = _describe_difference(rounds, play_in_python, play_compiled)
 

@@ -130,7 +130,7 @@ def test_the_agent_ends_with_the_same_state(player, world):
         (agent("oful"), PER_ARM),
         (agent("d_linucb"), PER_ARM),
         (agent("ucb1"), PER_ARM),
-        (agent("linucb"), PER_ARM.late(delay=3)),
+        (agent("linucb"), PER_ARM.late(delay=[2, 3])),
         (agent("linucb"), environment("changing_linear", n_arms=3, n_features=2, starts=[1, 10])),
         (agent("uniform"), TABLE.with_parameters(replacement=False)),
         (agent("lp_thompson"), GRAPHS["dense"].with_parameters(edge_probability=0.5)),

@@ -68,7 +68,7 @@ def test_the_log_has_the_same_bits_without_the_rounds_in_python(player, arms, ex
         (agent("bayes_ucb", tie="random"), COINS),
         (agent("kl_ucb_plus"), COINS),
         (agent("thompson_beta", sampler="plain"), COINS),
-        (agent("ucb1"), COINS.late(delay=3)),
+        (agent("ucb1"), COINS.late(delay=[2, 3])),
         (agent("ucb1"), environment("drifting", n_arms=3)),
     ],
     ids=lambda spec: spec.label,

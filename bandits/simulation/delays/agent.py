@@ -12,6 +12,8 @@ the largest number of rewards that any replication receives, where ``learn_each`
 Where an arm is replaced by a new one, the agent forgets the old one (`bandits.simulation.delays.arm_reset`), and
 pending rewards of the old one are dropped. With batched feedback, the reset happens at the end of the batch, like every
 update.
+
+With a constant delay, `update` can be captured for the compiled loop (`bandits.simulation.delays.delay_line`).
 """
 
 from __future__ import annotations
@@ -26,10 +28,12 @@ from ...fast_paths import stands_for
 from ...feedback_graph import Revealed
 from ...interfaces import SupportsLearnEach, SupportsPendingPlays, SupportsRecommendation, supports
 from ...numerics.arrays import FloatArray, IntArray
+from ...numerics.capture import ROUND
 from ...numerics.streams import Streams
 from ...problem import SparseFeedback
 from ...protocol import Abilities, Agent, Feedback, Problem
 from .arm_reset import ArmReset
+from .delay_line import Play
 from .masked_update import MaskedUpdate
 from .queues import ConstantDelayQueue, DelayedRewards, DelayQueue, RandomDelayQueue
 from .round_state import RoundState
@@ -61,6 +65,7 @@ class DelayedAgent:
         renewed: Callable[[int], IntArray | None] | None = None,
     ) -> None:
         self.agent = agent
+        self._arrivals = arrivals
         self._every = arrivals.batch_every
         self._round_state = RoundState(agent, problem)
         self._learn_each = None if self._round_state.needed else learns_each(agent)
@@ -95,6 +100,10 @@ class DelayedAgent:
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         """Queue the reward, and let the agent learn from those that arrive in this round."""
+        if t is ROUND:
+            self._capture_update(action, feedback)
+            return
+
         if self._played is not None:
             self._played(t, action)
         self._send(t, action, feedback)
@@ -108,11 +117,35 @@ class DelayedAgent:
         for then, rewards in self._receive(t):
             self._update(then, rewards)
 
-    def _send(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        """Queue a play with the arrays (``notes``) that its update will need; they are popped again from the end."""
+    def only_delays(self) -> bool:
+        """Return whether the wrapper only postpones each update by a constant delay, so that it can be captured."""
+        if self._arrivals.several_at_once or self._arrivals.missing or self._round_state.acts_again:
+            return False
+        return self._played is None and self._renewed is None and not self._lists
+
+    def _capture_update(self, action: IntArray, feedback: Feedback) -> None:
+        """Record `update` as launches of kernels."""
+        assert isinstance(self._queue, ConstantDelayQueue), "the compiled loop has asked only_delays"
+        play = [action, feedback.reward, *self._take_notes(action, feedback)]
+        self._queue.move_to_line(play).capture_round(play, self._capture_learning)
+
+    def _capture_learning(self, arrived: Play) -> None:
+        action, reward, *notes = arrived
+        if self._learn_each is None:
+            self._update(ROUND, DelayedRewards(action, reward, notes))
+        else:
+            self._learn_each(ROUND, action, reward, None)
+
+    def _take_notes(self, action: IntArray, feedback: Feedback) -> list[NDArray[Any]]:
+        """Return the arrays beside action and reward that the agent needs to learn from a play."""
         notes = self._round_state.notes(self._context, action)
         if self._learn_each is None:
             notes.extend(self._observations(action, feedback))
+        return notes
+
+    def _send(self, t: int, action: IntArray, feedback: Feedback) -> None:
+        """Queue a play with the arrays (``notes``) that its update will need; they are popped again from the end."""
+        notes = self._take_notes(action, feedback)
         if self._arm_reset is not None:
             notes.append(self._arm_reset.times[action, self._lane])
         if self._lists:

@@ -16,6 +16,7 @@ from numpy.typing import NDArray
 from ...numerics.arrays import BoolArray, FloatArray, IntArray
 from ...numerics.kernels import kernel, unsigned
 from ...numerics.streams import Stream
+from .delay_line import DelayLine, Play
 from .schedule import Arrivals
 
 
@@ -57,9 +58,27 @@ class ConstantDelayQueue:
         self._stream = stream
         self._horizon = horizon
         self._pending: deque[tuple[int, DelayedRewards]] = deque()
+        self._line: DelayLine | None = None  # has the pending rewards while the compiled loop plays
+
+    def move_to_line(self, example: Play) -> DelayLine:
+        """Move the pending rewards into a delay line, which knows neither batches nor missing rewards.
+
+        The line is valid until the next `send`, which moves the rewards back.
+        """
+        if self._line is None:
+            self._line = DelayLine(self._delay, self._horizon, example)
+        while self._pending:
+            due, rewards = self._pending.popleft()
+            self._line.store_play(due, [rewards.action, rewards.reward, *rewards.notes])
+        return self._line
 
     def send(self, t: int, action: IntArray, reward: FloatArray, notes: Sequence[NDArray[Any]]) -> None:
         """Queue the rewards of round t."""
+        if self._line is not None:
+            for due, play in self._line.list_pending(t):
+                self._pending.append((due, DelayedRewards(play[0], play[1], play[2:])))
+            self._line = None
+
         due = self._end_of_batch(t + self._delay)
         if due <= self._horizon:
             arrived = self._stream.uniform(t) >= self._missing if self._missing else None

@@ -10,8 +10,17 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ...numerics.arrays import IntArray
+from ...numerics.capture import launch
+from ...numerics.kernels import kernel, unsigned
 from ...protocol import Abilities, Agent, Problem
-from .masked_update import put_aside
+
+
+@kernel
+def _copy_played(table: NDArray[Any], action: IntArray, played: NDArray[Any]) -> None:
+    """Copy the entries of the arms played from a table (n, K, B) to (n, B)."""
+    for i in range(len(table)):
+        for b in range(action.size):
+            played[i, b] = table[i, unsigned(action[b]), b]
 
 
 class RoundState:
@@ -43,6 +52,11 @@ class RoundState:
         """Whether the agent needs anything of an old round."""
         return self._names != ()
 
+    @property
+    def acts_again(self) -> bool:
+        """Whether the state is restored by a second call of `act`."""
+        return self._names is None
+
     def notes(self, context: Any, action: IntArray | None = None) -> list[NDArray[Any]]:
         """Return the arrays to keep of the round in which the agent has just acted. They may change: copy them.
 
@@ -61,7 +75,9 @@ class RoundState:
         """Reduce an array (.., K, B) to the entries of the arm played, (.., 1, B)."""
         if note.dtype.names or note.shape[-2:-1] != (self._n_arms,):  # a sparse context has no axis of arms
             return note
-        played = put_aside(note.reshape(-1, *note.shape[-2:]), np.arange(action.size), action)
+        table = note.reshape(-1, *note.shape[-2:])
+        played = np.empty((len(table), action.size), note.dtype)
+        launch(_copy_played, table, action, played)
         return played.reshape(*note.shape[:-2], 1, -1)
 
     def remind(self, t: int, notes: Sequence[NDArray[Any]]) -> Sequence[NDArray[Any]]:

@@ -57,6 +57,10 @@ class Shuffled:
         """Let the agent learn."""
         self.agent.update(t, self.own(action), feedback)
 
+    def get_order(self) -> IntArray:
+        """Return the environment's arm for each arm of the agent, (K, B), for the compiled loop."""
+        return np.ascontiguousarray(self._order)
+
     def own(self, action: IntArray) -> IntArray:
         """An action as the agent counts the arms."""
         own: IntArray = self._back[action, self._lane]
