@@ -27,6 +27,7 @@ from .protocol import Bound, Feedback, FloatArray, IntArray, Problem, RoundKerne
 __all__ = [
     "SupportsActiveArms",
     "SupportsActiveSets",
+    "SupportsAdjacency",
     "SupportsArmIndex",
     "SupportsBegin",
     "SupportsBestAction",
@@ -43,6 +44,7 @@ __all__ = [
     "SupportsMaskedUpdate",
     "SupportsMoreBounds",
     "SupportsMortalArms",
+    "SupportsOutcomes",
     "SupportsPendingPlays",
     "SupportsPhases",
     "SupportsPlayInTurn",
@@ -59,6 +61,7 @@ __all__ = [
     "SupportsStickyArms",
     "SupportsUpperBound",
     "SupportsUpperBoundOf",
+    "SupportsUsers",
     "SupportsWatch",
 ]
 
@@ -322,6 +325,17 @@ class SupportsBegin(Protocol):
         """Called once, before the first round."""
 
 
+class SupportsAdjacency(Protocol):
+    """Set-up: an environment that computes the graph of the layer `graph_feedback` from its instance."""
+
+    @abstractmethod
+    def adjacency(self) -> BoolArray:
+        """Whether the arm of the row reveals the arm of the column: (K, K), or (K, K, B) if replications differ.
+
+        It is called once, after the constructor, if the layer has no ``graph``.
+        """
+
+
 class SupportsContextForms(Protocol):
     """Set-up: an environment that can show the same rounds in several forms, such as dense and sparse."""
 
@@ -373,12 +387,39 @@ class SupportsLogExport(Protocol):
 # --- environments: dynamics
 
 
+class SupportsOutcomes(Protocol):
+    """Dynamics: an environment that knows what every arm would pay, as the layer `graph_feedback` needs."""
+
+    @abstractmethod
+    def outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
+        """The means and the rewards of all arms in round t, both (K, B); the entries of an absent arm are not read.
+
+        It is called between ``observe`` and ``step``, and changes no state. The rewards have the same distribution as
+        those of ``step``, but may be other draws. A subclass that overrides ``step`` must override this method, too.
+        A wrapper whose inner environment has no such method gives the reason in its attribute ``why_no_outcomes``.
+        """
+
+
 class SupportsPlayInTurn(Protocol):
     """Dynamics: a multi-agent environment in which some learners can play before the others."""
 
     @abstractmethod
     def play_in_turn(self, t: int, learners: IntArray, arm: IntArray) -> FloatArray:
         """Play the arms (G, B) of some learners (G,), and return their rewards: see `Problem.play_in_turn`."""
+
+
+class SupportsUsers(Protocol):
+    """Dynamics: an environment that draws a user in each round. With `multi_agent`, the users can be the learners.
+
+    Attributes:
+        n_users: Number of users.
+    """
+
+    n_users: int
+
+    @abstractmethod
+    def user(self, t: int) -> IntArray:
+        """The user of round t, from 0, int64 (B,). It is called after ``observe``."""
 
 
 class SupportsRejection(Protocol):
