@@ -49,7 +49,7 @@ class DelayedKernels:
     """Round kernels of a built-in agent under a constant delay.
 
     The agent's kernel ``learn`` may count on a reward of the arm just chosen, as that of KL-UCB does. So only ``act``
-    is kept, and the delayed ``update`` is captured.
+    is kept, and the delayed ``update`` is captured. Hence every built-in agent with kernels learns through `launch`.
 
     Args:
         agent: The agent.

@@ -11,7 +11,8 @@ import time
 
 import numpy as np
 
-from bandits import Spec, environment, simulate
+from bandits import environment, simulate
+from bandits.simulation.specs import Spec
 
 COINS = environment("bernoulli", means=np.linspace(0.1, 0.6, 10))
 CYCLE = environment("gaussian_side_observations", means=np.linspace(0, 1, 24), graph="cycle")
