@@ -120,6 +120,14 @@ def absorb_revealed(
             absorb_one(unsigned(arm), b, weight, revealed.values[n, b], information, mean, width)
 
 
+@lean_kernel
+def _absorb_lists(
+    graph: tuple[Any, ...], state: tuple[Any, ...], lists: tuple[Any, ...], t: int, action: IntArray, reward: FloatArray
+) -> None:
+    """`absorb_revealed` on plain tuples: in each call from Python, numba takes microseconds to type a named one."""
+    absorb_revealed(WeightedGraph(*graph), Estimates(*state), Revealed(*lists), t, action, reward, None)
+
+
 @kernel
 def absorb_by_precision(revealed: Revealed, information: FloatArray, mean: FloatArray, width: FloatArray) -> None:
     """Absorb the observations of a round on a time-varying graph, each with the precision that it came with."""
@@ -276,17 +284,16 @@ class PooledPolicy(ScorePolicy, CapturedKernels):
     def _update_where(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         """Update where ``seen`` (B,) is true: the other replications get empty lists of observations."""
         if self._problem.has_side_observations:
-            count, *entries = feedback.revealed(self._problem, action)
-            revealed = Revealed(count * seen, *entries)
+            count, arms, values, sd = feedback.revealed(self._problem, action)
+            lists = (count * seen, arms, values, sd)
         else:
-            sd = self.side.graph.own_sd[action]
-            revealed = Revealed(seen.astype(np.int64), action[None], feedback.reward[None], sd[None])
+            lists = (seen.astype(np.int64), action[None], feedback.reward[None], self.side.graph.own_sd[action][None])
 
-        estimates = Estimates(self.information, self.mean, self.width)
+        state = self.information, self.mean, self.width
         if self._problem.graph_at is None:
-            absorb_revealed(self._weighted_graph, estimates, revealed, t, action, feedback.reward, None)
+            _absorb_lists(self._weighted_graph[:], state, lists, t, action, feedback.reward)
         else:
-            absorb_by_precision(revealed, *estimates)
+            absorb_by_precision(Revealed(*lists), *state)
 
     def estimate_rewards(self, context: Any = None) -> FloatArray:
         """Return the weighted means of all observations, (K, B)."""
