@@ -6,7 +6,7 @@ With ``decay`` the probability in round t is
 
 whose order gives regret of order T^(2/3) up to logarithms, as exploring first does ([1], Sect. 2, with the error of a
 linear regression for that of a class of policies); the constant is free. With a fixed epsilon the regret is linear.
-Exploring is uniform over all arms. With ``oracle``, a scikit-learn estimator predicts.
+Exploring is uniform over the arms that are present. With ``oracle``, a scikit-learn estimator predicts.
 
 References:
     [1] Langford and Zhang, "The Epoch-Greedy Algorithm for Contextual Multi-armed Bandits", NeurIPS 2007.
@@ -24,7 +24,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
 from bandits.registry import register_agent
 
-from ..stochastic.epsilon_greedy import explore
+from ..stochastic.epsilon_greedy import explore, redraw_absent_arms
 from ._oracles.oracle import OraclePolicy
 
 __all__ = ["EpsilonGreedyLinear"]
@@ -43,7 +43,6 @@ class EpsilonGreedyLinear(OraclePolicy):
         c: Constant of the decay.
     """
 
-    leaves_out_arms = False  # it explores them all
     bulk = ("act", "learn")
 
     def __init__(
@@ -78,4 +77,5 @@ class EpsilonGreedyLinear(OraclePolicy):
     def act(self, t: int, context: Any = None) -> IntArray:
         action = super().act(t, context)
         launch(explore, self._stream.uniform(t), self.epsilon(t), self._stream.integers(t, self.n_arms), action)
+        redraw_absent_arms(self._problem, self._stream, t, action)
         return action

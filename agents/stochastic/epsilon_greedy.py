@@ -5,7 +5,8 @@ With ``decay`` the probability is the one of Auer, Cesa-Bianchi and Fischer (200
     epsilon(t) = min(1, c K / (d^2 t))
 
 whose regret is O(log T) if d is at most the smallest gap and c > 5 ([1], Theorem 3; rewards in [0, 1]). With a
-fixed epsilon the regret is linear: ``epsilon * mean gap * T`` at least. Exploring is uniform over all arms.
+fixed epsilon the regret is linear: ``epsilon * mean gap * T`` at least. Exploring is uniform over the arms that
+are present; K counts all arms.
 
 An arm's estimate Q is the mean of its rewards. With ``step_size`` it is their recency-weighted mean ([2], Section 2.5):
 
@@ -31,10 +32,11 @@ from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.capture import evaluate, launch
 from bandits.numerics.kernels import copy_matrix, inline, kernel, lane_of, unsigned
 from bandits.numerics.philox import INTEGER_SERIES, UNIFORM_SERIES, Key, uniform_of_round
-from bandits.numerics.streams import Streams
+from bandits.numerics.streams import Stream, Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._policy import fill_index, leave_out
 from ._index import IndexPolicy, Tie
 
 __all__ = ["EpsilonGreedy"]
@@ -58,6 +60,18 @@ def draw_and_explore(key: Key, epsilon: float, n_arms: int, t: int, action: IntA
     for b in range(action.size):
         if uniform_of_round(key, b, t, UNIFORM_SERIES) < epsilon:
             action[b] = int(uniform_of_round(key, b, t, INTEGER_SERIES) * n_arms)
+
+
+def redraw_absent_arms(problem: Problem, stream: Stream, t: int, action: IntArray) -> None:
+    """Replace each absent arm of the action (B,) by a uniform draw from the arms that are present."""
+    if problem.absent is None:
+        return
+    absent = np.broadcast_to(problem.absent(t), (problem.n_arms, action.size))
+    lanes = np.flatnonzero(absent[action, np.arange(action.size)])
+    if lanes.size:
+        priority = stream.uniforms(t, problem.n_arms)  # one for each arm, so that the positions of a slate differ
+        leave_out(problem, t, priority)
+        action[lanes] = priority[:, lanes].argmax(axis=0)
 
 
 @kernel
@@ -90,7 +104,6 @@ class EpsilonGreedy(IndexPolicy):
         step_size: Constant step of the estimates, in (0, 1]. By default, they are sample averages.
     """
 
-    leaves_out_arms = False  # it explores them all
     later_parameters = ("initial", "step_size")
 
     def __init__(
@@ -133,8 +146,13 @@ class EpsilonGreedy(IndexPolicy):
         launch(copy_matrix, self.mean, out)
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        action = super().act(t)
+        if self._has_initial and self._problem.absent is not None:  # an arm that is added later is not tried first
+            fill_index(self.index, t, self._index, self.pulls)
+            action = self.largest(t, self._index)
+        else:
+            action = super().act(t)
         launch(draw_and_explore, self._stream.key, self.epsilon(t), self.mean.shape[0], t, action)
+        redraw_absent_arms(self._problem, self._stream, t, action)
         return action
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
@@ -145,8 +163,16 @@ class EpsilonGreedy(IndexPolicy):
 
     def propensities(self, t: int) -> FloatArray:
         """The probabilities (K, B) with which `act` has just chosen."""
-        greedy = self._index == self._index.max(axis=0)
+        present = np.ones(self._index.shape, dtype=np.bool_)
+        index = self._index
+        if self._problem.absent is not None:
+            present &= ~self._problem.absent(t)
+            comes_first = (self.pulls == 0) & (not self._has_initial)
+            index = np.where(present, np.where(comes_first, np.inf, index), -np.inf)
+
+        greedy = index == index.max(axis=0)
         if self._tie is None:
             greedy &= greedy.cumsum(axis=0) == 1
-        p: FloatArray = self.epsilon(t) / len(greedy) + (1.0 - self.epsilon(t)) * greedy / greedy.sum(axis=0)
+        epsilon = self.epsilon(t)
+        p: FloatArray = epsilon * present / present.sum(axis=0) + (1.0 - epsilon) * greedy / greedy.sum(axis=0)
         return p
