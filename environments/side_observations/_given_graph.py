@@ -262,10 +262,16 @@ def _levels(graph: Graph, edges: Sequence[tuple[int, int, float]], directed: boo
         for pair in pairs:
             if found.setdefault(pair, level) != level:
                 raise ValueError(
-                    f"the edge {graph.edge_name(i, j)} of the graph has two weights. Keep one, or pass directed=True "
-                    "for a list of directed edges."
+                    f"the edge {graph.edge_name(i, j)} of the graph has two weights. {_advise_on_weights(edges)}"
                 )
     return found
+
+
+def _advise_on_weights(edges: Sequence[tuple[int, int, float]]) -> str:
+    """Return the remedy for an edge with two weights: directions tell opposite edges apart, but not parallel ones."""
+    if len({*edges}) > len({(i, j) for i, j, _ in edges}):
+        return "Merge parallel edges into one: the precisions of independent observations add up."
+    return "Keep one, or pass directed=True for a list of directed edges."
 
 
 def _level_of_precision(precision: float) -> float:
