@@ -100,6 +100,8 @@ class Preparation:
         hashed: For sparse contexts, the columns that are hashed, each as a "category" or a "text". ``sources`` then has
             only the numbers.
         omits_zeros: Whether a column that the table lacks is 0 in every row, as in LIBSVM's files.
+        separators: For each multi-label column, such as "comedy|drama", the mark between the labels of a cell.
+        ones: The indicators that are 1 in every row, and so are no features.
     """
 
     sources: tuple[Source, ...]
@@ -114,6 +116,8 @@ class Preparation:
     fills: dict[str, float] = field(default_factory=dict)
     hashed: dict[str, str] = field(default_factory=dict)
     omits_zeros: bool = False
+    separators: dict[str, str] = field(default_factory=dict)
+    ones: tuple[Source, ...] = ()
 
     def __call__(self) -> Preparation:
         """Serve as `Problem.preparation`."""
@@ -137,6 +141,8 @@ class Preparation:
         values: FloatArray = context[at] * self.sd[at, None] + self.mean[at, None]
         if kind == "word":
             words = np.array([self.sources[i].key for i in at])
+            if name in self.separators:
+                return np.array([self.separators[name].join(words[has]) for has in values.T > 0.5])
             return np.where(values.max(axis=0) > 0.5, words[values.argmax(axis=0)], "")
         digits = Decimal(max(-self.low[at].min(), self.high[at].max())).adjusted() + 1
         values = values.round(max(0, 13 - digits))  # 54, not 54.00000000000001

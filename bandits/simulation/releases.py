@@ -10,7 +10,7 @@ from functools import cache
 from typing import Any
 
 from ..errors import BadParameter
-from ..io.tables.revisions import REVISED
+from ..io.tables.revisions import MULTI_HOT, REVISED
 from ..registry import Entry, Kind, entries
 from ..version import RELEASES, __version__, _first_with_its_numbers
 from .classes import former_versions
@@ -18,6 +18,7 @@ from .classes import former_versions
 # Defaults that have changed: kind and name of the class, the last release with the former values, and these values
 _FORMER_DEFAULTS: list[tuple[Kind, str, str, dict[str, Any]]] = [("agent", "cma", "0.2.0", {"exact": False})]
 _LAST_WITH_FORMER_READERS = "0.4.0"  # see bandits.io.tables.revisions
+_LAST_WITHOUT_MULTI_HOT = "0.5.0"
 _LAST_WITHOUT_PARENTS = "0.5.0"  # up to this release, the key of a subclass said nothing of its parent
 
 
@@ -147,4 +148,6 @@ def find_former_defaults(entry: Entry, release: str) -> dict[str, Any]:
 
 def digest_in_release(digest: str, release: str) -> str:
     """Return the digest under which a table's file is read as a release read it."""
+    if is_up_to(release, _LAST_WITHOUT_MULTI_HOT):
+        digest = digest.removesuffix(MULTI_HOT)
     return digest.removesuffix(REVISED) if is_up_to(release, _LAST_WITH_FORMER_READERS) else digest

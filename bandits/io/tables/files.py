@@ -23,7 +23,7 @@ from .formats import Raw, raw_table, unpacked
 from .frames import digest_of, is_frame, keep, pandas_frame, path_in_cache
 from .labels import labels_of
 from .layout import numbers_rows, only_rows, rows_of_data, unique
-from .revisions import REVISED, is_former, revised_digest
+from .revisions import MULTI_HOT, REVISED, is_former, revised_digest
 from .size import check_size, out_of_memory
 from .table import Table, as_text
 
@@ -136,7 +136,7 @@ def read_sparse_table(data: Any, digest: str | None = None, decimal: str | None 
 def checked_content(path: str, digest: str | None) -> bytes:
     """Read a file, and refuse it if it is empty or has another digest."""
     content = content_of(path)
-    if digest is not None and digest_of(content) != digest.removesuffix(REVISED):
+    if digest is not None and digest_of(content) != digest.removesuffix(MULTI_HOT).removesuffix(REVISED):
         raise BadParameter(
             f"{path} has changed: its digest is {digest_of(content)}, expected {digest}; restore the file, or declare "
             "the environment again"

@@ -11,6 +11,8 @@ been corrected ends in `REVISED`. An older declaration has the bare digest, and 
 Tables whose identifiers are left out of the features, or are refused as arms, are marked, too. For all other files both
 readings are the same, and their cells keep their keys. A file whose columns the user calls by a first row of whole
 numbers has the bare digest: see `first_line`.
+
+`MULTI_HOT` follows, in the same way, for a table with a column such as "comedy|drama", whose labels become features.
 """
 
 from __future__ import annotations
@@ -26,6 +28,7 @@ from .wabbit_labels import is_labelled
 from .workbooks import is_workbook
 
 REVISED = "-2"
+MULTI_HOT = "-m"
 
 _LONG_NUMBER = r"(?<![\w.])\d\d++(?![\w.])"  # which text and numbers sort otherwise
 _IN_ARFF = re.compile(rf"^[ \t]*+(?:\{{|[^%\n][^\n]*%|@attribute[^{{\n]*+\{{.*{_LONG_NUMBER})".encode(), re.I | re.M)
@@ -43,7 +46,7 @@ def revised_digest(content: bytes) -> str:
 
 def is_former(digest: str | None) -> bool:
     """Whether a declaration with this digest is read as it was up to release 0.4.0."""
-    return digest is not None and not digest.endswith(REVISED)
+    return digest is not None and not digest.removesuffix(MULTI_HOT).endswith(REVISED)
 
 
 def _may_be_revised(content: bytes) -> bool:
