@@ -12,7 +12,7 @@ from typing import Any
 import numpy as np
 
 from bandits.io.tables.files import is_file, read_sparse_table, with_path
-from bandits.io.tables.hashing import HASHING
+from bandits.io.tables.label_sets import split_labels
 from bandits.io.tables.libsvm import LABEL
 from bandits.io.tables.sparse_files import SparseFile, read_labelled
 from bandits.io.tables.table import Table, as_text
@@ -25,7 +25,7 @@ from .._identifiers import with_identifier_digest
 from ._arrays import as_frame
 from ._features import NUMBERS, Encoding, with_embedding
 from ._forms import column_features, feature_columns, table_features
-from ._label_sets import split_labels
+from ._multi_hot import mark_label_sets
 from ._sparse_data import file_features
 from .linear import longest
 
@@ -74,7 +74,7 @@ def with_arrays(parameters: Mapping[str, Any]) -> dict[str, Any]:
     matrix: Any = given.get("rewards")
     if hasattr(matrix, "iterrows") and matrix.index.tolist() != [*range(len(matrix))]:
         given["rewards"] = {as_text(name): row.tolist() for name, row in matrix.iterrows()}
-    return with_embedding(with_identifier_digest(given))
+    return with_embedding(mark_label_sets(with_identifier_digest(given), parameters))
 
 
 @lru_cache(maxsize=6)
@@ -89,10 +89,6 @@ def labelled(
     form: str | None = None,
 ) -> Labelled:
     """Load a data set as `Classification` declares it, with contexts in a ``form``, or for None in its own."""
-    if form == "dense" or (form == "sparse" and encoding.encoder == HASHING):  # most often that is its own
-        own = labelled(data, label, digest, intercept, decimal, features, encoding, None)
-        if own.context.sparse == (form == "sparse") and own.context.shape is None:
-            return own
     notes: list[str | None] = []
     if data in BUILT_IN:
         if label is not None or digest is not None:

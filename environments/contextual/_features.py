@@ -4,6 +4,7 @@
 - A missing number becomes the mean of its column, and gets an indicator.
 - A category is an indicator, 0 or 1. Standardising would turn a rare one into a huge number. More than 1,000 categories
   are hashed into 256 indicators.
+- A multi-label column, such as "comedy|drama", has an indicator for each label (multi-hot).
 - An embedding is centred, and divided by one number so that its mean squared length is 1. It keeps its angles, and
   weighs as much as one column of numbers, whatever its dimension.
 
@@ -30,6 +31,7 @@ from bandits.io.tables.files import is_file, read_table, with_digest
 from bandits.io.tables.frames import digest_of
 from bandits.io.tables.hashing import BUCKETS, HASHING, bucket_of, hashed_texts
 from bandits.io.tables.identifiers import numeric_ids
+from bandits.io.tables.label_sets import find_separator, read_labels, split_cell
 from bandits.io.tables.table import YES, Table, as_text, standardised
 from bandits.problem import INDICATORS, Preparation, Source
 from bandits.protocol import FloatArray
@@ -43,6 +45,8 @@ __all__ = [
     "Encoding",
     "Standardise",
     "assembled",
+    "find_separators",
+    "labels_of",
     "numbers_of",
     "prepared",
     "text_columns",
@@ -68,6 +72,7 @@ class Encoding:
     embedding: str | None = None
     standardise: Standardise = "all"
     shape: tuple[int, ...] = ()
+    multi_hot: bool = False  # see `_multi_hot.py`
 
 
 NUMBERS = Encoding()
@@ -131,17 +136,20 @@ def prepared(
         texts = {name: vectors[[at[text] for text in words_of(table, name)]] for name in columns}
     named = {*map(table.find, encoding.categories), *table.schema.categories}
     words = word_columns(table, names, encoding, texts)
+    separators = find_separators(table, words, encoding)
     raw: list[tuple[Source, FloatArray]] = []
     for name in names:
-        if name in words:
+        if name in separators:
+            raw += _mark_labels(name, labels_of(table, name, separators[name]))
+        elif name in words:
             raw += _indicators(table, name, name in named or encoding.encoder == HASHING)
         elif name in texts:
             raw += ((Source(name, "text", i), column) for i, column in enumerate(texts[name].T))
         else:
             raw += numbers_of(table, name)
     contexts, preparation = assembled(table.name, raw, encoding.standardise, intercept=intercept)
-    note = _treatments(names, [source for source, _ in raw])
-    preparation = replace(preparation, encoder=encoding.encoder, probe=probe.ravel().tolist())
+    note = _treatments(names, [source for source, _ in raw], separators)
+    preparation = replace(preparation, encoder=encoding.encoder, probe=probe.ravel().tolist(), separators=separators)
     if not note:
         return contexts, preparation, None
     return contexts, preparation, f"{contexts.shape[1]} features; {note}."
@@ -163,6 +171,7 @@ def word_columns(table: Table, names: Sequence[str], encoding: Encoding, texts: 
     named = {*map(table.find, encoding.categories), *table.schema.categories}
     if encoding.encoder == HASHING:
         named.update(numeric_ids(table, names))
+    named.update(find_separators(table, [name for name in names if name not in texts], encoding))
     words = [
         name
         for name in names
@@ -173,6 +182,21 @@ def word_columns(table: Table, names: Sequence[str], encoding: Encoding, texts: 
     return words
 
 
+def find_separators(table: Table, names: Sequence[str], encoding: Encoding) -> dict[str, str]:
+    """Return the multi-label columns with their separators. A column that is named as categories is not split."""
+    if not encoding.multi_hot:
+        return {}
+    named = {*map(table.find, encoding.categories), *table.schema.categories}
+    return {name: separator for name in names if name not in named and (separator := find_separator(table, name))}
+
+
+def labels_of(table: Table, name: str, separator: str) -> list[list[str]]:
+    """Return the different labels in each cell of a multi-label column."""
+    if is_lists(table.column(name)):
+        return [sorted({label.strip() for label in labels}) for labels in read_labels(table, name)]
+    return [sorted({*split_cell(cell, separator)}) for cell in words_of(table, name)]
+
+
 def numbers_of(table: Table, name: str) -> list[tuple[Source, FloatArray]]:
     """Return the raw features, each (n,), of a column of numbers or of lists of them."""
     if is_lists(table.column(name)):
@@ -180,7 +204,7 @@ def numbers_of(table: Table, name: str) -> list[tuple[Source, FloatArray]]:
     return list(imputed(name, _quantities(table, name)).items())
 
 
-def _treatments(names: Sequence[str], sources: Sequence[Source]) -> str:
+def _treatments(names: Sequence[str], sources: Sequence[Source], split: Collection[str]) -> str:
     """Say which columns were encoded, imputed or left out."""
     kinds = {
         "word": "one-hot",
@@ -189,6 +213,8 @@ def _treatments(names: Sequence[str], sources: Sequence[Source]) -> str:
         "missing": "missing numbers replaced by the mean, with an indicator",
     }
     done = {how: [source.column for source in sources if source.kind == kind] for kind, how in kinds.items()}
+    done["one-hot"] = [name for name in done["one-hot"] if name not in split]
+    done["split into labels"] = [*split]
     used = {source.column for source in sources}
     done["left out, with every number missing"] = [name for name in names if name not in used]
     return "; ".join(f"{how}: {some([*dict.fromkeys(columns)], 'and')}" for how, columns in done.items() if columns)
@@ -298,19 +324,30 @@ def _are_phrases(cells: Sequence[str]) -> bool:
 def _indicators(table: Table, name: str, named: bool) -> Iterator[tuple[Source, FloatArray]]:
     """The one-hot or hashed encoding of a column, which was ``named`` as categories or must look like them."""
     words = words_of(table, name)
-    at = {word: i for i, word in enumerate(sorted(set(words)))}
     where = f"{table.name}: column '{name}'"
     if not named and not _are_categories(words):
         raise BadParameter(
-            f"{where} is not made of numbers, and has {len(at):,} different values in {len(words):,} rows, such as "
-            f"{words[0][:40]!r}. If they are identifiers, leave it out of features; if text, give an encoder and name "
-            "it in text (encoder='hashing' needs no model); if categories, name it in categories"
+            f"{where} is not made of numbers, and has {len({*words}):,} different values in {len(words):,} rows, "
+            f"such as {words[0][:40]!r}. If they are identifiers, leave it out of features; if text, give an encoder "
+            "and name it in text (encoder='hashing' needs no model); if categories, name it in categories"
         )
-    if len(at) > MOST_CHOICES:
-        buckets = np.array([bucket_of(word, BUCKETS) for word in words])
-        return ((Source(name, "bucket", i), (buckets == i).astype(np.float64)) for i in range(BUCKETS))
-    codes = np.array([at[word] for word in words])
-    return ((Source(name, "word", word), (codes == i).astype(np.float64)) for word, i in at.items())
+    return _mark_labels(name, [(word,) for word in words])
+
+
+def _mark_labels(name: str, rows: Sequence[Sequence[str]]) -> Iterator[tuple[Source, FloatArray]]:
+    """Yield an indicator (n,) for each label that the rows of a column have, or for each bucket if there are many."""
+    labels = sorted({label for row in rows for label in row})
+    if len(labels) > MOST_CHOICES:
+        sources = [Source(name, "bucket", i) for i in range(BUCKETS)]
+        position = {label: bucket_of(label, BUCKETS) for label in labels}
+    else:
+        sources = [Source(name, "word", label) for label in labels]
+        position = {label: i for i, label in enumerate(labels)}
+
+    indicators = np.zeros((len(sources), len(rows)))
+    row_of_label = np.repeat(np.arange(len(rows)), [*map(len, rows)])
+    indicators[[position[label] for row in rows for label in row], row_of_label] = 1.0
+    return zip(sources, indicators, strict=True)
 
 
 def text_columns(table: Table, names: Sequence[str], encoding: Encoding) -> list[str]:
@@ -324,7 +361,8 @@ def text_columns(table: Table, names: Sequence[str], encoding: Encoding) -> list
     named.update(table.schema.categories)
     words = [name for name in names if name not in named and _holds_words(table, name)]
     if encoding.encoder == HASHING:  # it takes any number of texts, and identifiers as categories
-        return [name for name in words if _are_phrases(words_of(table, name))]
+        split = find_separators(table, words, encoding)
+        return [name for name in words if name not in split and _are_phrases(words_of(table, name))]
     if len(words) == 1:
         return words
     free = [name for name in words if not _are_categories(words_of(table, name), MOST_CHOICES)]

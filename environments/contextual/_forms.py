@@ -2,7 +2,8 @@
 
 Sparse contexts keep the zeros of a table:
 
-- A category is one hashed feature, however many values its column has. So is each different word of a text.
+- A category is one hashed feature, however many values its column has. So is each different word of a text, and
+  each label of a multi-label column.
 - A column that is mostly 0, or only 0 and 1, is not centred. If its non-zeros have a root mean square above 1, it is
   divided by that. Other numbers are standardised.
 """
@@ -17,7 +18,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from bandits.errors import BadParameter
-from bandits.io.tables.hashing import HASHING, hashed_table
+from bandits.io.tables.hashing import HASHING, Cell, hashed_table
 from bandits.io.tables.identifiers import may_be_codes, numeric_ids, without_identifiers
 from bandits.io.tables.sparse_columns import SparseColumn
 from bandits.io.tables.table import Table
@@ -26,7 +27,18 @@ from bandits.problem import Preparation, Source
 from bandits.protocol import Context, FloatArray
 from bandits.text.wording import listed, some
 
-from ._features import Encoding, Standardise, assembled, numbers_of, prepared, text_columns, word_columns, words_of
+from ._features import (
+    Encoding,
+    Standardise,
+    assembled,
+    find_separators,
+    labels_of,
+    numbers_of,
+    prepared,
+    text_columns,
+    word_columns,
+    words_of,
+)
 from ._rows import context_of, exact_moments, preparation_of
 from ._tokens import with_tokens
 
@@ -101,8 +113,10 @@ def table_features(
     if _is_sparse(encoding, form):
         kinds = hashed_kinds(table, [name for name in names if name not in table.sparse], encoding)
         raw = [part for name in names if name not in kinds for part in _raw_features(table, name)]
-        cells = {name: words_of(table, name) for name in kinds}
-        return hashed_features(table.name, len(table), raw, cells, kinds, encoding.standardise)
+        separators = find_separators(table, [name for name in kinds if kinds[name] == "category"], encoding)
+        cells: dict[str, Sequence[Cell]] = {name: words_of(table, name) for name in kinds if name not in separators}
+        cells |= {name: labels_of(table, name, separator) for name, separator in separators.items()}
+        return hashed_features(table.name, len(table), raw, cells, kinds, encoding.standardise, separators)
     rows, preparation, note = prepared(table, names, encoding, intercept=intercept)
     if form == "tokens":
         rows, preparation = with_tokens(table, rows, preparation)
@@ -157,9 +171,10 @@ def hashed_features(
     name: str,
     n_rows: int,
     raw: Raw,
-    cells: Mapping[str, Sequence[str]],
+    cells: Mapping[str, Sequence[Cell]],
     kinds: dict[str, str],
     standardise: Standardise,
+    separators: dict[str, str] | None = None,
 ) -> Features:
     """Make sparse contexts from columns of raw numbers, and the cells of hashed columns; ``name`` is their table's."""
     if not raw and not kinds:
@@ -167,6 +182,7 @@ def hashed_features(
     numbers, table = _scaled(n_rows, raw, standardise)
     treatments = {
         "hashed": [column for column, kind in kinds.items() if kind == "category"],
+        "split into labels": [*(separators or ())],
         "hashed word by word": [column for column, kind in kinds.items() if kind == "text"],
         "missing numbers replaced by the mean, with an indicator": [s.column for s, _ in raw if s.kind == "missing"],
     }
@@ -178,7 +194,7 @@ def hashed_features(
         note += f" Whole numbers taken as quantities: {listed(codes, 'and')}."
         note += " If they are codes, name them in categories, or write them as words."
     features = sparse_features(name, hashed_table(numbers, cells, kinds))
-    return features._replace(preparation=replace(table, hashed=kinds), note=note)
+    return features._replace(preparation=replace(table, hashed=kinds, separators=separators or {}), note=note)
 
 
 def _scaled(n_rows: int, raw: Raw, standardise: Standardise) -> tuple[SparseRows, Preparation]:

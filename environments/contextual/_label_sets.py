@@ -3,29 +3,31 @@
 from __future__ import annotations
 
 import re
+import warnings
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from functools import lru_cache
 from typing import Any
 
 import numpy as np
 
-from bandits.io.tables.columns import is_lists
 from bandits.io.tables.files import read_sparse_table
+from bandits.io.tables.label_sets import read_labels
 from bandits.io.tables.libsvm import LABEL
 from bandits.io.tables.sparse_files import read_labelled
-from bandits.io.tables.table import Table, as_text, in_numeric_order
+from bandits.io.tables.table import in_numeric_order
 from bandits.protocol import FloatArray
 
-from ._features import Encoding, words_of
+from ._features import Encoding
 from ._forms import feature_columns, table_features
 from ._score_table import ScoreTable, empty_scores
+from ._scores import FullScores, scores_of_matrix
 from ._sparse_data import file_features
 
-__all__ = ["label_table", "labelled_file", "split_labels"]
+__all__ = ["label_table", "labelled_file"]
 
-SEPARATORS = "|;,"  # between the labels in a cell: the first that the column has
-IN_BRACKETS = re.compile(r"[\[({].*[\])}]|set\(\)", re.DOTALL)  # a list as Python or JSON writes it
-IN_QUOTES = re.compile(r"""'([^']*+)'|"([^"]*+)\"""")
+_INDICATOR = re.compile(r"(?P<one>\+?1(?:\.0*)?|true)|(?:0|-1)(?:\.0*)?|false", re.IGNORECASE)
+_FRACTION = re.compile(r"-?\d*\.\d*[1-9]\d*")
 
 
 @lru_cache(maxsize=4)
@@ -36,12 +38,14 @@ def label_table(
     digest: str | None,
     decimal: str | None,
     encoding: Encoding,
+    reads_indicators: bool,
     form: str | None,
 ) -> ScoreTable:
     """Read a table whose ``labels`` are one column with those of each row, or a column of 0 and 1 for each."""
     table = read_sparse_table(data, digest, decimal)
     labels = tuple(dict.fromkeys(map(table.find, labels)))
     names, left_out = feature_columns(table, labels, features, encoding)
+    note = None
     if len(labels) > 1:
         arms = labels
         scores = table.with_columns(labels).matrix(labels, "labels")
@@ -52,9 +56,17 @@ def label_table(
                 "rewards, name the columns in scores"
             )
     else:
-        arms, scores = _indicators(data, _labels_in(table, labels[0]))
+        rows = read_labels(table, labels[0])
+        if reads_indicators and (indicators := _read_indicators(rows)) is not None:
+            scores = indicators
+            arms = tuple(map(str, range(scores.shape[1])))
+            note = f"Column '{labels[0]}' holds indicators: each position is an arm."
+        else:
+            arms, scores = _indicators(data, rows)
+            if note := _doubt_labels(labels[0], rows, arms):
+                warnings.warn(note, stacklevel=2)
     made = table_features(table, names, encoding, True, form) if names else None
-    return ScoreTable.of(scores, arms, made, table.note, left_out)
+    return replace(ScoreTable.of(FullScores(scores), arms, made, table.note, left_out, note), has_labels=True)
 
 
 @lru_cache(maxsize=4)
@@ -65,34 +77,44 @@ def labelled_file(data: str, digest: str | None, encoding: Encoding, form: str |
     made = file_features(data, file, encoding, True, form)
     cells = file.table.frame[LABEL].tolist()
     if not isinstance(cells[0], Mapping):
-        arms, scores = _indicators(data, _labels_in(file.table, LABEL))
-        return ScoreTable.of(scores, arms, made)
+        arms, scores = _indicators(data, read_labels(file.table, LABEL))
+        return replace(ScoreTable.of(FullScores(scores), arms, made), has_labels=True)
     arms, costs = _matrix(data, cells, np.nan)
     if np.isin(costs[~np.isnan(costs)], (0, 1)).all():
-        return ScoreTable.of(1 - costs, arms, made, "A score is 1 minus the cost.")
-    return ScoreTable.of(0 - costs, arms, made, "A score is minus the cost.")
+        return ScoreTable.of(scores_of_matrix(1 - costs), arms, made, "A score is 1 minus the cost.")
+    return ScoreTable.of(scores_of_matrix(0 - costs), arms, made, "A score is minus the cost.")
 
 
-def split_labels(cells: Sequence[str]) -> list[list[str]]:
-    """Split cells such as "comedy|drama" or "['comedy', 'drama']" into their labels."""
-    if all(IN_BRACKETS.fullmatch(cell) for cell in cells if cell):
-        return [*map(_items_of_list, cells)]
-    separator = next((mark for mark in SEPARATORS if any(mark in cell for cell in cells)), SEPARATORS[0])
-    return [[label.strip() for label in cell.split(separator) if label.strip()] for cell in cells]
+def _read_indicators(rows: Sequence[Sequence[str]]) -> FloatArray | None:
+    """Return the scores (n, K) of cells such as [0, 0, 1, 0]; None for other cells. An empty cell has no label."""
+    rows = [" ".join(row).split() for row in rows]
+    lengths = {len(row) for row in rows if row}
+    words = {word for row in rows for word in row}
+    number = {word: float(bool(match["one"])) for word in words if (match := _INDICATOR.fullmatch(word))}
+    if len(lengths) != 1 or lengths == {1} or len(number) < len(words) or {"-1", "0"} <= words:
+        return None
+    return np.array([[number[word] for word in row] or [0.0] * max(lengths) for row in rows])
 
 
-def _items_of_list(cell: str) -> list[str]:
-    if quoted := IN_QUOTES.findall(cell):
-        return [single or double for single, double in quoted]
-    inside = cell.removeprefix("set")[1:-1]
-    return [item.strip() for item in inside.split("," if "," in inside else None) if item.strip()]
+def _doubt_labels(name: str, rows: Sequence[Sequence[str]], arms: Sequence[str]) -> str | None:
+    """Return a warning if the ``arms`` that a column gives may not be its labels."""
+    lengths = {len(row) for row in rows if row}
+    if lengths == {1}:
+        if len({word for arm in arms for word in arm.split()}) >= len(arms):
+            return None
+        example = max(arms, key=lambda arm: len(arm.split()))
+        return (
+            f"Each of the {len(arms):,} different cells of column '{name}', such as {example!r:.60}, is one label. If "
+            "blanks separate labels, replace them by '|'."
+        )
 
-
-def _labels_in(table: Table, name: str) -> list[list[str]]:
-    column = table.column(name)
-    if not is_lists(column):
-        return split_labels(words_of(table, name))
-    return [[] if empty else [*map(as_text, cell)] for cell, empty in zip(column, column.isna(), strict=True)]
+    mostly_repeat = 2 * sum(len({*row}) < len(row) for row in rows) > len(rows)
+    if mostly_repeat or (len(lengths) == 1 and any(map(_FRACTION.fullmatch, arms))):
+        return (
+            f"Each of the {len(arms):,} different values in column '{name}' is one label. If its lists have a score "
+            "for each arm, give each arm a column, and name these in scores."
+        )
+    return None
 
 
 def _indicators(name: str, labels: Sequence[Sequence[str]]) -> tuple[tuple[str, ...], FloatArray]:

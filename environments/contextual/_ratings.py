@@ -14,35 +14,43 @@ import math
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import lru_cache
+from typing import Literal
 
 import numpy as np
 
 from bandits.io.tables.cells import quoted
 from bandits.io.tables.columns import is_lists
 from bandits.io.tables.files import read_table
-from bandits.io.tables.hashing import HASHING, index_of_name
+from bandits.io.tables.hashing import HASHING
+from bandits.io.tables.pairs import PairPreparation, add_item_names, make_empty_rows, make_pools
 from bandits.io.tables.table import Table, as_text
-from bandits.numerics.sparse_rows import MOST_FEATURES, SparseRows
+from bandits.numerics.sparse_rows import SparseRows
 from bandits.protocol import Context, FloatArray, IntArray
 from bandits.text.wording import count
 
-from ._features import Encoding
+from ._features import Encoding, find_separators, labels_of
 from ._forms import Features, sparse_features, table_features
 from ._rows import Pairs, context_of
-from ._score_table import ScoreTable, empty_scores
+from ._score_table import ScoreTable, check_arm_count, note_on_codes
+from ._scores import FullScores, ListedScores
 
-__all__ = ["Ratings", "rating_table"]
+__all__ = ["Ratings", "Repeated", "rating_table"]
+
+Repeated = Literal["refuse", "first", "last", "mean", "sum", "max"]
 
 
 @dataclass(frozen=True)
 class Ratings:
-    """The columns of a long table, as the parameters of `Scored` name them."""
+    """The parameters of `Scored` that describe a long table, and the version of that environment."""
 
     user: str
     item: str
     rating: str
     features: tuple[str, ...]
     item_features: tuple[str, ...]
+    repeated: Repeated
+    not_rated: float | None
+    version: int
 
 
 @lru_cache(maxsize=4)
@@ -53,30 +61,58 @@ def rating_table(
     whole = read_table(data, digest, decimal)
     _check_roles(whole, columns, encoding)
     ratings = whole.numbers(columns.rating, "ratings", empty=np.nan)
-    is_rated = ~np.isnan(ratings)
+    is_rated = ~np.isnan(ratings) & (ratings != columns.not_rated)
     table = whole.rows(is_rated)
     users, user = table.choices(columns.user, "user", most=math.inf)
     items, item = table.choices(columns.item, "item", most=math.inf)
     arms = tuple(map(as_text, items))
-    scores = empty_scores(data, (len(users), len(items)), np.nan)
-    pairs, times = np.unique(user * len(items) + item, return_counts=True)
-    if times.max() > 1:
+    check_arm_count(data, len(arms))
+
+    pairs, times, values = _merge_repeated(user * len(items) + item, ratings[is_rated], columns.repeated)
+    if times.max() > 1 and columns.repeated == "refuse":
         twice = divmod(pairs[times.argmax()], len(items))
         raise ValueError(
             f"{data}: user {quoted(users[twice[0]])} has {times.max()} ratings of item {quoted(arms[twice[1]])}, "
-            "expected at most one: keep the last, or take their mean"
+            "expected at most one: pass repeated='last', 'first', 'mean', 'sum' or 'max'"
         )
-    scores[user, item] = ratings[is_rated]
+    rated = ListedScores.of((len(users), len(items)), pairs // len(items), pairs % len(items), values)
+    is_complete = len(pairs) == len(users) * len(items)
 
+    if columns.version > 1:
+        encoding = replace(encoding, categories=(*encoding.categories, columns.user, columns.item))
     if columns.item_features and encoding.encoder == HASHING and form is None:
         form = "sparse"
     made = _features_of(table, columns.features, user, encoding, form, "user")
     if (of_items := _features_of(table, columns.item_features, item, encoding, form, "item")) is not None:
-        made = _with_items(data, made, of_items, scores, arms)
-    note = f"{count(len(table), 'rating')} of {count(len(items), 'item')} by {count(len(users), 'user')}."
-    if len(table) < scores.size:
+        shows_all = is_complete or columns.version == 1
+        made = _with_items(data, made, of_items, rated, arms, table.find(columns.item), shows_all)
+
+    note = f"{count(len(pairs), 'rating')} of {count(len(items), 'item')} by {count(len(users), 'user')}."
+    if len(pairs) < len(table):
+        note += f" Of repeated ratings, in {count(int(times[times > 1].sum()), 'row')}, the {columns.repeated} counts."
+    if not is_complete:
         note += " Items that a user has not rated are absent."
-    return ScoreTable.of(scores, arms, made, table.note, note)
+    scores = FullScores(values.reshape(len(users), len(items))) if is_complete else rated
+    return ScoreTable.of(scores, arms, made, table.note, note, note_on_codes(ratings, columns.not_rated))
+
+
+def _merge_repeated(pair: IntArray, ratings: FloatArray, rule: Repeated) -> tuple[IntArray, IntArray, FloatArray]:
+    """Return the different pairs of user and item in ascending order, the number of rows of each, and its rating."""
+    order = pair.argsort(kind="stable")
+    ratings = ratings[order]
+    first = np.flatnonzero(np.diff(pair[order], prepend=-1))
+    times = np.diff(first, append=len(pair))
+
+    if rule == "last":
+        merged = ratings[first + times - 1]
+    elif rule == "max":
+        merged = np.maximum.reduceat(ratings, first)
+    elif rule in ("sum", "mean"):
+        sums = np.bincount(np.repeat(np.arange(len(first)), times), ratings)  # in the order of the rows, on any machine
+        merged = sums / (times if rule == "mean" else 1)
+    else:
+        merged = ratings[first]
+    return pair[order[first]], times, merged
 
 
 def _check_roles(table: Table, columns: Ratings, encoding: Encoding) -> None:
@@ -101,7 +137,7 @@ def _features_of(
     names = [*dict.fromkeys(map(table.find, names))]
     first = np.unique(owner, return_index=True)[1]
     for name in names:
-        cells = table.vectors(name) if is_lists(table.column(name)) else table.column(name).factorize()[0][:, None]
+        cells = _number_cells(table, name, encoding)
         if (others := np.flatnonzero((cells != cells[first[owner]]).any(axis=1))).size:
             raise ValueError(
                 f"{table.name}: column '{name}' differs between the rows {first[owner[others[0]]] + 1} and "
@@ -119,39 +155,45 @@ def _features_of(
     return made._replace(rows=made.rows[owner[is_first].argsort()])
 
 
+def _number_cells(table: Table, name: str, encoding: Encoding) -> FloatArray | IntArray:
+    """Return numbers (n, any) that are the same for the equal cells of a column."""
+    if not is_lists(table.column(name)):
+        return np.asarray(table.column(name).factorize()[0][:, None])
+    if not (separators := find_separators(table, [name], encoding)):
+        return table.vectors(name)
+    codes: dict[tuple[str, ...], int] = {}
+    return np.array([[codes.setdefault((*row,), len(codes))] for row in labels_of(table, name, separators[name])])
+
+
 def _with_items(
-    name: str, users: Features | None, items: Features, scores: FloatArray, arms: Sequence[str]
+    name: str,
+    users: Features | None,
+    items: Features,
+    rated: ListedScores,
+    arms: Sequence[str],
+    item_column: str,
+    shows_all: bool,
 ) -> Features:
-    """Combine the features of the users, if they have any, with those of the items."""
+    """Combine the features of the users, if they have any, with those of the items: the rated ones, or all."""
     note = " ".join(
         f"{kind}: {made.note}" for kind, made in {"Users": users, "Items": items}.items() if made and made.note
     )
+    assert items.preparation is not None  # they are from columns
+    preparation = PairPreparation.of(users.preparation if users else None, items.preparation, item_column, items.rows)
     if isinstance(items.rows, SparseRows):
-        made = sparse_features(name, _pools(None if users is None else users.rows, items.rows, scores, arms))
-        return made._replace(note=note)
-    pairs = Pairs(np.ones((len(scores), 1)) if users is None else users.rows, items.rows)
-    norms = [context_of(rows).feature_norm or 0.0 for rows in pairs]
-    user_range, item_range = ([rows.min(), rows.max()] for rows in pairs)
-    corners = np.outer(user_range, item_range)
+        of_users = make_empty_rows(len(rated)) if users is None else users.rows
+        pools = make_pools(of_users, add_item_names(items.rows, arms), rated.rows, rated.arms)
+        return sparse_features(name, pools)._replace(preparation=preparation, note=note)
+
+    pairs = Pairs(np.ones((len(rated), 1)) if users is None else users.rows, items.rows, None if shows_all else rated)
+    norms = [context_of(rows).feature_norm or 0.0 for rows in (pairs.users, pairs.items)]
+    corners = np.outer([pairs.users.min(), pairs.users.max()], [pairs.items.min(), pairs.items.max()])
+    if not shows_all:
+        corners = np.append(corners, 0.0)
     context = Context(
         n_features=pairs.users.shape[1] * pairs.items.shape[1],
         per_arm=True,
         feature_norm=math.prod(norms),
         feature_range=(float(corners.min()), float(corners.max())),
     )
-    return Features(pairs, context, note=note)
-
-
-def _pools(users: SparseRows | None, items: SparseRows, scores: FloatArray, arms: Sequence[str]) -> SparseRows:
-    """Give each user the items that they have rated as a pool. An item has its features, and one for its name."""
-    user, item = np.nonzero(~np.isnan(scores))
-    rated = items[item]
-    names = np.array([index_of_name(f"id={arm}") for arm in arms])
-    parts = [  # of row, index, value and arm
-        (user, names[item], np.ones(len(item)), item),
-        (user[rated.row], rated.entries["index"], rated.entries["value"], item[rated.row]),
-    ]
-    if users is not None:
-        parts.append((users.row, users.entries["index"], users.entries["value"], users.entries["arm"]))
-    row, index, value, arm = map(np.concatenate, zip(*parts, strict=True))
-    return SparseRows.of_entries((len(scores), MOST_FEATURES), row, index, value, arm)
+    return Features(pairs, context, preparation, note)

@@ -20,15 +20,20 @@ from bandits.protocol import Context, FloatArray, IntArray, Problem
 
 from .._base import FromTable
 from ._row_order import RowOrder
+from ._scores import ListedScores
 
 __all__ = ["DrawnRows", "Pairs", "Rows", "TableRows", "context_of", "empty_context", "imputed", "show"]
 
 
 class Pairs(NamedTuple):
-    """Features of each arm in each row: the products of those of a user, (n, u), and of an item, (K, v)."""
+    """Features of each arm in each row: the products of those of a user, (n, u), and of an item, (K, v).
+
+    If ``rated`` lists the items of each user, only these have features: those of the other items are 0.
+    """
 
     users: FloatArray
     items: FloatArray
+    rated: ListedScores | None = None
 
 
 Rows = FloatArray | SparseRows | Pairs  # the contexts of a table
@@ -42,6 +47,23 @@ def show_pairs(users: FloatArray, items: FloatArray, row: IntArray, context: Flo
             for k in range(len(items)):
                 for b in range(row.size):
                     context[i * items.shape[1] + j, k, b] = users[row[b], i] * items[k, j]
+
+
+@kernel
+def show_rated_pairs(
+    users: FloatArray, items: FloatArray, starts: IntArray, rated: IntArray,
+    row: IntArray, shown: IntArray, context: FloatArray,
+) -> None:  # fmt: skip  # arguments in rows that belong together
+    """`show_pairs` for the rated items alone. The context is 0 but for the rows ``shown`` (B,), which are updated."""
+    for b in range(row.size):
+        for i in range(users.shape[1]):
+            for j in range(items.shape[1]):
+                feature = i * items.shape[1] + j
+                for at in range(starts[shown[b]], starts[shown[b] + 1]):
+                    context[feature, rated[at], b] = 0.0
+                for at in range(starts[row[b]], starts[row[b] + 1]):
+                    context[feature, rated[at], b] = users[row[b], i] * items[rated[at], j]
+        shown[b] = row[b]
 
 
 @kernel
@@ -78,6 +100,7 @@ def preparation_of(
 ) -> Preparation:
     """Record how raw columns (n,) are standardised. Those that vary and that it ``keeps`` become features, or all."""
     sources = []
+    ones = []
     figures = []
     lengths = Counter[str]()
     fills: dict[str, float] = {}
@@ -96,8 +119,10 @@ def preparation_of(
         if keeps is None or (sd > 0 and keeps(column)):
             sources.append(source)
             figures.append((mean, sd, column.min(), column.max()))
+        elif source.kind in ("word", "bucket") and mean == 1:
+            ones.append(source)
     means, sds, low, high = np.array(figures).reshape(-1, 4).T
-    return Preparation(tuple(sources), means, sds, low, high, intercept, dict(lengths), fills=fills)
+    return Preparation(tuple(sources), means, sds, low, high, intercept, dict(lengths), fills=fills, ones=tuple(ones))
 
 
 def imputed(name: str, numbers: FloatArray) -> dict[Source, FloatArray]:
@@ -117,7 +142,7 @@ def empty_context(features: Rows, size: int) -> Any:
     if isinstance(features, SparseRows):
         return np.zeros((features.longest, size), ENTRY)
     if isinstance(features, Pairs):
-        return np.empty((features.users.shape[1] * features.items.shape[1], len(features.items), size))
+        return np.zeros((features.users.shape[1] * features.items.shape[1], len(features.items), size))
     return np.empty((features.shape[1], size))
 
 
@@ -148,6 +173,7 @@ class DrawnRows(FromTable):
         self._one_pass = None if replacement else RowOrder(streams.context, n_rows)
         self.most_rounds = None if replacement else n_rows
         self.row = np.zeros(streams.size, dtype=np.int64)
+        self._shown = self.row.copy()
 
     def observe(self, t: int) -> FloatArray | None:
         if self._one_pass is None:
@@ -161,7 +187,11 @@ class DrawnRows(FromTable):
             )
         if self._features is None:
             return None
-        show(self._features, self.row, self._context)
+        if isinstance(self._features, Pairs) and (rated := self._features.rated) is not None:
+            users, items, _ = self._features
+            launch(show_rated_pairs, users, items, rated.starts, rated.arms, self.row, self._shown, self._context)
+        else:
+            show(self._features, self.row, self._context)
         context: FloatArray = self._context
         return context
 
@@ -172,16 +202,22 @@ class TableRows(DrawnRows):
     Attributes:
         _forms: Returns the data set in a form, or for None in its own. It has ``features``, ``context`` and
             ``preparation``.
+        _unlisted_reward: For `Policy.play`, the reward of an arm that the table lacks, such as a class without a row.
+            None if such an arm is absent.
     """
 
     problem: Problem
     _forms: Callable[[str | None], Any]
+    _unlisted_reward: float | None = None
 
     def show_contexts(self, form: str) -> None:
         """Show the same rows in the form that an agent reads."""
         if self._features is None:
             return
-        dataset = self._forms(form)
+        dataset = self._forms(None)
+        own_form = "sparse" if dataset.context.sparse else "dense"
+        if form != own_form or dataset.context.shape is not None:
+            dataset = self._forms(form)
         self._features = dataset.features
         self._context = empty_context(dataset.features, self.row.size)
         self.problem = self.problem.replace(context=dataset.context, preparation=dataset.preparation)

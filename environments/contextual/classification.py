@@ -35,6 +35,7 @@ from .._identifiers import columns_with_identifiers, has_default_features
 from ._class_rewards import ClassRewards
 from ._data import labelled, with_arrays
 from ._features import Encoding, Standardise
+from ._multi_hot import splits_label_sets
 from ._rows import TableRows
 
 __all__ = ["Classification"]
@@ -68,7 +69,8 @@ class Classification(TableRows):
         decimal: The decimal mark, "," or ".", where a number such as 1,250 does not show it.
         features: Columns with the context; by default all but the label, row numbers and identifiers. They hold
             numbers, lists of numbers, words or text. Words are one-hot encoded, or hashed if there are over 1,000. A
-            missing number becomes its column's mean, and gets an indicator. Indicators stay 0 and 1.
+            missing number becomes its column's mean, and gets an indicator. Indicators stay 0 and 1. Cells such as
+            "comedy|drama" give an indicator for each label.
         categories: Columns to one-hot encode although they hold numbers, or words that seldom repeat.
         encoder: Name or folder of a sentence-transformers model that embeds text. In Python also a function from a list
             of texts to an array. "hashing" needs no model: it hashes words and categories into sparse contexts.
@@ -92,6 +94,7 @@ class Classification(TableRows):
     resolve = staticmethod(with_arrays)
     differs_between_versions = staticmethod(has_default_features)
     _keeps_identifiers = False
+    _unlisted_reward = 0.0
 
     def __init__(
         self,
@@ -114,7 +117,8 @@ class Classification(TableRows):
     ) -> None:
         if self._keeps_identifiers and not features:
             features = columns_with_identifiers(data, digest, decimal, label) or ()
-        encoding = Encoding(tuple(categories), tuple(text), encoder, embedding, standardise, tuple(shape))
+        multi_hot = splits_label_sets(digest)
+        encoding = Encoding(tuple(categories), tuple(text), encoder, embedding, standardise, tuple(shape), multi_hot)
         self._forms = partial(labelled, data, label, digest, intercept, decimal, tuple(features), encoding)
         dataset = self._forms(None)
         super().__init__(streams, len(dataset.labels), dataset.features, replacement)

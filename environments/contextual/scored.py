@@ -16,8 +16,7 @@ has not rated are absent (sleeping arms). Multi-label data have an arm for each 
 
 from __future__ import annotations
 
-import math
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import lru_cache, partial
 from pathlib import Path
@@ -27,35 +26,25 @@ import numpy as np
 
 from bandits.interfaces import SupportsPhases, SupportsRecommendation, supports
 from bandits.io.tables.files import is_file, read_table
-from bandits.io.tables.hashing import HASHING
-from bandits.numerics.capture import launch
-from bandits.numerics.kernels import kernel
+from bandits.io.tables.table import Table, match_key
 from bandits.numerics.streams import Streams
 from bandits.protocol import Abilities, BoolArray, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_environment
+from bandits.registry import former_version, register_environment
 from bandits.text.numbers import count_text
 
-from ._features import NUMBERS, Encoding, Standardise
+from ._features import Encoding, Standardise
 from ._forms import table_features
 from ._label_sets import label_table, labelled_file
-from ._ratings import Ratings, rating_table
+from ._multi_hot import splits_label_sets
+from ._ratings import Ratings, Repeated, rating_table
 from ._row_order import RowOrder
 from ._rows import TableRows
-from ._score_table import BUILT_IN, ScoreTable, with_scores
+from ._score_table import BUILT_IN, ScoreTable, note_on_codes, with_scores
+from ._scores import FullScores, ListedScores, scores_of_matrix
 
 __all__ = ["Scored"]
 
 MODELS = ("calculator", "sentiment", "flan_t5_small", "flan_t5_base")  # the arms of the built-in table
-
-
-@kernel
-def look_up_scores(
-    values: FloatArray, best: FloatArray, row: IntArray, action: IntArray, reward: FloatArray, regret: FloatArray
-) -> None:
-    """Write the value (n, K) of each lane's arm in its row, and how far it lies below the best one (n,)."""
-    for b in range(row.size):
-        reward[b] = values[row[b], action[b]]
-        regret[b] = best[row[b]] - reward[b]
 
 
 @lru_cache(maxsize=6)
@@ -66,12 +55,11 @@ def score_table(
     costs: tuple[str, ...],
     digest: str | None,
     decimal: str | None,
-    encoding: Encoding = NUMBERS,
-    form: str | None = None,
+    not_rated: float | None,
+    encoding: Encoding,
+    form: str | None,
 ) -> ScoreTable:
     """Read a table, with contexts in a ``form`` or in its own. ``costs`` is empty unless it names columns."""
-    if form == ("sparse" if encoding.encoder == HASHING else "dense"):
-        return score_table(data, scores, features, costs, digest, decimal, encoding, None)
     names_columns = bool(scores or features or costs or encoding.categories or encoding.text)
     if data != BUILT_IN and not names_columns and (labelled := labelled_file(data, digest, encoding, form)):
         return labelled
@@ -95,19 +83,38 @@ def score_table(
         )
     if not features and (named := encoding.categories + encoding.text):
         raise ValueError(f"'{named[0]}' is not among the features: add it, as in features=['{named[0]}']")
+
+    table, values, note = _read_scores(table, scores, not_rated)
     made = table_features(table, features, encoding, True, form) if features else None
     paid = table.matrix(costs, "costs") if costs else None
-    values = np.stack([table.numbers(name, "scores", empty=np.nan) for name in scores], axis=1)
-    if (gaps := np.argwhere(np.isnan(values.T))).size:
-        arm, row = gaps[0]
+    return replace(ScoreTable.of(scores_of_matrix(values), scores, made, table.note, note), costs=paid)
+
+
+def _read_scores(table: Table, names: Sequence[str], not_rated: float | None) -> tuple[Table, FloatArray, str | None]:
+    """Return the rows that have a score, their scores (n, K) with NaN where an arm is absent, and a note."""
+    values = np.stack([table.numbers(name, "scores", empty=np.nan) for name in names], axis=1)
+    note = note_on_codes(values, not_rated)
+    if not_rated is None:
+        if (gaps := np.argwhere(np.isnan(values.T))).size:
+            arm, row = gaps[0]
+            raise ValueError(
+                f"{table.name}: column '{names[arm]}', row {row + 1} is empty, expected a finite number. If that arm "
+                "is absent there, give a long table with user, item and rating, or a code as not_rated"
+            )
+        return table, values, note
+
+    values[values == not_rated] = np.nan
+    present = ~np.isnan(values)
+    if (unrated := np.flatnonzero(~present.any(axis=0))).size:
         raise ValueError(
-            f"{data}: column '{scores[arm]}', row {row + 1} is empty, expected a finite number. If that arm is absent "
-            "there, give a long table with user, item and rating"
+            f"{table.name}: column '{names[unrated[0]]}' has only not_rated={not_rated:g}: remove it from scores"
         )
-    return replace(ScoreTable.of(values, scores, made, table.note), costs=paid)
+    kept = present.any(axis=1)
+    note = note or f"Arms with {not_rated:g} are absent; {kept.sum():,} of {len(kept):,} rows have a score."
+    return table.rows(kept), values[kept], note
 
 
-@register_environment("scored", source="this project")
+@register_environment("scored", source="this project", version=2)
 class Scored(TableRows):
     """Contextual bandit from a table with every arm's score in every row, as in language model routing.
 
@@ -115,8 +122,9 @@ class Scored(TableRows):
         data: A CSV or Parquet file with a header, or "language_models": 2,400 requests, and which models answered them
             correctly. A file of LIBSVM or Vowpal Wabbit with several labels, or with costs, needs no other parameter.
         scores: Columns with the score of each arm, such as 1 for a right answer and 0 for a wrong one.
-        features: Columns with the context: numbers, lists of numbers, words (one-hot encoded) or text. They must be
-            known before an arm is chosen. Of a long table: those of the user. Beside ``labels`` the default is all.
+        features: Columns with the context: numbers, lists of numbers, words (one-hot encoded), labels as in
+            "comedy|drama" (multi-hot) or text. They must be known before an arm is chosen. Of a long table: those of
+            the user, whose own column is a category. Beside ``labels`` the default is all.
         costs: Cost of choosing each arm, in the order of ``scores``: a number for each, or the column that has it for
             every row. Use null if all are free.
         cost_weight: Points of score that one unit of cost is worth.
@@ -135,16 +143,30 @@ class Scored(TableRows):
         item: Its column with the item. Items are the arms, in ascending order; those without a rating are absent.
         rating: Its column with the score.
         item_features: Its columns with features of the item. Each arm then has the products of these and the user's.
-        labels: In place of ``scores``, one column with the labels of each row, as a list or as "comedy|drama"; or a
-            column of 0 and 1 for each label. Any label of a row scores 1.
+        labels: In place of ``scores``, one column with the labels of each row, as a list, as "comedy|drama" or as
+            indicators such as [0, 0, 1]; or a column of 0 and 1 for each label. Any label of a row scores 1.
+        repeated: The rule for several ratings of one item by one user: "refuse" the table, take the "first" or the
+            "last" in the order of the rows, or their "mean", "sum" or "max".
+        not_rated: The number that stands for no rating in ``rating`` or ``scores``, such as 99 in Jester. The arm is
+            absent there, as it is in an empty cell.
     """
 
     examples = ({"costs": [0.0, 0.02, 0.02, 0.1]},)
     later_parameters = (
         "decimal", "cost_weight", "categories", "encoder", "text", "embedding", "standardise", "replacement", "user",
-        "item", "rating", "item_features", "labels",
+        "item", "rating", "item_features", "labels", "repeated", "not_rated",
     )  # fmt: skip  # a list of names
     resolve = staticmethod(with_scores)
+    _version = 2
+
+    @staticmethod
+    def differs_between_versions(parameters: Mapping[str, Any]) -> bool:
+        """Whether version 1 may play these parameters otherwise."""
+        features = {*map(match_key, parameters.get("features") or ())}
+        has_user_feature = bool(parameters.get("user")) and match_key(parameters["user"]) in features
+        has_label_column = len(parameters.get("labels") or ()) == 1
+        has_label_sets = splits_label_sets(parameters.get("digest") or "")
+        return bool(parameters.get("item_features")) or has_user_feature or has_label_column or has_label_sets
 
     def __init__(
         self,
@@ -168,8 +190,12 @@ class Scored(TableRows):
         rating: str | None = None,
         item_features: Sequence[str] = (),
         labels: Sequence[str] = (),
+        repeated: Repeated = "refuse",
+        not_rated: float | None = None,
     ) -> None:
-        encoding = Encoding(tuple(categories), tuple(text), encoder, embedding, standardise)
+        is_current = self._version > 1
+        multi_hot = is_current and splits_label_sets(digest)
+        encoding = Encoding(tuple(categories), tuple(text), encoder, embedding, standardise, multi_hot=multi_hot)
         named = tuple(entry for entry in costs or () if isinstance(entry, str))
         if data != BUILT_IN and not is_file(data):
             raise ValueError(f"data must be a file, such as answers.csv, or {BUILT_IN}, got '{data}'")
@@ -178,19 +204,31 @@ class Scored(TableRows):
             raise ValueError(
                 "give scores with any columns of costs, or labels, or user, item and rating: only one of these"
             )
+        if repeated != "refuse" and not is_long:
+            raise ValueError(f"repeated='{repeated}' needs a long table: name user, item and rating, or leave it out")
+        if not_rated is not None and not (is_long or scores):
+            raise ValueError(f"not_rated={not_rated:g} needs the columns that hold it: name rating or scores")
+
         if is_long:
             if user is None or item is None or rating is None:
                 raise ValueError(
                     "a long table needs three columns, as in user='userId', item='movieId', rating='rating'"
                 )
-            columns = Ratings(user, item, rating, tuple(features), tuple(item_features))
+            columns = Ratings(
+                user, item, rating, tuple(features), tuple(item_features), repeated, not_rated, self._version
+            )
             self._forms = partial(rating_table, data, columns, digest, decimal, encoding)
         elif labels:
-            self._forms = partial(label_table, data, tuple(labels), tuple(features), digest, decimal, encoding)
+            self._forms = partial(
+                label_table, data, tuple(labels), tuple(features), digest, decimal, encoding, is_current
+            )
         else:
-            self._forms = partial(score_table, data, tuple(scores), tuple(features), named, digest, decimal, encoding)
+            self._forms = partial(
+                score_table, data, tuple(scores), tuple(features), named, digest, decimal, not_rated, encoding
+            )
         table = self._forms(None)
-        n_arms = table.scores.shape[1]
+
+        n_arms = len(table.arms)
         cost = table.costs
         if cost is None:
             cost = np.asarray(costs or [0.0] * n_arms, dtype=np.float64)
@@ -201,25 +239,22 @@ class Scored(TableRows):
         if not np.isfinite(cost_weight):
             raise ValueError(f"cost_weight must be a finite number, got {cost_weight}")
         cost = cost * cost_weight
+
         super().__init__(streams, len(table.scores), table.features, replacement)
-        self._values = table.scores - cost  # NaN where an arm is absent
-        self._absent = np.isnan(self._values)
-        self._is_complete = not self._absent.any()
-        self._best = np.nanmax(self._values, axis=1)
-        if self._is_complete:
-            alone = self._values.mean(axis=0)
-            self.uniform_regret = math.fsum(self._best) / len(self._best) - math.fsum(alone) / n_arms
-        else:
-            alone = np.nanmean(self._values, axis=0)
-            self.uniform_regret = math.fsum(self._best - np.nanmean(self._values, axis=1)) / len(self._best)
+        self._scores = table.scores.subtract_costs(cost) if cost.any() else table.scores  # else batches share them
+        self._is_complete = isinstance(self._scores, FullScores)
+        self._unlisted_reward = 0.0 if table.has_labels and not cost.any() else None
+        self.uniform_regret = self._scores.uniform_regret
+        alone = self._scores.arm_means
         single = int(alone.argmax())
         self._add_to_note(table.note)
         if self._is_complete:
             self._add_to_note(f"The best single arm is {table.arms[single]}, with {count_text(alone[single])} a round.")
         self._single = np.full(streams.size, single)
         self._gaps = alone[single] - alone
+
         # any arm can get any score once it is live, also those that it has not got in the table
-        reward_range = float(np.nanmin(table.scores) - cost.max()), float(np.nanmax(table.scores) - cost.min())
+        reward_range = float(table.scores.values.min() - cost.max()), float(table.scores.values.max() - cost.min())
         self.problem = Problem(
             n_arms=n_arms,
             arm_names=table.arms,
@@ -240,7 +275,8 @@ class Scored(TableRows):
         return self.row
 
     def _absent_arms(self, t: int) -> BoolArray:
-        return np.ascontiguousarray(self._absent[self.row].T)
+        assert isinstance(self._scores, ListedScores)  # else no arm is ever absent
+        return self._scores.mark_absent(self.row)
 
     def watch(self, agent: Any) -> None:
         """Give all arms the same rows, if the agent asks for that."""
@@ -263,12 +299,12 @@ class Scored(TableRows):
             self._pulls[action, self._lane] += 1
         reward = np.empty(action.size)
         regret = np.empty(action.size)
-        launch(look_up_scores, self._values, self._best, self.row, action, reward, regret)
+        self._scores.write_feedback(self.row, action, reward, regret)
         return Feedback(reward, regret)
 
     def outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
         """The scores of all arms in the row that was observed last, as means and as rewards; NaN for an absent arm."""
-        scores = np.ascontiguousarray(self._values[self.row].T)
+        scores = self._scores.take_rows(self.row)
         return scores, scores
 
     def is_capturable(self) -> bool:
@@ -276,17 +312,24 @@ class Scored(TableRows):
 
     def best_action(self, t: int) -> IntArray:
         """For the oracle: the best arm for the row that was observed last, the lowest of equals, shape (B,)."""
-        best: IntArray = np.nanargmax(self._values[self.row], axis=1)
+        best: IntArray = np.nanargmax(self._scores.take_rows(self.row), axis=0)
         return best
 
     def best_single_arm(self, t: int) -> IntArray:
         """The arm with the best mean over all rows, shape (B,); of sleeping arms, the best that is there."""
         if self._is_complete:
             return self._single
-        best: IntArray = np.where(self._absent[self.row], np.inf, self._gaps).argmin(axis=1)
+        best: IntArray = np.where(self._absent_arms(t).T, np.inf, self._gaps).argmin(axis=1)
         return best
 
     def gap_of(self, t: int, action: IntArray) -> FloatArray:
         """The gap between the best mean over all rows and that of each lane's arm, shape (B,)."""
         gap: FloatArray = self._gaps[action]
         return gap
+
+
+@former_version(1, last_release="0.5.0")
+class _Version1(Scored):
+    """Absent items had features, ids were quantities, "a|b" was one category, and [0, 0, 1] had the labels 0 and 1."""
+
+    _version = 1

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import tracemalloc
+from dataclasses import replace
+
 import numpy as np
 import pandas as pd
 import pytest
@@ -67,7 +70,7 @@ def test_an_arm_has_the_products_of_the_features_of_its_item_and_of_the_user():
     world = built(data=FEW, **COLUMNS, features=["age"], item_features=["new"], standardise="none")
     context = world.observe(1)[..., 0]
     age = [20, 40][world.row[0]]
-    assert context.T.tolist() == [[age * new, age, new, 1] for new in (1, 1, 0)]
+    assert context.T[~world.problem.absent(1)[:, 0]].tolist() == [[age * new, age, new, 1] for new in (1, 0)]
 
 
 @pytest.mark.parametrize("name", ["linucb_auto", "hashed_ucb"])
@@ -142,3 +145,104 @@ def test_classification_points_to_scored_where_classes_combine_labels():
     table = pd.DataFrame({"x": [0.5, 1.5, 2.5], "genres": ["war", "war|drama", "drama"]})
     world = environment("classification", data=table, label="genres").build(Streams(0, 2))
     assert "use scored with labels=['genres']" in world.note
+
+
+@pytest.mark.parametrize(("rule", "stars"), [("first", 1), ("last", 3), ("mean", 3), ("sum", 9), ("max", 5)])
+def test_repeated_ratings_follow_their_rule(rule, stars):
+    table = pd.concat([FEW, *(FEW[:1].assign(stars=again) for again in (5, 3, 99))])
+    assert scores_of(data=table, **COLUMNS, repeated=rule, not_rated=99)[1] == {"2": None, "7": 4, "10": stars}
+
+
+def test_a_code_for_not_rated_makes_arms_of_a_wide_table_absent():
+    wide = {"data": pd.DataFrame({"a": [1, 99, 99], "b": [-2, 99, 4]}), "scores": ["a", "b"]}
+    assert scores_of(**wide, not_rated=99, costs=[0, 1]) == [{"a": 1, "b": -3}, {"a": None, "b": 3}]
+    assert "pass not_rated=99" in built(**wide).note
+    assert "No score is 98" in built(**wide, not_rated=98).note
+
+
+def test_the_user_of_a_round_has_its_outcomes():
+    world = built(data=FEW, **COLUMNS)
+    assert world.n_users == 2
+    for t in range(1, 5):
+        world.observe(t)
+        np.testing.assert_array_equal(world.outcomes(t)[0].T, np.array([[5, np.nan, 3], [np.nan, 4, 1]])[world.user(t)])
+
+
+def test_only_rated_items_have_features():
+    columns = {"data": tastes(), **COLUMNS, "features": ["group"], "item_features": ["genre"]}
+    world, former = built(**columns), built(**columns, version=1)
+    for t in range(1, 20):
+        np.testing.assert_array_equal(world.observe(t), former.observe(t) * ~world.problem.absent(t))
+
+
+def test_memory_follows_the_ratings():
+    table = pd.DataFrame({"user": np.arange(6000) // 2, "film": range(6000), "stars": 1.0})
+    built(data=FEW, **COLUMNS)
+    tracemalloc.start()
+    built(data=table, **COLUMNS)
+    peak = tracemalloc.get_traced_memory()[1]
+    tracemalloc.stop()
+    assert peak < 3000 * 6000 / 2
+
+
+@pytest.mark.parametrize(("role", "column", "n"), [("features", "user", 30), ("item_features", "film", 12)])
+def test_ids_are_categories(role, column, n):
+    columns = {"data": tastes(), **COLUMNS, role: [column]}
+    assert built(**columns).problem.context.n_features == n + 1
+    assert built(**columns, version=1).problem.context.n_features == 2
+    assert environment("scored", **columns).identity != environment("scored", **columns, version=1).identity
+
+
+@pytest.mark.parametrize(
+    "cells",
+    [
+        [[1, 0, 1], [0, 1, 0]],
+        ["[1. 0. 1.]", "[0. 1. 0.]"],
+        ["1 0 1", "0 1 0"],
+        [[True, False, True], [False, True, False]],
+    ],
+)
+def test_each_position_of_a_list_of_indicators_is_an_arm(cells):
+    table = pd.DataFrame({"x": [0.5, 1.5], "tags": cells})
+    assert scores_of(data=table, labels=["tags"]) == [{"0": 1, "1": 0, "2": 1}, {"0": 0, "1": 1, "2": 0}]
+
+
+@pytest.mark.parametrize("cells", [["a b", "a", "b"], [[0.2, 0.8], [0.6, 0.4], [0.1, 0.9]]])
+def test_doubtful_labels_get_a_warning(cells):
+    with pytest.warns(UserWarning, match="column 'tags'"):
+        built(data=pd.DataFrame({"x": [0.5, 1.5, 2.5], "tags": cells}), labels=["tags"])
+
+
+GENRES = [["a"], ["a", "b c"], ["b c", "d"], ["d"], []] * 2
+
+
+def table_of(cells):
+    return pd.DataFrame({"genres": cells, "y": [0, 1] * (len(cells) // 2), "z": 0})
+
+
+@pytest.mark.parametrize("write", ["|".join, ", ".join, ";".join, str, list])
+@pytest.mark.parametrize(("name", "roles"), [("classification", {"label": "y"}), ("scored", {"scores": ["y", "z"]})])
+def test_each_label_in_a_cell_is_a_feature(name, roles, write, tmp_path):
+    table = table_of([*map(write, GENRES)])
+    path = tmp_path / "films.data"
+    (table.to_parquet if write is list else table.to_csv)(path, index=False)
+    world = environment(name, data=path, **roles, features=["genres"]).build(Streams(0, 20))
+    expected = np.array([[label in row for label in ("a", "b c", "d")] for row in GENRES])
+    np.testing.assert_array_equal(world.observe(1)[:-1].T, expected[world.row])
+
+
+@pytest.mark.parametrize(
+    "cells",
+    [["Graz, AT", "Linz, AT", "Bonn, DE"], ["(0, 5]", "(5, 9]", "(0, 9]"], [f"{a},{b}" for a in "ab" for b in "xyz"]],
+)
+def test_other_cells_with_commas_stay_categories_and_keep_their_key(cells):
+    table = environment("classification", data=table_of(cells * 2), label="y")
+    assert table.build(Streams(0, 2)).problem.context.n_features == len(cells) + 1
+    assert table.identity == replace(table, release="0.5.0").identity
+
+
+def test_categories_and_former_releases_keep_cells_whole():
+    table = environment("classification", data=table_of([*map("|".join, GENRES)]), label="y")
+    for whole in (table.with_parameters(categories=["genres"]), replace(table, release="0.5.0")):
+        assert whole.build(Streams(0, 2)).problem.context.n_features == 5 + 1
+        assert whole.identity != table.identity

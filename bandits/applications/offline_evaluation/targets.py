@@ -18,6 +18,7 @@ from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
 from ...simulation.specs import Spec
 from ...text.wording import count, one_line, shortened, some
 from ..serving.arms import absent_masks
+from ..serving.names import ArmNames
 from ..serving.policy import Policy
 from .fixed_log import FixedLog
 
@@ -200,7 +201,7 @@ def _target_of_policy(
     if absent is not None:
         absent, moved = _in_log_order(absent, log, "absent")
         remarks += moved
-        masks = absent_masks(absent, n, problem.n_arms)
+        masks = absent_masks(ArmNames(names).convert_list(absent), n, problem.n_arms)
     if masks is not None:
         _check_shown_arms_were_there(masks, names, log)
     if draws is None:

@@ -72,6 +72,8 @@ def absent_mask(absent: Iterable[Any], n_arms: int) -> BoolArray | None:
     """
     if not _is_list(absent):
         raise BadParameter(f"absent must be a list of arms, such as [0, 3], got {absent!r:.80}")
+    if isinstance(absent, np.ndarray) and absent.dtype == np.bool_ and absent.shape == (n_arms,) and not absent.all():
+        return absent if absent.any() else None
     listed = [*absent]
     if not listed:
         return None

@@ -16,6 +16,7 @@ from ...errors import BadParameter
 from ...io.tables.alignment import aligned
 from ...numerics.sparse_rows import SparseRows
 from ...protocol import BoolArray, FloatArray, IntArray, Problem
+from .items import PairedContexts
 from .observed import arms_of, check_reward, check_whole, context_of, observed, repeated, spent
 from .rows import Rows
 
@@ -36,7 +37,7 @@ class Requests:
     """A batch of n requests, with their contexts, (n, d), (n, d, K) or sparse, and absent arms, (n, K), if any."""
 
     n: int
-    contexts: FloatArray | SparseRows | None
+    contexts: FloatArray | SparseRows | PairedContexts | None
     absent: BoolArray | None = None
 
     def __len__(self) -> int:
@@ -68,6 +69,8 @@ def contexts_of(rows: Rows, problem: Problem, given: Contexts, expected: int | N
     """The requests with these contexts; a number stands for so many without one."""
     if isinstance(given, int | np.integer):
         check_whole("the number of requests", given, 0)
+        if not rows.needs_context:
+            return Requests(int(given), rows.contexts([None] * given))
         if problem.context is not None and problem.context.features is None:
             raise BadParameter("the problem has contexts: pass one for each request, as an array or a data frame")
         fixed = context_of(problem, None)

@@ -16,7 +16,8 @@ from ...errors import BadParameter
 from ...io.tables.cells import is_missing
 from ...io.tables.columns import SPACES
 from ...io.tables.encoders import PROBES, Encode, load, same_encoder, truncation_warning
-from ...io.tables.hashing import bucket_of
+from ...io.tables.hashing import Cell, bucket_of
+from ...io.tables.label_sets import split_cell
 from ...io.tables.table import YES, as_text
 from ...io.tables.tokens import token_ids
 from ...problem import Preparation, Source
@@ -59,7 +60,9 @@ class Cells:
                 block = np.array([self._imputed(name, cells[name], values, warn) for name in self._numbers])
             values[:, self._numbers_at] = block.T
         for name, kind, at in self._others:
-            if kind == "word":
+            if name in self._table.separators:
+                self._mark_labels(name, cells[name], at, values, warn)
+            elif kind == "word":
                 _mark_words(name, cells[name], at, values, warn)
             elif kind == "bucket":
                 _mark_buckets(cells[name], self._table.lengths[name], at, values)
@@ -77,6 +80,24 @@ class Cells:
         for i, same in self._repeated:  # a column that was named twice
             values[:, i] = values[:, same]
         return values
+
+    def read_words(self, name: str, cells: Sequence[Any]) -> Sequence[Cell]:
+        """Return the cells of a column of words as the table had them: texts, or the different labels of each."""
+        if (separator := self._table.separators.get(name)) is None:
+            return [*map(tidy, cells)]
+        return [sorted({*_list_labels(cell, separator)}) for cell in cells]
+
+    def _mark_labels(
+        self, name: str, cells: Sequence[Any], at: Mapping[Any, int], values: FloatArray, warn: Warn
+    ) -> None:
+        """Set the indicator of each label in the cells of a multi-label column, or that of the label's bucket."""
+        n_buckets = self._table.lengths.get(name)
+        for row, labels in enumerate(self.read_words(name, cells)):
+            for label in labels:
+                if (i := at.get(label if n_buckets is None else bucket_of(label, n_buckets))) is not None:
+                    values[row, i] = 1.0
+                elif n_buckets is None and Source(name, "word", label) not in self._table.ones:
+                    warn(f"word {name}", f"column '{name}' has the label {label!r:.80}, which is new and is ignored")
 
     def _imputed(self, name: str, cells: Sequence[Any], values: FloatArray, warn: Warn) -> FloatArray:
         """Return the numbers (n,) of a column with the table's mean for missing ones, and mark these in ``values``."""
@@ -119,6 +140,12 @@ class Cells:
         if warning := truncation_warning(load(encoder), texts):
             warn(f"long {name}", warning)
         return token_ids(encoder, texts)
+
+
+def _list_labels(cell: Any, separator: str) -> list[str]:
+    if isinstance(cell, list | tuple | set | frozenset | np.ndarray):
+        return [*map(tidy, cell)]
+    return split_cell(tidy(cell), separator)
 
 
 def _texts(name: str, cells: Sequence[Any]) -> list[str]:

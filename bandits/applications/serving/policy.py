@@ -26,9 +26,8 @@ from ...interfaces import SupportsLeadingArm, SupportsPhases, SupportsRecommenda
 from ...numerics.arrays import FloatArray
 from ...numerics.compiled import forget_outdated_code
 from ...numerics.streams import STREAM_VERSION, Streams
-from ...protocol import Abilities, Problem
+from ...protocol import Abilities, Environment, Problem
 from ...simulation.loop import MIN_LANES
-from ...simulation.observation_checks import guard_step
 from ...simulation.pairing import match_contexts
 from ...simulation.specs import Spec, as_spec
 from ...version import __version__
@@ -38,11 +37,13 @@ from .chances import Chances
 from .file import read, write
 from .knowledge import is_array, is_plain, saved_agent
 from .migration import lacks_noise_estimate, migrate_state, restore_state
-from .observed import arms_of, budgets_of, check_reward, check_whole, observed, repeated, spent
-from .problem import check, check_training, described, of_known_noise, problem_of
+from .names import IN_POOL, ArmNames
+from .observed import arms_of, budgets_of, check_reward, check_whole, observed, spent
+from .problem import check, described, of_known_noise, problem_of
 from .rows import Request, has_table_for, with_encoder
 from .served import ServedAgent
 from .sparse_requests import check_pools, logged_events
+from .training import LAST_WITH_WHOLE_CELLS, Training, check_training, match_arms, reads_whole_cells
 
 
 class Choice(NamedTuple):
@@ -59,6 +60,8 @@ class Choice(NamedTuple):
 
 class Policy(ServedAgent):
     """An agent for production: it chooses an arm for each request, and learns from delayed rewards.
+
+    An argument that takes arms takes their numbers 0..K-1, or as texts their names in ``problem.arm_names``.
 
     Args:
         agent: The agent, as for a simulation: ``agent("thompson_beta")``, its name, or a class.
@@ -115,7 +118,7 @@ class Policy(ServedAgent):
         check(agent, stated)
         super().__init__(agent, stated, horizon, int(seed), int(most_waiting))
 
-    def act(self, context: Request = None, *, arm: Any = None, absent: Iterable[int] = ()) -> Choice:
+    def act(self, context: Request = None, *, arm: Any = None, absent: Iterable[int | str] = ()) -> Choice:
         """Choose an arm for the next request. Once a budget has no unit left, that is the last arm: skip the round.
 
         Args:
@@ -123,17 +126,18 @@ class Policy(ServedAgent):
                 they never change. If the problem is from a table: a raw row, such as ``{"age": 20}``, which is prepared
                 as the table was. An array is taken as it is. A sparse context is a dict of named features, a row of a
                 SciPy matrix, or an example of Vowpal Wabbit; with features of arms, a pair of it and a list of theirs.
-                The arm is then a position in this list.
+                The arm is then a position in this list. Of ratings with ``item_features``: the raw row of the user.
             arm: Use this arm instead of the agent's choice, for example to learn from past data. Agents that divide by
                 the probability of their own choice cannot.
             absent: Sleeping arms: those unavailable for this request, such as sold-out items. Index policies, Thompson
                 sampling and linear agents can leave them out.
         """
+        names = self._get_names([context])
         if arm is not None:
             self._check_learns_from_others(f"arm={arm}")
-            arm = arms_of(self.problem, arm)
+            arm = arms_of(self.problem, names.to_numbers(arm))
         seen = self._rows.context(context)
-        mask = absent_mask(absent, self.problem.n_arms)
+        mask = absent_mask(names.convert_list(absent), self.problem.n_arms)
         if seen is not None and seen.dtype.names:
             check_pools(self.problem, seen.T[:1], None if mask is None else mask[None], None if arm is None else [arm])
         arm = self._choose(seen, arm, mask)
@@ -178,11 +182,15 @@ class Policy(ServedAgent):
         arms = self._choose_many(requests)
         return Choices(np.arange(first, self.t + 1), arms)
 
-    def _one_request(self, context: Request, absent: Iterable[int]) -> Requests:
+    def _get_names(self, contexts: Contexts) -> ArmNames:
+        """Return the names that the arms of these requests have."""
+        return IN_POOL if self._rows.lists_own_arms(contexts) else self._names
+
+    def _one_request(self, context: Request, absent: Iterable[int | str]) -> Requests:
         """Check and convert the context and the absent arms of one request."""
         seen = self._rows.context(context)
         contexts = None if seen is None else seen[None, ..., 0]
-        mask = absent_mask(absent, self.problem.n_arms)
+        mask = absent_mask(self._get_names([context]).convert_list(absent), self.problem.n_arms)
         return Requests(1, contexts, None if mask is None else mask[None])
 
     def _requests(self, contexts: Contexts, absent: Iterable[Any]) -> Requests:
@@ -190,6 +198,7 @@ class Policy(ServedAgent):
         if hasattr(absent, "iloc") and is_per_request(absent):
             contexts, absent = by_index(contexts=contexts, absent=absent)
         requests = contexts_of(self._rows, self.problem, contexts)
+        absent = self._get_names(contexts).convert_list(absent)
         return dataclasses.replace(requests, absent=absent_masks(absent, len(requests), self.problem.n_arms))
 
     def update_many(
@@ -219,7 +228,7 @@ class Policy(ServedAgent):
 
         Args:
             contexts: As for `act_many`; None if there are none.
-            arms: The arms that were shown, 0..K-1: (n,), or (n, M) for slates.
+            arms: The arms that were shown, by number or name: (n,), or (n, M) for slates.
             rewards: Their rewards, (n,).
             observations: As for `update_many`.
             costs: As for `update_many`.
@@ -228,7 +237,9 @@ class Policy(ServedAgent):
         contexts, arms, rewards, observations, costs = by_index(
             contexts=contexts, arms=arms, rewards=rewards, observations=observations, costs=costs
         )
-        shown = logged_arms(self.problem, arms)
+        names = self._get_names(contexts)
+        shown = logged_arms(self.problem, names.convert_list(arms))
+        names.warn_of_ids(arms)
         if contexts is None:
             contexts = len(shown)
         requests = contexts_of(self._rows, self.problem, contexts, len(shown))
@@ -285,33 +296,43 @@ class Policy(ServedAgent):
         return new
 
     def play(self, environment: Spec, rounds: int) -> FloatArray:
-        """Train in a simulation, before the first request; return the rewards, shape (rounds,)."""
+        """Train in a simulation, before the first request; return the rewards, shape (rounds,).
+
+        The arms of another table are matched by their names. Items that it lacks are absent; such classes earn 0.
+        """
         if environment.arrivals is not None:
             raise BadParameter(
                 f"{environment.label} has delayed feedback, which Policy.play does not support: remove the delay"
             )
         check_whole("rounds", rounds, 0)
-        world = environment.build(Streams(self.seed, MIN_LANES))
-        if not self._reads_sparse or (self.problem.context is not None and self.problem.context.sparse):
-            match_contexts(self.spec, world)  # not for a sparse agent that was declared with dense contexts
+
+        world = self._build_world(environment)
         check_training(environment, world, self.problem)
-        if self.t == 0 and has_table_for(world.problem, self.problem):  # the scale is that of what it learns from
-            names = self.problem.arm_names or world.problem.arm_names
+        arms = match_arms(environment.label, world.problem, self.problem)
+        lacks_items = arms is not None and self.problem.context is not None and self.problem.context.per_arm
+        if self.t == 0 and has_table_for(world.problem, self.problem) and not lacks_items:
+            names = self.problem.arm_names or world.problem.arm_names  # the scale is that of what it learns from
             self._start(self.problem.replace(arm_names=names, preparation=world.problem.preparation))
+        elif environment.release is None and reads_whole_cells(self.problem, environment, world.problem):
+            world = self._build_world(dataclasses.replace(environment, release=LAST_WITH_WHOLE_CELLS))
         if Abilities.of(self._agent).shares_items and supports(world, SupportsWatch):
             world.watch(self._agent)
-        rescaled = self._rows.rescaler(world.problem, environment.label)
+
+        training = Training(world, self.problem, arms, environment.label, self._rows.warn)
         rewards = np.empty(rounds)
-        step = guard_step(world)
         for i in range(rounds):
-            context = world.observe(self.t + 1)
-            absent = () if world.problem.absent is None else world.problem.absent(self.t + 1)[:, 0].tolist()
-            t, arm = self.act(None if context is None else rescaled(context[..., 0]), absent=absent)
-            feedback = step(t, repeated(arm))
-            rewards[i] = feedback.reward[0]
-            more = (None if values is None else values[:, 0] for values in (feedback.observations, feedback.costs))
-            self.update(t, rewards[i], *more)
+            context, absent = training.observe(self.t + 1)
+            t, arm = self.act(context, absent=absent)
+            rewards[i], observations, costs = training.step(t, arm)
+            self.update(t, rewards[i], observations, costs)
         return rewards
+
+    def _build_world(self, environment: Spec) -> Environment:
+        """Build an environment that shows its contexts in the policy's form."""
+        world: Environment = environment.build(Streams(self.seed, MIN_LANES))
+        if not self._reads_sparse or (self.problem.context is not None and self.problem.context.sparse):
+            match_contexts(self.spec, world)  # not for a sparse agent that was declared with dense contexts
+        return world
 
     @property
     def phases(self) -> Sequence[int]:
@@ -337,7 +358,9 @@ class Policy(ServedAgent):
         """Whether `probabilities` are exact: the agent computes them to draw an arm, or it draws no random numbers."""
         return Chances(self._agent, Streams(self.seed, MIN_LANES)).exact
 
-    def probabilities(self, context: Request = None, *, absent: Iterable[int] = (), draws: int = 1000) -> FloatArray:
+    def probabilities(
+        self, context: Request = None, *, absent: Iterable[int | str] = (), draws: int = 1000
+    ) -> FloatArray:
         """Probability of each arm in the next round, shape (K,). Asking changes nothing.
 
         They are exact if `exact` says so. Otherwise they are estimated from ``draws`` simulated choices: with 1000, the

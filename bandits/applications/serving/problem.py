@@ -10,13 +10,13 @@ import numpy as np
 
 from ...errors import BadParameter, UnsupportedProblem
 from ...feedback_graph import FeedbackGraph
-from ...interfaces import SupportsMortalArms, SupportsRejection, supports
 from ...numerics.sparse_rows import MOST_FEATURES
-from ...problem import Preparation, Source, lists_of
+from ...problem import lists_of
 from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
 from ...protocol import Context, Problem
 from ...registry import lookup
 from ...simulation.specs import Spec, plain
+from .preparations import describe_preparation, fits_context, restore_preparation
 
 _SERVED = (
     ONE_ARM_ONE_REWARD
@@ -36,7 +36,6 @@ _WHY_NOT_SERVED = {
 _KEPT = (_SERVED | {Feature.ARMS, Feature.REWARD_LAW}) - {Feature.CONTEXTS}
 _FIELDS = tuple(name for feature in Feature if feature in _KEPT for name in feature.fields)
 _DTYPES = {"FloatArray": np.float64, "IntArray": np.int64}  # by the annotation of a field
-_FIGURES = ("mean", "sd", "low", "high")  # of a preparation
 _MOST_ARMS_AS_MATRIX = 256  # the feedback graph of more is kept as a list of edges
 
 
@@ -56,26 +55,9 @@ def described(problem: Problem) -> dict[str, Any]:
         del context["sparse"], context["max_nonzeros"]
     if context["shape"] is None:
         del context["shape"]
-    table = None
-    if problem.preparation is not None and not problem.context.per_arm:
-        table = problem.preparation()
-    if table is not None and _fits(table, problem.context):
-        facts["preparation"] = {name: getattr(table, name).tolist() for name in _FIGURES} | {
-            "sources": [list(source) for source in table.sources],
-            "intercept": table.intercept,
-            "lengths": table.lengths,
-            "fills": table.fills,
-        }
-        if table.encoder is not None:
-            facts["preparation"] |= {"encoder": table.encoder, "probe": list(table.probe)}
-        if table.hashed:
-            facts["preparation"]["hashed"] = table.hashed
+    if problem.preparation is not None and fits_context(table := problem.preparation(), problem.context):
+        facts["preparation"] = describe_preparation(table)
     return facts | {"context": plain(context)}
-
-
-def _fits(table: Preparation, context: Context) -> bool:
-    """Whether the contexts are those of the table, and were not replaced."""
-    return context.sparse or len(table.sources) + table.intercept == context.n_features
 
 
 def problem_of(facts: Mapping[str, Any]) -> Problem:
@@ -89,19 +71,8 @@ def problem_of(facts: Mapping[str, Any]) -> Problem:
     if context is not None:
         fields["context"] = Context(**{name: _from_json(name, value) for name, value in context.items()})
     if (table := facts.get("preparation")) is not None:
-        sources = tuple(Source(*source) for source in table["sources"])
-        figures = {name: np.array(table[name], dtype=np.float64) for name in _FIGURES}
-        preparation = Preparation(**table | figures | {"sources": sources})
-        if "fills" not in table:
-            preparation = dataclasses.replace(preparation, fills=_means_of_numbers(preparation))
-        fields["preparation"] = preparation
+        fields["preparation"] = restore_preparation(table)
     return Problem(**fields)
-
-
-def _means_of_numbers(table: Preparation) -> dict[str, float]:
-    """The ``fills`` for a file of version 0.3.0, which has the mean only of columns that were standardised."""
-    figures = zip(table.sources, table.mean.tolist(), table.sd.tolist(), strict=True)
-    return {source.column: mean for source, mean, sd in figures if source.kind == "number" and (mean, sd) != (0, 1)}
 
 
 def _from_json(name: str, value: Any) -> Any:
@@ -166,42 +137,6 @@ def check(agent: Spec, problem: Problem) -> None:
     if problem.reward_range is not None and not problem.reward_range[0] <= problem.reward_range[1]:
         low, high = problem.reward_range
         raise BadParameter(f"reward_range must be (lowest, highest), got {low:g} to {high:g}")
-
-
-def check_training(environment: Spec, world: Any, problem: Problem) -> None:
-    """Refuse an environment, built as ``world``, on which a policy for this problem cannot be trained."""
-    if supports(world, SupportsRejection):
-        raise BadParameter(
-            f"{environment.label} replays a log, which has the reward of only one arm in each round: train the "
-            "policy on its rows with learn(contexts, arms, rewards), or on a file of Vowpal Wabbit with learn_log"
-        )
-    if supports(world, SupportsMortalArms):
-        raise BadParameter(
-            f"{environment.label} replaces arms (mortal arms), which a policy does not support: use an environment "
-            "with fixed arms"
-        )
-    if world.problem.n_arms != problem.n_arms:
-        raise BadParameter(
-            f"{environment.label} has {world.problem.n_arms} arms, and the policy chooses among "
-            f"{problem.n_arms}: train it on an environment with as many"
-        )
-    mine = problem.arm_names or ()
-    theirs = world.problem.arm_names or ()
-    if moved := [name for name in mine if name in theirs and mine.index(name) != theirs.index(name)]:
-        raise BadParameter(
-            f"'{moved[0]}' is arm {theirs.index(moved[0])} of {environment.label}, and arm {mine.index(moved[0])} of "
-            "the policy: train it on an environment with the same arms in the same order"
-        )
-    shows = world.problem.feedback_graph
-    expected = problem.feedback_graph
-    if shows is None or expected is None:
-        return
-    same_edges = np.array_equal(shows.start, expected.start) and np.array_equal(shows.seen, expected.seen)
-    if world.problem.why_graph_is_uncertain or not same_edges:
-        raise BadParameter(
-            f"{environment.label} has a different feedback graph from the policy's problem: train it on an "
-            "environment with the same graph"
-        )
 
 
 def of_known_noise(problem: Problem) -> Problem:

@@ -6,7 +6,7 @@ import dataclasses
 import math
 import re
 import warnings
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -19,9 +19,9 @@ from ...io.tables.hashing import hashed_table
 from ...numerics.sparse_rows import ENTRY, Entries, SparseRows, is_scipy
 from ...problem import Preparation
 from ...protocol import FloatArray, Problem
-from .cells import Cells, tidy
+from .cells import Cells
 from .observed import context_of, repeated
-from .scales import rescaler, standardised
+from .scales import standardised
 from .sparse_requests import checked, sparse_rows
 
 Row = Mapping[str, Any]
@@ -42,6 +42,7 @@ class Rows:
             self._columns = {**self._cells.columns, **self._table.hashed}
         self._sparse = problem.context is not None and problem.context.sparse
         self._warned: set[str] = set()
+        self.needs_context = True  # False if the policy keeps all features itself
 
     def context(self, given: Any) -> FloatArray | None:
         """The context as the agent gets it: see `context_of`."""
@@ -59,14 +60,14 @@ class Rows:
             return context_of(self._problem, given)
         if (row := self._as_row(table, given)) is not None:
             assert self._cells is not None  # there is a table
-            values = self._cells.values({name: (row[name],) for name in self._columns}, self._warn)
+            values = self._cells.values({name: (row[name],) for name in self._columns}, self.warn)
             return context_of(self._problem, standardised(table, values[0]))
         try:
             seen = context_of(self._problem, given)
         except BadParameter as error:
             raise BadParameter(f"{error}. {self._advice()}") from None
         if seen is not None and "scale" not in self._warned and (reason := _why_off_scale(table, seen[:, 0])):
-            self._warn("scale", f"context is not on the scale that the policy learnt: {reason}. {self._advice()}")
+            self.warn("scale", f"context is not on the scale that the policy learnt: {reason}. {self._advice()}")
         return seen
 
     def _sparse_context(self, given: Any) -> Entries:
@@ -84,6 +85,12 @@ class Rows:
         """The entries of n requests: of their features, or of raw rows if there is a table."""
         table = self._table
         if table is None or self._cells is None or isinstance(given, SparseRows):
+            if _has_lost_items(self._problem) and not isinstance(given, SparseRows):
+                self.warn(
+                    "items",
+                    "the policy was saved without the preparation of its table of ratings, so the features of this "
+                    "request may not be those that it has learnt: declare it again, and train it",
+                )
             return sparse_rows(self._problem, given)
         columns = self._numbered_columns(given)
         if columns is None and is_frame(given):
@@ -92,8 +99,8 @@ class Rows:
             columns = self._as_columns([dict(row.items()) if hasattr(row, "iloc") else row for row in given])
         if columns is None:
             raise BadParameter(f"the policy hashes the rows of a table, and takes no prepared ones. {self._advice()}")
-        numbers = standardised(table, self._cells.values(columns, self._warn))
-        words = {name: [*map(tidy, columns[name])] for name in table.hashed}
+        numbers = standardised(table, self._cells.values(columns, self.warn))
+        words = {name: self._cells.read_words(name, columns[name]) for name in table.hashed}
         return checked(self._problem, hashed_table(numbers, words, table.hashed))
 
     def _numbered_columns(self, given: Any) -> Mapping[str, Any] | None:
@@ -128,7 +135,7 @@ class Rows:
         if not len(given):
             return np.empty((0, *shape))
         if self._table and self._cells and (columns := self._as_columns(given)) is not None:
-            features = standardised(self._table, self._cells.values(columns, self._warn))
+            features = standardised(self._table, self._cells.values(columns, self.warn))
             context_of(self._problem, features[_most_extreme(features)])
             return features
         rows = given.to_numpy() if is_frame(given) else given
@@ -150,9 +157,9 @@ class Rows:
             raise BadParameter(f"contexts must have the shape (n, {d}) for n requests, got {matrix.shape}")
         return matrix.toarray()
 
-    def rescaler(self, other: Problem, label: str) -> Callable[[FloatArray], FloatArray]:
-        """A function that brings the contexts of an environment to the scale of the policy's table."""
-        return rescaler(self._table, other, label, self._warn)
+    def lists_own_arms(self, requests: Any) -> bool:
+        """Whether any of these requests lists other arms than those that the problem names."""
+        return False
 
     def _as_row(self, table: Preparation, given: Any) -> dict[str, Any] | None:
         """The cells by the policy's names of the columns; None for an array.
@@ -168,7 +175,7 @@ class Rows:
             if missing:
                 return None
             if not _why_off_scale(table, array):
-                self._warn("both", "context may be raw or prepared, and is taken as prepared: pass a dict or an array")
+                self.warn("both", "context may be raw or prepared, and is taken as prepared: pass a dict or an array")
                 return None
         if missing:
             raise BadParameter(f"context has no column '{missing[0]}'. {self._advice()}")
@@ -214,11 +221,17 @@ class Rows:
             entries[5:] = ["..."]
         return "Pass a raw row as {" + ", ".join(entries) + "}"
 
-    def _warn(self, topic: str, message: str) -> None:
+    def warn(self, topic: str, message: str) -> None:
         """Warn once about each topic."""
         if topic not in self._warned:
             warnings.warn(message, stacklevel=4)
             self._warned.add(topic)
+
+
+def _has_lost_items(problem: Problem) -> bool:
+    """Whether it is of sparse ratings with features of items, as release 0.5.0 saved it: no log names a pool's arms."""
+    context = problem.context
+    return bool(context and context.per_arm and context.max_nonzeros and problem.arm_names)
 
 
 def has_table_for(other: Problem, problem: Problem) -> bool:

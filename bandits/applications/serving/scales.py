@@ -31,8 +31,14 @@ def rescaler(mine: Preparation | None, other: Problem, label: str, warn: Warn) -
         raise BadParameter(f"{label} has another encoder than the policy: declare it with '{mine.encoder}'")
     if mine.hashed != theirs.hashed:
         warn(f"hashed {label}", f"{label} hashes other columns than the policy's table, or in another way")
+    if (unlike := _find_unlike_split(mine, theirs)) is not None:
+        warn(
+            f"split {label}",
+            f"column '{unlike}' is split into labels in only one of {label} and the policy's table: give both as "
+            "lists of words",
+        )
     at = {source: i for i, source in enumerate(theirs.sources)}
-    encoded = {(source.column, source.kind) for source in at if source.kind in INDICATORS}
+    encoded = {(source.column, source.kind) for source in (*at, *theirs.ones) if source.kind in INDICATORS}
     encoded |= {(column, "missing") for column in theirs.fills}
     encoded |= {(source.column, "missing") for source in at if source.kind == "number"}
     constants = {source: _constant(theirs, source, encoded) for source in mine.sources if source not in at}
@@ -42,9 +48,9 @@ def rescaler(mine: Preparation | None, other: Problem, label: str, warn: Warn) -
     same = np.array_equal([mine.mean, mine.sd], [theirs.mean, theirs.sd])
     if same and (mine.sources, mine.intercept) == (theirs.sources, theirs.intercept):
         return np.asarray
-    own = np.array([at.get(source, -1) for source in mine.sources])
+    own = np.array([at.get(source, -1) for source in mine.sources], dtype=np.int64)
     lacking = np.array([constants.get(source, 0.0) for source in mine.sources])
-    gaps = np.array([at.get(Source(source.column, "missing"), -1) for source in mine.sources])
+    gaps = np.array([at.get(Source(source.column, "missing"), -1) for source in mine.sources], dtype=np.int64)
     gaps[[source.kind != "number" or source.column not in mine.fills for source in mine.sources]] = -1
     fills = np.array([mine.fills.get(source.column, 0.0) for source in mine.sources])
 
@@ -57,13 +63,23 @@ def rescaler(mine: Preparation | None, other: Problem, label: str, warn: Warn) -
     return rescaled
 
 
+def _find_unlike_split(mine: Preparation, theirs: Preparation) -> str | None:
+    """Return a column that one table splits into labels, and whose cells with several labels the other may keep."""
+    for split, whole in ((mine, theirs), (theirs, mine)):
+        for name in sorted(split.separators.keys() - whole.separators.keys()):
+            words = (str(source.key) for source in (*whole.sources, *whole.ones) if source.column == name)
+            if name in whole.hashed or any(split.separators[name] in word for word in words):
+                return name
+    return None
+
+
 def _constant(table: Preparation, source: Source, encoded: Collection[tuple[str, str]]) -> float | None:
     """Return the value in all rows of a table that lacks this feature; None if it lacks the information, too.
 
     ``encoded`` has the columns and kinds of its indicators: of these, one that it lacks is 0.
     """
     if (source.column, source.kind) in encoded:
-        return 0.0
+        return float(source in table.ones)
     if source.kind == "number":  # a column that does not vary is no feature, but has its mean
         return table.fills.get(source.column, 0.0 if table.omits_zeros else None)
     return None

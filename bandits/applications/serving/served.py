@@ -16,7 +16,7 @@ from ...errors import BadParameter, PolicyFileError, UnsupportedProblem, UsageEr
 from ...interfaces import SupportsEstimate, SupportsPendingPlays, SupportsRewardEstimates, supports
 from ...numerics.arrays import BoolArray, FloatArray, IntArray
 from ...numerics.global_generators import GlobalGenerators
-from ...numerics.sparse_rows import ENTRY
+from ...numerics.sparse_rows import ENTRY, SparseRows
 from ...numerics.streams import Streams
 from ...protocol import Abilities, Feedback, Problem
 from ...registry import lookup
@@ -30,10 +30,11 @@ from .arms import Absence
 from .batches import Outcomes, Requests, each
 from .bulk import Bulk, played_features
 from .chances import Chances, exact_probabilities
+from .items import PairedContexts, make_converter
 from .knowledge import difference, put, take, wipe
+from .names import ArmNames
 from .observed import budgets_of, repeated
 from .problem import described, problem_of
-from .rows import Rows
 from .sparse_requests import check_pools, of_arm
 
 Waiting = tuple[Any, Sequence[NDArray[Any]]]  # a round without a reward: its arm, and notes to remind the agent
@@ -56,7 +57,8 @@ class ServedAgent:
     def _start(self, problem: Problem) -> None:
         """Set up an agent that knows nothing yet."""
         self.problem = problem_of(described(problem))
-        self._rows = Rows(self.problem)
+        self._rows = make_converter(self.problem)
+        self._names = ArmNames(self.problem.arm_names)
         self._absence: Absence | None = None
         entry = lookup("agent", self.spec.name)
         self._reads_sparse = entry.abilities.context_form == "sparse" and entry.abilities.leaves_out_arms
@@ -185,8 +187,15 @@ class ServedAgent:
         """Play rounds with the given arms, and learn from each at once."""
         n = len(requests)
         contexts = requests.contexts
+        in_bulk = self._bulk is not None and self._bulk.learns(n)
+        if isinstance(contexts, PairedContexts) and self._round_state.played_arm_only and n:
+            is_pool = isinstance(contexts.items, SparseRows) and self.spec.built_in
+            if in_bulk or is_pool:  # the other items would only take time
+                contexts = contexts.take_played(np.array(arms))
+                requests = Requests(n, contexts)
+
         check_pools(self.problem, contexts, None, arms)
-        if self._bulk is None or not isinstance(contexts, np.ndarray) or not self._bulk.learns(n):
+        if self._bulk is None or not isinstance(contexts, np.ndarray) or not in_bulk:
             for seen, arm, reward, shown, paid in zip(requests, arms, *outcomes, strict=True):
                 self._choose(seen, arm)
                 self._learn(self.t, reward, shown, paid)

@@ -102,6 +102,8 @@ def _parts(facts: Context, request: Any) -> tuple[Named, list[Named]]:
     """Split a request into the features of the round and those of each arm."""
     if isinstance(request, str) and "|" in request:
         return named_in_request(request, facts.per_arm)
+    if facts.per_arm and isinstance(request, list) and request and all(isinstance(x, str) for x in request):
+        return named_in_request("\n".join(request), per_arm=True)  # as Vowpal Wabbit's own predict takes them
     if not facts.per_arm:
         return _features(facts, request), []
     is_pair = isinstance(request, tuple | list) and len(request) == 2
@@ -121,7 +123,11 @@ def _parts(facts: Context, request: Any) -> tuple[Named, list[Named]]:
 
 
 def _features(facts: Context, given: Any) -> Named:
-    """The features of a dict, of a row of a matrix, or of the context of an environment."""
+    """The features of a dict, of a row of a matrix, of a line of Vowpal Wabbit, or of an environment's context."""
+    if isinstance(given, str) and "|" in given:
+        if "\n" in given.strip():
+            raise BadParameter(f"each part of a pair must be one line, got {_brief(given)}: give each arm its own")
+        return named_in_request(given, per_arm=False)[0]
     if isinstance(given, Mapping) or (hasattr(given, "iloc") and given.ndim == 1):
         return named_in_dict(given)
     if isinstance(given, np.ndarray) and given.dtype == ENTRY:
@@ -130,6 +136,7 @@ def _features(facts: Context, given: Any) -> Named:
     if row is None:
         raise BadParameter(
             f"features must be a dict, a row of a matrix or a line of Vowpal Wabbit, got {_brief(given)}"
+            + (": begin the features of a line with '|'" if isinstance(given, str) else "")
         )
     if row.shape not in ((facts.n_features,), (1, facts.n_features)):
         raise BadParameter(f"a row of features must have the shape ({facts.n_features},), got {row.shape}")

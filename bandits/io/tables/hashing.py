@@ -23,6 +23,8 @@ from ...numerics.sparse_rows import MOST_FEATURES, SparseRows
 HASHING = "hashing"  # the encoder that needs no model
 BUCKETS = 256  # of a column in dense contexts; linear agents take time that grows with the square
 
+Cell = str | Sequence[str]  # a word or a text, or the different labels of a multi-label column
+
 # Chinese and Japanese have no spaces: each ideograph is a word. So is each mark, such as £ or ?.
 _IDEOGRAPHS = "\u3400-\u9fff"
 _WORD = re.compile(rf"[^\W{_IDEOGRAPHS}]+|\S")
@@ -54,20 +56,23 @@ def hashed_texts(texts: Sequence[str]) -> FloatArray:
 
 
 def hashed_table(
-    numbers: FloatArray | SparseRows, cells: Mapping[str, Sequence[str]], kinds: Mapping[str, str]
+    numbers: FloatArray | SparseRows, cells: Mapping[str, Sequence[Cell]], kinds: Mapping[str, str]
 ) -> SparseRows:
     """The sparse contexts of n rows of a table, or of n requests.
 
     Args:
         numbers: The scaled numbers, (n, d), whose indices are 0..d-1.
         cells: The n cells of each column that is hashed.
-        kinds: For each of these, "category" if a cell is one feature, or "text" if each of its words is.
+        kinds: For each of these, "category" if a cell or label is one feature, or "text" if each word is.
     """
     rows = []
     indices = []
     for column, kind in kinds.items():
         for row, cell in enumerate(cells[column]):
-            for word in words_in(cell) if kind == "text" else (cell,):
+            words: Iterable[str] = cell
+            if isinstance(cell, str):
+                words = words_in(cell) if kind == "text" else (cell,)
+            for word in words:
                 rows.append(row)
                 indices.append(index_of_name(f"{column}={word}"))
     listed = numbers if isinstance(numbers, SparseRows) else SparseRows.of_matrix(numbers)

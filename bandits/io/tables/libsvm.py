@@ -18,7 +18,7 @@ from .cells import DECIMAL, quoted
 from .size import check_size
 
 LABEL = "label"  # name of the column of labels; feature 7 is called x7
-SEVERAL_LABELS = "its rows have several labels: play it with the environment 'scored', which rewards any of them"
+SEVERAL_LABELS = "its rows have several labels: play it with the environment 'scored', and name no columns"
 SAMPLE = 1 << 16  # bytes that show the format
 SAMPLE_LINES = 20  # which do so, too: a broken line after them is reported as one
 LABELS = rf"{DECIMAL}(?:,{DECIMAL})*+"

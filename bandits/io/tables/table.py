@@ -104,20 +104,20 @@ class Table:
         """Names of all columns of the frame but these."""
         columns = self.frame.columns
         left_out = {name for name in names if name in columns}
-        alike = {_match_key(name) for name in names if name is not None and name not in left_out}
-        return [name for name in columns if name not in left_out and _match_key(name) not in alike]
+        alike = {match_key(name) for name in names if name is not None and name not in left_out}
+        return [name for name in columns if name not in left_out and match_key(name) not in alike]
 
     def is_empty(self, name: str) -> bool:
         """Whether the file has this column, but no value in it."""
-        return name not in self.frame.columns and _match_key(name) in map(_match_key, self.empty)
+        return name not in self.frame.columns and match_key(name) in map(match_key, self.empty)
 
     def find(self, name: str) -> str:
         """The name of a column as the frame has it; letter case, spaces and underscores may differ."""
         if name in self.frame.columns or name in self.sparse:
             return name
         columns = self.columns
-        key = _match_key(name)
-        matches = [column for column in columns if _match_key(column) == key]
+        key = match_key(name)
+        matches = [column for column in columns if match_key(column) == key]
         if len(matches) == 1 and not self.is_empty(name):
             return matches[0]
         names = ", ".join(quoted(column)[1:-1] for column in columns[:10])
@@ -313,7 +313,7 @@ def as_text(cell: Any) -> str:
     return str(cell).removesuffix(".0") if isinstance(cell, float) else str(cell)
 
 
-def _match_key(name: Any) -> str:
+def match_key(name: Any) -> str:
     """Normalise a name for matching: letter case, spaces and punctuation are ignored."""
     text = unicodedata.normalize("NFKC", str(name)).casefold()
     return "".join(letter for letter in text if letter.isalnum()) or text

@@ -1,0 +1,173 @@
+"""Requests for a policy of ratings: a user's raw row, with the items that the policy keeps or a list of others."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+import numpy as np
+
+from ...errors import BadParameter
+from ...io.tables.frames import is_frame, pandas_frame
+from ...io.tables.pairs import PairPreparation, add_item_names, make_empty_rows, make_pools
+from ...numerics.sparse_rows import MOST_FEATURES, Entries, SparseRows
+from ...problem import Preparation
+from ...protocol import Context, FloatArray, IntArray, Problem
+from .cells import tidy
+from .observed import context_of, repeated
+from .rows import Request, Rows
+from .sparse_requests import checked
+
+Prepared = FloatArray | SparseRows  # the features of some users or items
+
+
+@dataclass(frozen=True, eq=False)
+class PairedContexts:
+    """The contexts of n users with the same K items. Each is made when it is needed: all would take n K d numbers."""
+
+    users: Prepared
+    items: Prepared
+
+    def __len__(self) -> int:
+        return len(self.users)
+
+    def __iter__(self) -> Iterator[FloatArray | Entries]:
+        if not isinstance(self.items, SparseRows):
+            return (np.kron(user[:, None], self.items.T) for user in self.users)
+        pool = self.items.entries.copy()
+        pool["arm"] = self.items.row
+        return (np.concatenate([user, pool]) for user in self.users)
+
+    def take_played(self, arms: IntArray) -> Prepared:
+        """Return the features of one arm for each user: (n, d), or pools of that arm alone."""
+        if isinstance(self.users, SparseRows) and isinstance(self.items, SparseRows):
+            return make_pools(self.users, self.items, np.arange(len(arms)), arms)
+        products: FloatArray = self.users[:, :, None] * self.items[arms][:, None]
+        return products.reshape(len(arms), -1)
+
+
+def make_converter(problem: Problem) -> Rows:
+    """Return the converter of a problem's requests."""
+    table = problem.preparation and problem.preparation()
+    return ItemRows(problem, table) if isinstance(table, PairPreparation) else Rows(problem)
+
+
+class ItemRows(Rows):
+    """Converts a user's row, or a pair of it and a list of items' rows. Arrays are taken as prepared contexts."""
+
+    def __init__(self, problem: Problem, table: PairPreparation) -> None:
+        super().__init__(problem.replace(preparation=None))
+        self._pairs = table
+        self._users = self._make_rows(table) if table.sources or table.hashed else None
+        self._items = self._make_rows(table.items)
+        self._names = (problem.arm_names or ())[: len(table.catalogue)]
+        self._catalogue = table.catalogue
+        if isinstance(table.catalogue, SparseRows):
+            self._catalogue = add_item_names(table.catalogue, self._names)
+        self.needs_context = self._users is not None
+
+    def _make_rows(self, table: Preparation) -> Rows:
+        """Return the converter of the users' or the items' rows alone."""
+        n_features = MOST_FEATURES if self._sparse else len(table.sources) + table.intercept
+        context = Context(n_features=n_features, per_arm=False, sparse=self._sparse)
+        return Rows(Problem(n_arms=1, context=context, preparation=table))
+
+    def context(self, given: Request) -> FloatArray | None:
+        """The context of one request, as the agent gets it."""
+        if _is_pair(given):
+            paired = PairedContexts(self._prepare_users([given[0]]), self._prepare_items(given[1]))
+        elif _is_row(given):
+            paired = self._pair_with_catalogue([given])
+        elif self._sparse and not (isinstance(given, np.ndarray) and given.dtype.names):
+            raise BadParameter(
+                f"context must be a user's row as a dict, or a pair of it and a list of items' rows, got {given!r:.80}"
+            )
+        else:
+            return super().context(given)
+        context = next(iter(paired))
+        return repeated(context) if self._sparse else context_of(self._problem, context)
+
+    def contexts(self, given: Any) -> Any:
+        """The contexts of n requests: `PairedContexts` for users' rows, else as for any other problem."""
+        is_list = isinstance(given, list | tuple) and len(given) > 0
+        if is_frame(given) or (is_list and all(map(_is_row, given))):
+            return self._pair_with_catalogue(given)
+        if not self._sparse or isinstance(given, SparseRows):
+            return super().contexts(given)
+        if not isinstance(given, list | tuple):
+            raise BadParameter(f"contexts must be a data frame of users, or a list of requests, got {given!r:.80}")
+        if not given:
+            return make_empty_rows(0)
+        rows = [np.asarray(self.context(request))[:, 0] for request in given]
+        return checked(self._problem, SparseRows(np.cumsum([0, *map(len, rows)]), np.concatenate(rows), MOST_FEATURES))
+
+    def lists_own_arms(self, requests: Any) -> bool:
+        """Whether any of these requests has a pool of its own, in which an arm is a position."""
+        return self._sparse and isinstance(requests, list | tuple) and any(map(_is_pair, requests))
+
+    def _pair_with_catalogue(self, users: Any) -> PairedContexts:
+        if len(self._catalogue) < self._problem.n_arms:
+            raise BadParameter(
+                f"the policy has the features of {len(self._catalogue)} of its {self._problem.n_arms} items: pass a "
+                "pair of the user's row and a list of the items' rows"
+            )
+        return PairedContexts(self._prepare_users(users), self._catalogue)
+
+    def _prepare_users(self, users: Any) -> Prepared:
+        if self._users is None:
+            return make_empty_rows(len(users)) if self._sparse else np.ones((len(users), 1))
+        return self._users.contexts(users if is_frame(users) else [*map(_as_dict, users)])
+
+    def _prepare_items(self, items: Any) -> Prepared:
+        """Prepare the items of one request. Sparse agents take any items; dense agents take a row for each arm."""
+        rows = pandas_frame(items).to_dict("records") if is_frame(items) else [*map(_as_dict, items)]
+        n_arms = self._problem.n_arms
+        if not 0 < len(rows) <= n_arms or (not self._sparse and len(rows) < n_arms):
+            raise BadParameter(
+                f"a request must list {'1 to ' * self._sparse}{n_arms} items, got {len(rows)}: to choose among some "
+                "items of the table, pass the user's row alone, and the other items as absent"
+            )
+        names = [tidy(row.get(self._pairs.item_column, row.get("id"))) or None for row in rows]
+        prepared = self._items.contexts(rows)
+        if isinstance(prepared, SparseRows):
+            return self._add_names(prepared, names)
+
+        for k, (name, own) in enumerate(zip(names, self._names, strict=False)):
+            if name != own and name is not None and name in self._names:
+                raise BadParameter(f"item {k} of the request is '{name}', expected '{own}': list them as in arm_names")
+        return prepared
+
+    def _add_names(self, items: SparseRows, names: Sequence[str | None]) -> Prepared:
+        """Add the feature for each item's name. The table's own items, in their order, are known without names."""
+        own = self._pairs.catalogue
+        assert isinstance(own, SparseRows)  # as the items are
+        if not any(names) and np.array_equal(items.starts, own.starts) and np.array_equal(items.entries, own.entries):
+            return self._catalogue
+        if None in names:
+            self.warn(
+                "item names",
+                f"an item of the request has no '{self._pairs.item_column}', and is judged by its features alone: add "
+                "that column to use what the policy has learnt of the item itself",
+            )
+        named = add_item_names(items, names)
+        if (empty := np.flatnonzero(np.diff(named.starts) == 0)).size:
+            raise BadParameter(f"item {empty[0]} of the request has no feature: give it a '{self._pairs.item_column}'")
+        return named
+
+
+def _is_row(given: object) -> bool:
+    """Whether it is a dict, a pandas Series or a named tuple; or None, for a user without features."""
+    return given is None or hasattr(given, "_asdict") or (hasattr(given, "keys") and getattr(given, "ndim", 1) == 1)
+
+
+def _is_pair(given: object) -> bool:
+    if not isinstance(given, tuple | list) or len(given) != 2 or not _is_row(given[0]):
+        return False
+    return is_frame(given[1]) or (isinstance(given[1], tuple | list) and all(map(_is_row, given[1])))
+
+
+def _as_dict(row: Any) -> Mapping[str, Any]:
+    if row is None:
+        return {}
+    return dict(row._asdict() if hasattr(row, "_asdict") else row.items())

@@ -1,0 +1,77 @@
+"""Names of arms in serving: a text stands for the arm of that name, and a whole number for the arm of that number."""
+
+from __future__ import annotations
+
+import warnings
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+import numpy as np
+
+from ...errors import BadParameter
+from ...text.wording import some
+
+_MANY = 20  # logged arms, which are seldom all names by chance
+
+
+class ArmNames:
+    """Converts the names of arms to their numbers.
+
+    Args:
+        names: The name of each arm; None if arms have only numbers.
+        why_unnamed: The reason why no name is taken then.
+    """
+
+    def __init__(self, names: Sequence[object] | None, why_unnamed: str = "the problem has no arm_names") -> None:
+        texts = [*map(str, names or ())]
+        self._numbers = {name: k for k, name in enumerate(texts)}
+        self._shared = {name for name, times in Counter(texts).items() if times > 1}
+        self._n_arms = len(texts)
+        self._why_unnamed = why_unnamed
+
+    def to_numbers(self, arms: Any) -> Any:
+        """Replace the names in an arm, a list of arms or a list of lists. Anything else is left to later checks."""
+        if isinstance(arms, str):
+            return self._find_number(str(arms))
+        if isinstance(arms, int | np.integer) and arms >= self._n_arms and str(arms) in self._numbers:
+            raise BadParameter(
+                f"arms have the numbers 0 to {self._n_arms - 1}, got {arms}: pass names as texts, such as '{arms}', "
+                "or a column with .astype(str)"
+            )
+        if hasattr(arms, "__array__"):
+            array = np.asarray(arms)
+            is_beyond = array.dtype.kind in "iu" and self._numbers and array.max(initial=0) >= self._n_arms
+            return self.to_numbers(array.tolist()) if array.dtype.kind in "OUT" or is_beyond else arms
+        if isinstance(arms, Iterable) and not isinstance(arms, Mapping | bytes):
+            collect = type(arms) if type(arms) in (tuple, set) else list
+            return collect(map(self.to_numbers, arms))
+        return arms
+
+    def convert_list(self, arms: Any) -> Any:
+        """`to_numbers` for an argument that must be a list: a lone name stays, to be refused as it was given."""
+        return arms if isinstance(arms, str) else self.to_numbers(arms)
+
+    def _find_number(self, name: str) -> int:
+        if not self._numbers:
+            raise BadParameter(f"arm must be a whole number, because {self._why_unnamed}, got {name!r:.80}")
+        if name in self._shared:
+            raise BadParameter(f"several arms are called {name!r:.80}: pass the number of one")
+        if name not in self._numbers:
+            raise BadParameter(f"no arm is called {name!r:.80}: use {some([*map(repr, self._numbers)], 'or')}")
+        return self._numbers[name]
+
+    def warn_of_ids(self, arms: Any) -> None:
+        """Warn if the numbers in a log are all names of arms, too, like ids of items, and as such mean other arms."""
+        if not self._numbers or (logged := np.asarray(arms)).dtype.kind not in "iuf" or logged.size < _MANY:
+            return
+        meant = {arm: self._numbers.get(str(arm)) for arm in np.unique(logged).astype(int).tolist()}
+        if None not in meant.values() and any(arm != number for arm, number in meant.items()):
+            warnings.warn(
+                f"arms are taken as numbers from 0 to {self._n_arms - 1}, but all of them are also names of arms: if "
+                "they are names, pass them as texts, with .astype(str)",
+                stacklevel=3,
+            )
+
+
+IN_POOL = ArmNames(None, "it is a position in the request's own list of items")

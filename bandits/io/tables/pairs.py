@@ -1,0 +1,74 @@
+"""Contexts of users and items, made in the same way for a table of ratings and for the requests of a service."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, fields
+from typing import NoReturn
+
+import numpy as np
+
+from ...errors import UnsupportedProblem
+from ...numerics.arrays import FloatArray, IntArray
+from ...numerics.sparse_rows import MOST_FEATURES, SparseRows
+from ...problem import Preparation
+from .hashing import index_of_name
+
+
+@dataclass(frozen=True, eq=False, kw_only=True)
+class PairPreparation(Preparation):
+    """The preprocessing of ratings with features of items. The inherited fields are those of the users' columns.
+
+    Attributes:
+        items: The preprocessing of the items' columns.
+        item_column: The column with the name of an item.
+        catalogue: The prepared features of the K items: (K, v), or sparse rows without the items' names.
+    """
+
+    items: Preparation
+    item_column: str
+    catalogue: FloatArray | SparseRows
+
+    @classmethod
+    def of(
+        cls, users: Preparation | None, items: Preparation, item_column: str, catalogue: FloatArray | SparseRows
+    ) -> PairPreparation:
+        """Combine two preparations. Users without features have only the constant, if the items have one."""
+        empty = np.empty(0)
+        users = users or Preparation((), empty, empty, empty, empty, items.intercept, {})
+        inherited = {field.name: getattr(users, field.name) for field in fields(Preparation)}
+        return cls(**inherited, items=items, item_column=item_column, catalogue=catalogue)
+
+    def raw_column(self, name: str, context: FloatArray) -> NoReturn:
+        """Refuse to undo the preparation."""
+        raise UnsupportedProblem(
+            f"column '{name}' cannot be recovered from products of users' and items' features: leave out item_features"
+        )
+
+
+def add_item_names(items: SparseRows, names: Sequence[str | None]) -> SparseRows:
+    """Give each item that has a name one more feature, for that name."""
+    named = [k for k, name in enumerate(names) if name is not None]
+    return SparseRows.of_entries(
+        (len(items), MOST_FEATURES),
+        np.append(items.row, named),
+        np.append(items.entries["index"], [index_of_name(f"id={names[k]}") for k in named]),
+        np.append(items.entries["value"], np.ones(len(named))),
+    )
+
+
+def make_pools(users: SparseRows, items: SparseRows, user: IntArray, item: IntArray) -> SparseRows:
+    """Return a sparse context for each user, with a pool of items: ``user`` and ``item``, (m,), are the pairs."""
+    paired = items[item]
+    return SparseRows.of_entries(
+        (len(users), MOST_FEATURES),
+        np.append(users.row, user[paired.row]),
+        np.append(users.entries["index"], paired.entries["index"]),
+        np.append(users.entries["value"], paired.entries["value"]),
+        np.append(users.entries["arm"], item[paired.row]),
+    )
+
+
+def make_empty_rows(n: int) -> SparseRows:
+    """Return the sparse rows of n users without features."""
+    return SparseRows.of_entries((n, MOST_FEATURES), [], [], [])
