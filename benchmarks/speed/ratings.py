@@ -39,7 +39,7 @@ def measure_play(name: str, n_users: int, n_items: int) -> float:
         table.to_csv(path, index=False)
         start = time.process_time()
         ratings = environment("scored", data=path, user="user", item="item", rating="stars", **features)
-        simulate(ratings, name, horizon=1000, replications=4, workers=1)
+        simulate(ratings, name, horizon=1000, replications=4)
         return time.process_time() - start
 
 
