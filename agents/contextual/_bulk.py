@@ -9,16 +9,19 @@ from __future__ import annotations
 
 import copy
 from abc import ABC, abstractmethod
-from functools import cached_property, lru_cache
+from collections.abc import Callable
+from functools import cached_property, lru_cache, partial
 from typing import Any, TypeVar
 
 import numpy as np
 
+from bandits.fast_paths import has_user_methods, is_built_in
 from bandits.numerics.streams import Stream, Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 
 from .._policy import ScorePolicy
 from ..stochastic._rewards import NoiseLevel
+from ._present import MANY_ARMS, score_present_arms
 from ._regression.bulk_kernels import TILE, add_rows, write_draws, write_squares
 from ._regression.packed import solve_lower
 from ._regression.ridge import Posterior, Ridge
@@ -36,10 +39,24 @@ class BulkPolicy(ScorePolicy, ABC):
         bulk: What a subclass can do in bulk: "act" if that uses the round only for random numbers, and "learn" if
             `learn_all` does what its updates would. It must remember nothing but the features of the played arm.
         uses_round: Whether its parameters make ``act`` depend on the round after all.
+        _scores_any_arms: Whether ``score`` takes any subset of the arms, and gives each the same bits as among all.
     """
 
     models: Ridge
     bulk: tuple[str, ...] = ()
+    _scores_any_arms = False
+
+    def _score_present(
+        self, score: Callable[[int, FloatArray, FloatArray], None], t: int, x: FloatArray, out: FloatArray
+    ) -> bool:
+        """Call ``score`` for the arms that are present alone, if that is possible and faster; return whether it was."""
+        absent = self._problem.absent
+        if absent is None or x.shape[1] < MANY_ARMS or not self._scores_any_arms:
+            return False
+        has_one_model = self._can("act") and len(self.models.gram) == 1
+        if not has_one_model or has_user_methods(type(self)) or not is_built_in(vars(self).get("score", score)):
+            return False
+        return score_present_arms(absent(t), partial(score, t), x, out)
 
     @property
     def uses_round(self) -> bool:

@@ -208,12 +208,14 @@ class LinearPolicy(BulkPolicy):
         """Write ``x' theta + factor * width`` for every arm: factor is one number, or (B,)."""
         self._factor[:] = factor
         launch(inner_products, x, self.models.theta, out)
-        self.squared_widths(x, self._squares)
-        launch(add_widths, self._squares, self._factor, out)
+        squares = self._squares[: len(out)]
+        self.squared_widths(x, squares)
+        launch(add_widths, squares, self._factor, out)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         self._x = features_of_arms(context)
-        self.score(t, self._x, self._scores)
+        if not self._score_present(self.score, t, self._x, self._scores):
+            self.score(t, self._x, self._scores)
         return self.largest_number(t, self._scores)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:

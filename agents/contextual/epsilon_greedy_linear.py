@@ -44,6 +44,7 @@ class EpsilonGreedyLinear(OraclePolicy):
     """
 
     bulk = ("act", "learn")
+    _scores_any_arms = True
 
     def __init__(
         self,

@@ -63,6 +63,7 @@ class LinTS(LinearPolicy):
     regression = Posterior
     models: Posterior
     bulk = ("act", "learn")
+    _scores_any_arms = True
 
     def __init__(
         self,

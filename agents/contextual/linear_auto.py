@@ -209,6 +209,7 @@ class SelfTuning(BulkPolicy):
     leaves_out_arms = True
     bulk: tuple[str, ...] = ("act", "learn")
     state_size = LinearPolicy.state_size
+    _scores_any_arms = True
 
     def __init__(self, problem: Problem, streams: Streams, *, disjoint: bool | None = None) -> None:
         super().__init__(problem, streams)
@@ -246,9 +247,13 @@ class SelfTuning(BulkPolicy):
 
     def act(self, t: int, context: Any = None) -> IntArray:
         self._x = features_of_arms(context)
-        self.scales.encode(self._x, self._u)
-        self.score(t, self._u, self._scores)
         drawn = self._stream.integers(t, self.n_arms)
+        if self._score_present(self._score_some, t, self._x, self._scores):
+            lanes = np.arange(drawn.size)
+            self._u[:, drawn, lanes] = self._encode_some(self._x[:, drawn[None], lanes])[:, 0]
+        else:
+            self.scales.encode(self._x, self._u)
+            self.score(t, self._u, self._scores)
         if len(self.pulls) == 1:
             launch(take, self._u, drawn, self._drawn[:, 0])
             self.models.squares(self._drawn, self._q)
@@ -258,6 +263,14 @@ class SelfTuning(BulkPolicy):
         counts = (self.pulls, self.scales.count, self.scales.n_varying, self.squares)
         launch(force, drawn, q, *counts, self.rule.fewest, self.rule.most, self._scores)
         return self.largest_number(t, self._scores)
+
+    def _score_some(self, t: int, x: FloatArray, out: FloatArray) -> None:
+        self.score(t, self._encode_some(x), out)
+
+    def _encode_some(self, x: FloatArray) -> FloatArray:
+        u = np.ones((len(x) + 1, *x.shape[1:]))
+        self.scales.encode(np.ascontiguousarray(x), u)
+        return u
 
     @abstractmethod
     def leverages(self) -> FloatArray:
@@ -334,10 +347,11 @@ class SelfTuningUCB(SelfTuning):
 
     def score(self, t: int, u: FloatArray, out: FloatArray) -> None:
         launch(inner_products, u, self.models.theta, out)
-        self.models.squares(u, self._squares)
+        squares = self._squares[: len(out)]
+        self.models.squares(u, squares)
         if len(self.pulls) == 1:
-            launch(widen, self.scales.count, self.scales.n_varying, self.rule.widening, self._squares)
-        launch(add_widths, self._squares, self.radius, out)
+            launch(widen, self.scales.count, self.scales.n_varying, self.rule.widening, squares)
+        launch(add_widths, squares, self.radius, out)
 
     def leverages(self) -> FloatArray:
         return self._squares  # as `score` left them

@@ -53,6 +53,7 @@ class LinUCB(LinearPolicy):
 
     disjoint = False
     bulk = ("act", "learn")
+    _scores_any_arms = True
 
     def __init__(
         self,
