@@ -173,3 +173,13 @@ def test_means_with_the_labels_of_pandas():
     assert read_means(saved(pd.Series([0.5, 0.25, 1]).to_csv)) == [0.5, 0.25, 1]
     means = [[0.5, 0.25, 0.1], [0.1, 0.2, 0.3]]
     assert environment("collaborative", means=saved(pd.DataFrame(means).to_csv)).parameters["means"] == means
+
+
+@pytest.mark.parametrize("directed", [False, True])
+def test_parallel_arcs_with_two_weights_are_to_be_merged(directed):
+    with pytest.raises(BadParameter, match="Merge parallel edges"):
+        noise(
+            graph=[("a", "b", 1.5), ("a", "b", 2.5), ("b", "c", 1.5), ("c", "d", 1.5)],
+            weights="precision",
+            directed=directed,
+        )

@@ -96,4 +96,4 @@ def test_the_empty_position_of_a_slate_is_no_arm():
 
 def test_an_agent_that_cannot_leave_out_arms_gives_no_probabilities():
     with pytest.raises(UnsupportedProblem):
-        trained("epsilon_greedy_linear").probabilities_many(X, absent=ABSENT)
+        Policy("etc", Problem(n_arms=3, reward_range=(0, 1)), horizon=900).probabilities_many(2, absent=[0])
