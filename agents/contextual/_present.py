@@ -31,7 +31,7 @@ def list_present_arms(absent: BoolArray, arms: IntArray) -> int:
 
     longest = 2  # a lone vector of features would stand for all arms
     for count in counts:
-        longest = max(longest, count)
+        longest = max(longest, int(count))
     for b in range(counts.size):
         for i in range(counts[b], longest):
             arms[i, b] = 0

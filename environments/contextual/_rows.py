@@ -202,13 +202,10 @@ class TableRows(DrawnRows):
     Attributes:
         _forms: Returns the data set in a form, or for None in its own. It has ``features``, ``context`` and
             ``preparation``.
-        _unlisted_reward: For `Policy.play`, the reward of an arm that the table lacks, such as a class without a row.
-            None if such an arm is absent.
     """
 
     problem: Problem
     _forms: Callable[[str | None], Any]
-    _unlisted_reward: float | None = None
 
     def show_contexts(self, form: str) -> None:
         """Show the same rows in the form that an agent reads."""

@@ -94,7 +94,7 @@ class Classification(TableRows):
     resolve = staticmethod(with_arrays)
     differs_between_versions = staticmethod(has_default_features)
     _keeps_identifiers = False
-    _unlisted_reward = 0.0
+    unlisted_reward = 0.0
 
     def __init__(
         self,

@@ -110,7 +110,7 @@ def _read_scores(table: Table, names: Sequence[str], not_rated: float | None) ->
             f"{table.name}: column '{names[unrated[0]]}' has only not_rated={not_rated:g}: remove it from scores"
         )
     kept = present.any(axis=1)
-    note = note or f"Arms with {not_rated:g} are absent; {kept.sum():,} of {len(kept):,} rows have a score."
+    note = note or f"Arms with {not_rated:g} are absent; {kept.sum():,} of {len(table):,} rows have a score."
     return table.rows(kept), values[kept], note
 
 
@@ -243,7 +243,7 @@ class Scored(TableRows):
         super().__init__(streams, len(table.scores), table.features, replacement)
         self._scores = table.scores.subtract_costs(cost) if cost.any() else table.scores  # else batches share them
         self._is_complete = isinstance(self._scores, FullScores)
-        self._unlisted_reward = 0.0 if table.has_labels and not cost.any() else None
+        self.unlisted_reward = 0.0 if table.has_labels and not cost.any() else None
         self.uniform_regret = self._scores.uniform_regret
         alone = self._scores.arm_means
         single = int(alone.argmax())

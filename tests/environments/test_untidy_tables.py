@@ -9,6 +9,7 @@ import pytest
 from bandits import Policy, Streams, agent, environment
 from bandits.applications.serving.file import read, write
 from bandits.applications.serving.rows import Rows
+from bandits.applications.serving.scales import rescaler
 from bandits.errors import BadParameter, UnsupportedProblem
 from bandits.io.tables.hashing import bucket_of
 
@@ -102,9 +103,10 @@ def test_a_file_without_fills_imputes_only_the_means_that_it_has(tmp_path):
 @pytest.mark.parametrize("ages", [[10, None, 90, 50], [10, 20, 90, 50]])
 def test_the_rows_of_another_table_get_the_policys_mean(ages):
     other = pd.DataFrame({"age": ages, "kind": list("abab")})
-    rows = Rows(Policy(agent("uniform"), declared(features=["age"])).problem)
+    problem = Policy(agent("uniform"), declared(features=["age"])).problem
+    rows = Rows(problem)
     world, x = contexts(declared(other), 4)
-    rescaled = rows.rescaler(world.problem, "other")
+    rescaled = rescaler(problem.preparation(), world.problem, "other", rows.warn)
     assert np.array([*map(rescaled, x)]) == pytest.approx(rows.contexts(other))
 
 

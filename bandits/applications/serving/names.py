@@ -44,7 +44,7 @@ class ArmNames:
             is_beyond = array.dtype.kind in "iu" and self._numbers and array.max(initial=0) >= self._n_arms
             return self.to_numbers(array.tolist()) if array.dtype.kind in "OUT" or is_beyond else arms
         if isinstance(arms, Iterable) and not isinstance(arms, Mapping | bytes):
-            collect = type(arms) if type(arms) in (tuple, set) else list
+            collect: type = type(arms) if type(arms) in (tuple, set) else list
             return collect(map(self.to_numbers, arms))
         return arms
 

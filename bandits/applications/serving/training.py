@@ -14,7 +14,7 @@ from ...io.tables.pairs import PairPreparation, add_item_names
 from ...numerics.sparse_rows import MOST_FEATURES, SHARED, Entries, SparseRows
 from ...problem import Preparation
 from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
-from ...protocol import BoolArray, Environment, FloatArray, IntArray, Problem
+from ...protocol import BoolArray, Environment, FloatArray, IntArray, Problem, Traits
 from ...simulation.observation_checks import guard_step
 from ...simulation.specs import Spec
 from .cells import Warn
@@ -42,7 +42,7 @@ class Training:
         self._step = guard_step(world)
         self._arms = np.arange(problem.n_arms) if arms is None else arms
         self._own_arm = {arm: k for k, arm in enumerate(self._arms.tolist())}
-        self._unlisted_reward = getattr(world, "_unlisted_reward", None)
+        self._unlisted_reward = Traits.of(world).unlisted_reward
         self._absent = np.full(problem.n_arms, self._unlisted_reward is None)
         self._absent[self._arms] = False
 

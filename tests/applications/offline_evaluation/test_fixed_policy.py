@@ -233,8 +233,8 @@ def test_a_policy_keeps_the_names_of_the_arms_of_its_table(tmp_path):
         assert evaluate_policy(policy, log).values["ips"].value == expected
     with pytest.raises(BadParameter, match="2 arms, 'B' and 'A', are the log's 'a' and 'b'"):
         evaluate_policy(policy, environment("logged", data=LOG.assign(action=LOG["action"].str.lower())))
-    with pytest.raises(BadParameter, match=r"'B' is arm 1 of .* and arm 0 of the policy"):
-        policy.play(environment("scored", data=table, scores=["A", "B"], features=["age"]), 1)
+    tables = (environment("scored", data=table, scores=[*order], features=["age"]) for order in ("AB", "BA"))
+    np.testing.assert_array_equal(*(Policy.load(tmp_path / "policy.npz").play(other, 30) for other in tables))
 
 
 def test_a_series_is_matched_to_the_log_by_its_index():
