@@ -51,6 +51,7 @@ def test_ids_that_are_passed_as_numbers_are_noticed():
         policy.learn(None, [1, 2] * 10, [0, 1] * 10)
 
 
+@pytest.mark.slow
 @BOTH_FORMS
 def test_a_pair_with_the_items_of_the_table_is_served_as_the_row_alone(name):
     policy = trained(name)
@@ -83,6 +84,7 @@ def test_a_dense_agent_needs_every_item_in_its_place():
     assert estimates[5] == estimates[0] == policy.estimates({"age": 30})[0]
 
 
+@pytest.mark.slow
 @BOTH_FORMS
 def test_a_long_table_is_learnt_as_its_rows_one_by_one(name):
     at_once, in_turn = trained(name), trained(name)
@@ -92,6 +94,7 @@ def test_a_long_table_is_learnt_as_its_rows_one_by_one(name):
     np.testing.assert_allclose(at_once.estimates_many(USERS), in_turn.estimates_many(USERS), atol=1e-6)
 
 
+@pytest.mark.slow
 @BOTH_FORMS
 def test_items_without_features_of_users_need_no_context(name):
     table = environment("scored", data=TABLE, **LONG, item_features=["year"])
@@ -102,6 +105,7 @@ def test_items_without_features_of_users_need_no_context(name):
     assert policy.act_many(0).arm.size == 0
 
 
+@pytest.mark.slow
 @BOTH_FORMS
 def test_a_table_of_fewer_users_and_items_is_played_as_its_raw_rows(name):
     test = films(TABLE.query("film != 'a' and user > 5"))  # all its films have the genre y
@@ -129,6 +133,7 @@ def test_a_class_that_a_table_lacks_can_be_chosen_and_is_wrong():
     assert Policy("uniform", train).play(test, 400).mean() == pytest.approx(1 / 5, abs=0.06)
 
 
+@pytest.mark.slow
 @BOTH_FORMS
 def test_a_policy_that_has_learnt_whole_cells_goes_on_with_them(name):
     table = environment("classification", data=TABLE, label="stars", features=["genres", "age"])
