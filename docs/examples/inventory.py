@@ -7,6 +7,8 @@ Differences from the source: the setting is that of graph feedback in github.com
 instance is ours. Its algorithm also plays arms for what they reveal. Here the agents only learn from all that they
 see, and none is tuned.
 
+Profit is not linear in the features, so more observations need not help a linear model: compare both pairs of agents.
+
     python inventory.py
 """
 

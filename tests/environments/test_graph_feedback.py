@@ -164,6 +164,22 @@ def test_all_ways_to_compute_a_graph_agree(player):
     assert play(environment(CoinsWithTheirGraph), player) == play(on_graph(Coins), player, batch=1)
 
 
+@pytest.mark.parametrize("graphs", [["random"], ["random", "star"]])
+def test_each_object_of_a_plain_agent_is_told_its_own_graph(graphs):
+    class Checks:
+        def __init__(self, problem, seed):
+            self.graph_at = problem.graph_at or (lambda t: problem.feedback_graph)
+
+        def select_arm(self, t):
+            return self.graph_at(t).degrees.argmax()
+
+        def update(self, t, arm, reward, observations):
+            assert list(observations) == self.graph_at(t).seen[self.graph_at(t).edges_of(arm)].tolist()
+
+    layer = on_graph(DRAWN, graphs=graphs, density=0.4, draw="each")
+    assert play(layer, Checks) == play(layer, Checks, batch=1)
+
+
 def test_a_replication_with_its_own_graph_can_be_stepped_through():
     rounds = step_through(environment(CoinsWithTheirGraph), agent("ucb_n"), horizon=40, replication=2)
     assert sum(now.reward for now in rounds) == play(on_graph(Coins), "ucb_n")["reward"][2]

@@ -59,18 +59,17 @@ class ArrayReader:
 
 def test_each_replication_is_told_its_own_round():
     problems = [PlainHints, ArrayHints, environment("graph_feedback", of=PlainHints, graph="full")]
+    problems.append(environment("multi_agent", of=ArrayHints, n_learners=2))
     rows = simulate(problems, [PlainReader, ArrayReader, "ucb1"], horizon=12, replications=3).to_pandas(at=12)
-    assert len(rows) == 27
+    assert len(rows) == 36
     assert ((rows["regret"] > 0) == (rows["agent"] == "ucb1")).all()
 
 
-def test_it_is_refused_where_it_would_belong_to_another_round_arm_or_learner():
+def test_it_is_refused_where_it_would_belong_to_another_round_or_arm():
     with pytest.raises(BanditsError, match="present round only"):
         simulate(environment(ArrayHints, delay=2), ArrayReader, horizon=9)
     with pytest.raises(BanditsError, match=r"problem\.info"):
         simulate(ArrayHints, ArrayReader, horizon=9, shuffle_arms=True)
-    with pytest.raises(BanditsError, match=r"problem\.info"):
-        simulate(environment("multi_agent", of=ArrayHints, n_learners=2), ArrayReader, horizon=9)
 
 
 def test_a_constant_of_a_plain_environment_must_not_differ_between_replications():

@@ -12,7 +12,7 @@ import operator
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import nullcontext
 from functools import partial
-from itertools import repeat
+from itertools import cycle, repeat
 from typing import Any, ClassVar, Protocol
 
 import numpy as np
@@ -24,6 +24,7 @@ from ...protocol import Abilities, Feedback, IntArray, Problem, method
 from ...registry import register_agent
 from .binding import Call, bind_method, is_name_of, written_call
 from .factory import Factory
+from .plain_graphs import split_graphs
 
 SELECTING = ("select_arm", "select_action", "choose_arm", "choose_action", "get_action", "select", "choose", "act")
 _LEARNING = ("update", "learn", "observe")
@@ -64,9 +65,11 @@ class _ForeignAgent:
 
     def __init__(self, problem: Problem, streams: Streams, **parameters: Any) -> None:
         self._problem = problem
-        factory = self._choose_factory(parameters)
-        facts = partial(_facts, problem, factory.call)
-        self._policies, self._switch = factory.make_batch(facts, seeds_of(streams)[: streams.used], parameters)
+        of_lane = split_graphs(problem)
+        factory = self._choose_factory(of_lane[0], parameters)
+        facts = (_facts(own, factory.call) for own in cycle(of_lane))
+        seeds = seeds_of(streams)[: streams.used]
+        self._policies, self._switch = factory.make_batch(partial(next, facts), seeds, parameters)
         self._used = streams.used  # the other lanes only fill the batch, and have no object
         is_initialized = "n_arms" not in factory.call.names and method(self._policies[0], "initialize") is not None
         if is_initialized:  # it takes the number of arms there, not in the constructor
@@ -75,7 +78,7 @@ class _ForeignAgent:
         self._select = _selecting(self._policies[0], problem)
         self._learn = _learning(self._policies[0], problem, self._select)
         if not is_initialized and not self._select.takes_context and not self._learn.takes_context:
-            _refuse_unused_features(factory, problem)
+            _refuse_unused_features(factory, of_lane[0])
         self.context: Any = None
         self._asked = 0  # the round of the last choice, with its context and its absent arms
         self._last: Any = None
@@ -83,7 +86,7 @@ class _ForeignAgent:
         self._absent = np.zeros((problem.n_arms, streams.size), dtype=np.bool_)
         self.remembers = ("context",) if self._learn.takes_context else ()
 
-    def _choose_factory(self, parameters: Mapping[str, Any]) -> Factory:
+    def _choose_factory(self, problem: Problem, parameters: Mapping[str, Any]) -> Factory:
         """Decide whether the ``d`` of a constructor ``(d, seed)`` is the number of features or that of the arms.
 
         Raises:
@@ -96,7 +99,6 @@ class _ForeignAgent:
             return self.factory
         if len(names.get("n_arms", "")) > 1:  # a word outweighs the position; a letter such as k does not
             return self.factory
-        problem = self._problem
         roles = _rehearse(as_arms, problem, parameters)
         if roles is None or roles & {"initialize", "features", "arm_features", "chosen_features"}:
             return self.factory
@@ -413,6 +415,7 @@ def external_agent(name: str, make: Callable[..., Any], *, source: str = "") -> 
         _ForeignAgent,
         factory=factory,
         without_features=Factory(make, ("n_arms", "seed"), [role for role in _FACTS if role != "n_features"]),
+        graph_per_replication=True,
         uses_horizon=bool(factory.call.names.keys() & {"horizon", "problem"}),
         learns_from=(*(Abilities.of(make).learns_from or ("reward",)), "observations"),
     )

@@ -1,8 +1,9 @@
-"""Feedback graphs of a plain environment whose objects each declare their own, in ``problem.observation_sd``."""
+"""Feedback graphs that differ between replications, for plain agents and environments, whose objects each have one."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import cache, partial
 
 import numpy as np
 
@@ -11,8 +12,27 @@ from ...protocol import Feedback, Problem
 from ..observation_checks import check_noise_matrix
 
 
+def split_graphs(problem: Problem) -> list[Problem]:
+    """Return the problem of each lane, with its own graph; or a list of the one problem that all lanes have."""
+    if (stack := problem.feedback_graph) is None or stack.n_graphs == 1:
+        return [problem]
+
+    problems = []
+    unstack = cache(FeedbackGraph.unstack)
+    for lane, graph in enumerate(stack.unstack()):
+        graph_at = None if problem.graph_at is None else partial(_select_graph, problem.graph_at, unstack, lane)
+        problems.append(problem.replace(observation_sd=graph, graph_at=graph_at))
+    return problems
+
+
+def _select_graph(
+    graph_at: Callable[[int], FeedbackGraph], unstack: Callable[[FeedbackGraph], list[FeedbackGraph]], lane: int, t: int
+) -> FeedbackGraph:
+    return unstack(graph_at(t))[lane]
+
+
 class OwnGraphs:
-    """The graph of each replication of a batch.
+    """The graphs that the objects of a plain environment declare, in ``problem.observation_sd``.
 
     Args:
         spare: The problem of replication 0, whose graph trial plays ask for.
