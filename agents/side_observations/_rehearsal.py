@@ -10,6 +10,7 @@ from __future__ import annotations
 import pickle
 import random
 import warnings
+from collections.abc import Iterable
 from contextlib import suppress
 from typing import NamedTuple
 
@@ -154,5 +155,5 @@ def _are_close(one: FloatArray | bytes | None, other: FloatArray | bytes | None)
     return one.shape == other.shape and np.allclose(one, other, _ROUNDING, _ROUNDING * largest, equal_nan=True)
 
 
-def _name_first(paths: set[Path]) -> str:
+def _name_first(paths: Iterable[Path]) -> str:
     return min(str(path[0]) for path in paths)

@@ -42,12 +42,13 @@ def find_outcomes(environment: Environment, label: str, size: int) -> Outcomes:
     Raises:
         ValueError: See `why_no_outcomes`.
     """
+    shape = (environment.problem.n_arms, size)
     reason = why_no_outcomes(environment)
     if reason or not supports(environment, SupportsOutcomes):
         raise ValueError(f"{label} {reason}")
     if is_built_in(environment.outcomes):
         return environment.outcomes
-    return partial(_call_and_check, environment.outcomes, (environment.problem.n_arms, size))
+    return partial(_call_and_check, environment.outcomes, shape)
 
 
 def _call_and_check(outcomes: Outcomes, shape: tuple[int, int], t: int) -> tuple[FloatArray, FloatArray]:

@@ -157,7 +157,8 @@ class LayerGraphs:
 
     def _read_graphs(self) -> Graphs:
         problem = self._inner.problem
-        read = dict.fromkeys(self._parameters) | {"sigma": 1.0} | _fit_to_arms(self._parameters, problem)
+        read: dict[str, Any] = {**dict.fromkeys(self._parameters), "sigma": 1.0}
+        read |= _fit_to_arms(self._parameters, problem)
         if read["draw"] and not has_random_graph(read):
             raise ValueError(f"draw={read['draw']!r} selects a random graph. Remove draw, or use graph='random'.")
         if read["edge_sd"] is not None and self._parameters["sigma"] is not None:
