@@ -12,6 +12,7 @@ guarantee. A problem without side observations counts as a graph with only self-
 
 from __future__ import annotations
 
+import warnings
 from functools import cache
 
 import numpy as np
@@ -59,6 +60,14 @@ class GraphLossEstimator(DrawnArm):
             need_unit_interval(problem)
             arms = np.arange(problem.n_arms)
             graph = FeedbackGraph.of_edges(problem.n_arms, arms, arms, 0.5)
+        low, high = problem.reward_range or (0.0, 1.0)
+        if low < 0.0 or high > 1.0:
+            warnings.warn(
+                f"{type(self).__name__} is made for rewards in [0, 1], got [{low:g}, {high:g}], and may stay with a "
+                "bad arm: rescale them, or use information_index",
+                stacklevel=1,
+            )
+
         self._graph = graph
         self._problem = problem
         super().__init__(problem, streams)
