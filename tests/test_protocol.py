@@ -75,7 +75,7 @@ def test_built_in_classes_take_the_arguments_of_an_optional_method(name):
     wanted = inspect.signature(getattr(OPTIONAL[name], "__func__", OPTIONAL[name])).parameters
     classes = [entry.target for kind in ("agent", "environment") for entry in entries(kind)]
     found = [own for cls in classes if inspect.isfunction(own := getattr(cls, name, None))]
-    assert found
+    assert found or name == "adjacency"  # only users' environments compute a graph
     for own in found:
         inspect.signature(own).bind(*wanted)
 

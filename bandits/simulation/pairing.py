@@ -369,6 +369,10 @@ def _check_late(agent: Spec, spec: Spec, player: Any, problem: Problem, horizon:
         raise UnsupportedProblem(
             "a conversion window needs non-negative rewards, but these can be negative: leave out window"
         )
+    if arrivals.window is not None and find_chooser(agent) is not agent:
+        raise UnsupportedProblem(
+            f"agent {agent.label}: a conversion window censors the reward, but not side observations: leave out window"
+        )
     if arrivals.window is not None and arrivals.shortest >= arrivals.window + 1:
         times = f"the shortest delay is {arrivals.shortest:g}, and the window {arrivals.window}. Use a longer window"
         raise BadParameter(f"no conversion on {spec.label} counts: {times}")

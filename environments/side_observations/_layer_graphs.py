@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Mapping, Sequence, Sized
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Any, get_args
@@ -53,7 +53,7 @@ def store_graph(parameters: Mapping[str, Any]) -> dict[str, Any]:
     given = rename_sd(parameters)
     graphs = given["graphs"] if isinstance(given.get("graphs"), list | tuple) else [given.get("graph")]
     is_sigma_stored = isinstance(given.get("sigma"), int | float | list | tuple | None)
-    n_names = len(given["arm_names"]) if isinstance(given.get("arm_names"), Sized) else math.inf
+    n_names = len(given["arm_names"]) if isinstance(given.get("arm_names"), list | tuple | np.ndarray) else math.inf
     if "of" in given and not (is_sigma_stored and all(_is_stored(graph, n_names) for graph in graphs)):
         return _fit_to_arms(given, build_inner(given["of"], Streams(0, 2)).problem)
 

@@ -27,9 +27,9 @@ References:
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from functools import cached_property
-from typing import Any
+from typing import Any, get_args
 
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.streams import Streams
@@ -124,9 +124,9 @@ class GaussianSideObservations(GraphBandit):
             cls.alternatives = ()
 
     @classmethod
-    def resolve(cls, parameters: Mapping[str, Any]) -> dict[str, Any]:
+    def resolve(cls, parameters: Mapping[str, Any], meanings: Collection[str] = get_args(Weights)) -> dict[str, Any]:
         """Replace a graph in any form by its edges."""
-        return resolve(parameters if "sd" in keywords(cls) else rename_sd(parameters))
+        return resolve(parameters if "sd" in keywords(cls) else rename_sd(parameters), meanings)
 
     def __init__(
         self,

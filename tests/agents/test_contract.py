@@ -88,6 +88,7 @@ EXTREMES = [
     environment("labels", side=1),
     environment("channels", n_players=1, means=[0.5]),
     environment("channels", n_players=3, means=[0.0, 1.0, 1.0]),
+    environment("graph_feedback", of="linear(n_arms=1, n_features=1)", graph="cycle"),
     environment("linear", n_arms=1, n_features=1),
     environment("linear", n_arms=1, n_features=1, link="logistic"),
     environment("linear", n_arms=3, n_features=HORIZON + 15, link="logistic"),  # more features than rounds

@@ -209,6 +209,7 @@ def test_a_plain_counter_of_rounds_gets_a_warning():
         (ARMS, "needs side observations"),
         (on_graph(ARMS, sigma=3.0), "noise differs between edges"),
         (on_graph(ARMS, self_loops=False), "is not observed when pulled"),
+        (on_graph("drifting", delay="exponential:3", window=4), "leave out window"),
         (on_graph("replaced_arms", delay=3), "an arm that was replaced"),
     ],
 )

@@ -18,7 +18,7 @@ from bandits.simulation.specs import Spec
 AGENTS = {
     entry.name: agent(entry.name, **getattr(entry.target, "examples", ({},))[-1])
     for entry in registry.entries("agent")
-    if ".side_observations." in entry.target.__module__
+    if ".side_observations." in entry.target.__module__ and entry.name != "each_observation"  # that is told no graph
 }
 DENSE = {"atsidakou", "lp_tracking", "ossb", "pooled_ids", "wgs"}
 NEED_EVERY_EDGE = {"epsilon_greedy_lp", "exp3_g", "exp3_set", "ucb_lp"}

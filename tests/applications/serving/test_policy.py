@@ -29,6 +29,7 @@ ENVIRONMENTS = [
     environment("budget", budget=40, means=[0.6, 0.5], costs=[0.9, 0.5]),
     environment("labels", side=8),
     environment("arms", family="poisson", means=[2, 1]),
+    environment("graph_feedback", of="linear(n_arms=4, n_features=2)", graph="star"),
 ]
 AGENTS = [entry for entry in entries("agent") if entry.built_in and not issubclass(entry.target, TorchAgent)]
 
@@ -76,6 +77,8 @@ def test_saved_and_loaded_it_chooses_and_learns_as_if_nothing_had_happened(entry
         other.probabilities(context, draws=2)
         low = (one.problem.reward_range or (0.0, 1.0))[0]
         shown = None if one.problem.n_places is None else [low, None]
+        if one.problem.has_side_observations:
+            shown = [low] * one.problem.n_arms
         costs = None if one.problem.budgets is None else [0.5]
         for policy in (one, other):
             policy.update(late[1], low, shown, costs)
