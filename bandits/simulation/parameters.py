@@ -78,6 +78,7 @@ def store_given(entry: Entry, given: Mapping[str, Any], forms: Mapping[str, Form
     own = keywords(entry.target)
     typed = {name: Typed(value, forms[name]) for name, value in given.items() if forms.get(name)}
     values = dict(given) | {name: restore_value(entry, name, value) for name, value in typed.items()}
+    _replace_aliases(entry, values)
     try:
         resolved = entry.target.resolve(dict(values)) if supports(entry.target, SupportsResolve) else values
         if entry.kind == "environment" and "delay" not in own:  # else the name means something of its own
@@ -96,6 +97,17 @@ def store_given(entry: Entry, given: Mapping[str, Any], forms: Mapping[str, Form
             else:
                 stored[name] = _store_value(_adapt_sequence(entry, name, value))
     return stored
+
+
+def _replace_aliases(entry: Entry, values: dict[str, Any]) -> None:
+    """Rename the values that were given under a second name, as the class lists them in ``parameter_aliases``."""
+    for alias, name in getattr(entry.target, "parameter_aliases", ()):
+        if alias in values and alias not in keywords(entry.target):
+            if name in values:
+                raise BadParameter(
+                    f"{entry.kind} '{entry.name}': {name} and {alias} are one parameter: give only {name}"
+                )
+            values[name] = values.pop(alias)
 
 
 def _store_value(value: object) -> Typed:

@@ -188,7 +188,10 @@ class ArrivingLearners(InnerBandits):
 
     def read_problems(self) -> None:
         super().read_problems()
-        self.problem = self.problem.replace(arriving_learner=lambda t: self._learner)
+        self.problem = self.problem.replace(arriving_learner=self._get_learner)
+
+    def _get_learner(self, t: int) -> IntArray:
+        return self._learner
 
     def observe(self, t: int) -> FloatArray | None:
         contexts = self._observe_all(t)

@@ -33,7 +33,6 @@ from bandits.network.adversary import Attack
 from bandits.network.schedule import ActiveLinks
 from bandits.numerics.streams import Streams
 from bandits.registry import former_version, register_environment
-from bandits.simulation.classes import keywords
 
 from ._bandit_means import check_instance, draw_means, given_means, named_means, reference_means
 from ._gossip_matrix import resolve
@@ -103,17 +102,9 @@ class Collaborative(Team):
         "active_links",
     )
     alternatives = ("sd", "sigma")
+    parameter_aliases = (("sigma", "sd"),)
+    resolve = staticmethod(resolve)
     _always_connects_bandits = False
-
-    @classmethod
-    def resolve(cls, parameters: Mapping[str, Any]) -> dict[str, Any]:
-        """Replace files and graphs by their numbers, and ``sigma``, as feedback graphs call the noise, by ``sd``."""
-        renamed = dict(parameters)
-        if "sigma" in renamed and "sigma" not in keywords(cls) and "sd" in keywords(cls):
-            if "sd" in renamed:
-                raise ValueError("sd and sigma are two names of one parameter: give only sd")
-            renamed["sd"] = renamed.pop("sigma")
-        return resolve(renamed)
 
     @staticmethod
     def differs_between_versions(parameters: Mapping[str, Any]) -> bool:

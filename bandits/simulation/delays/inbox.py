@@ -51,7 +51,7 @@ class RewardInbox:
 
         notes = np.vstack([learner, now.round, features])
         self._queue.send(t, arm, now.reward, [notes])
-        due = [[field[..., :0] for field in now]]
+        due = [[np.take(field, lane[:0], axis=-1) for field in now]]
         for late in self._queue.receive(t):
             late_learner, late_round = late.notes[0][:2].astype(np.int64)
             plays = Plays(late_learner, lane, late_round, late.action, late.reward, late.notes[0][2:])

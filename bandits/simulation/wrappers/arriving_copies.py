@@ -54,6 +54,8 @@ class ArrivingCopies:
 
     Attributes:
         agent: The first copy of the first replication, for checks of its class.
+        round: The environment's present round.
+        arriving_learner: As in the problem.
     """
 
     def __init__(
@@ -65,10 +67,10 @@ class ArrivingCopies:
         self._problem = problem
         self._streams = streams
         self._owner = owner
-        self._arriving_learner = problem.arriving_learner
+        self.arriving_learner = problem.arriving_learner
         self._inbox = problem.inbox
 
-        self._round = 0
+        self.round = 0
         self._copies: dict[tuple[int, int], _Copy] = {}  # by number and lane
         self._playing: list[_Copy] = []  # in this round, by lane
         self._pending: dict[tuple[int, int], _Pending] = {}  # by round and lane
@@ -77,9 +79,9 @@ class ArrivingCopies:
 
     def act(self, t: int, context: Any = None) -> IntArray:
         """Return the arm of each replication's arriving learner, in all rows."""
-        if t != self._round:
-            self._round = t
-            self._playing = [self._find_copy(learner, lane) for lane, learner in enumerate(self._arriving_learner(t))]
+        if t != self.round:
+            self.round = t
+            self._playing = [self._find_copy(learner, lane) for lane, learner in enumerate(self.arriving_learner(t))]
             for copy in self._playing:
                 copy.rounds += 1
 
@@ -121,20 +123,25 @@ class ArrivingCopies:
         if (number, lane) not in self._copies:
             replication = self._streams.first + lane
             streams = make_streams(self._streams.seed, replication * self._owner.size + number, _LANES, used=1)
-            problem = self._describe_problem(lane)
+            problem = narrow_problem(self._problem, _OneLane(self, lane))
             self._copies[number, lane] = _Copy(self._build(problem, streams), problem, replication)
             streams.agent.earliest = streams.ties.earliest = 1
         return self._copies[number, lane]
 
-    def _describe_problem(self, lane: int) -> Problem:
-        """Return the problem of a copy, whose functions answer for the environment's present round."""
 
-        def select(values: NDArray[Any], has_learners: bool) -> NDArray[Any]:
-            if has_learners:
-                values = values[..., self._arriving_learner(self._round)[lane], :]
-            return _select_lane(values, lane)
+class _OneLane(NamedTuple):
+    """The `LaneSelection` of one copy: its replication, in the environment's present round."""
 
-        return narrow_problem(self._problem, select, lambda own_round: self._round)
+    copies: ArrivingCopies
+    lane: int
+
+    def select(self, values: NDArray[Any], has_learners: bool) -> NDArray[Any]:
+        if has_learners:
+            values = values[..., self.copies.arriving_learner(self.copies.round)[self.lane], :]
+        return _select_lane(values, self.lane)
+
+    def find_round(self, t: int) -> int:
+        return self.copies.round
 
 
 def _select_lane(values: NDArray[Any], lane: int) -> NDArray[Any]:

@@ -73,7 +73,7 @@ class Copies:
         self._played = empty(lanes, np.int64)
         self._feedback = Feedback(empty(lanes), np.full(lanes, np.nan))
 
-        alone = narrow_problem(problem, self._select, lambda t: t)
+        alone = narrow_problem(problem, self)
         if self._inactive is not None:
             alone = alone.replace(absent=self._inactive)
         own = make_streams(streams.seed, n * streams.first, lanes, n * streams.used, family)
@@ -89,7 +89,7 @@ class Copies:
     def act(self, t: int, context: Any = None) -> IntArray:
         """Choose an arm for each copy: int64, shape (n, B)."""
         if context is not None:
-            context = self._select(context, self._outer.context_per_learner)
+            context = self.select(context, self._outer.context_per_learner)
         action = self._validator.action(self._player.act(t, context))
         if self._inactive is not None and (lane := _first_absent(action, self._inactive(t))) >= 0:
             raise PlayError(f"the learner chose arm {action[lane]}, which problem.absent(t) marks as absent")
@@ -123,7 +123,11 @@ class Copies:
         """Merge the axes of copies and replications: (.., n, B) to (.., n B)."""
         return values.swapaxes(-1, -2).copy().reshape(*values.shape[:-2], -1)
 
-    def _select(self, values: NDArray[Any], has_learners: bool) -> NDArray[Any]:
+    def find_round(self, t: int) -> int:
+        """Return t: the copies count the rounds of the environment."""
+        return t
+
+    def select(self, values: NDArray[Any], has_learners: bool) -> NDArray[Any]:
         """Turn an array (.., n, B), or (.., B) if the copies share it, into (.., n B)."""
         if not has_learners:
             return np.repeat(values, self._n, axis=-1)

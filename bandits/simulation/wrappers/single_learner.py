@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import dataclasses
 from collections.abc import Callable
-from typing import Any
+from functools import partial
+from typing import Any, Protocol
 
 import numpy as np
 from numpy.typing import NDArray
 
 from ...errors import UnsupportedProblem
-from ...feedback_graph import Revealed
-from ...numerics.arrays import BoolArray
+from ...feedback_graph import FeedbackGraph, Revealed
+from ...numerics.arrays import BoolArray, IntArray
 from ...numerics.streams import Streams
 from ...problem import Population, SparseFeedback
 from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
@@ -31,15 +32,36 @@ def make_streams(seed: int, first: int, size: int, used: int, family: int = 0) -
     return Streams((seed + (1 + family) * _SEED_STEP) % 2**64, size, first, used=used)
 
 
-def narrow_problem(
-    problem: Problem, select: Callable[[NDArray[Any], bool], NDArray[Any]], find_round: Callable[[int], int]
-) -> Problem:
-    """Return a multi-agent problem as a single learner sees it.
+class LaneSelection(Protocol):
+    """The part of a multi-agent problem that the lanes of one agent play."""
 
-    Args:
-        problem: The multi-agent problem.
-        select: ``select(values, has_learners)`` turns an array (.., B), or (.., N, B), into one for the agent's lanes.
-        find_round: Returns the environment's round for a round of the agent.
+    def select(self, values: NDArray[Any], has_learners: bool) -> NDArray[Any]:
+        """Turn an array (.., B), or (.., N, B) if it has learners, into an array for the agent's lanes."""
+
+    def find_round(self, t: int) -> int:
+        """Return the environment's round for round t of the agent."""
+
+
+def _select_absent(absent: Callable[[int], BoolArray], lanes: LaneSelection, t: int) -> BoolArray:
+    values = absent(lanes.find_round(t))
+    return values if values.shape[1:] == (1,) else lanes.select(values, values.ndim == 3)
+
+
+def _select_best(best_action: Callable[[int], IntArray], lanes: LaneSelection, t: int) -> IntArray:
+    values = np.asarray(best_action(lanes.find_round(t)))
+    return lanes.select(np.atleast_2d(values), True)
+
+
+def _select_graph(graph_at: Callable[[int], FeedbackGraph], lanes: LaneSelection, t: int) -> FeedbackGraph:
+    return graph_at(lanes.find_round(t))
+
+
+def _select_info(info: Callable[[int], NDArray[Any]], has_learners: bool, lanes: LaneSelection, t: int) -> NDArray[Any]:
+    return lanes.select(info(lanes.find_round(t)), has_learners)
+
+
+def narrow_problem(problem: Problem, lanes: LaneSelection) -> Problem:
+    """Return a multi-agent problem as a single learner sees it.
 
     Raises:
         UnsupportedProblem: The problem has parts that cannot be divided among learners.
@@ -47,30 +69,22 @@ def narrow_problem(
     if reason := problem.why_unsupported(_PER_LEARNER):
         raise UnsupportedProblem(f"playing as independent copies {reason}: use a multi-agent algorithm")
 
-    def select_absent(absent: BoolArray) -> BoolArray:
-        return absent if absent.shape[1:] == (1,) else select(absent, absent.ndim == 3)
-
-    def select_best(best: NDArray[Any]) -> NDArray[Any]:
-        return select(np.broadcast_to(best, (problem.n_learners or 1, np.shape(best)[-1])), True)
-
-    def select_info(value: Any) -> Any:
-        if not callable(value):
-            return value
-        return lambda t: select(value(find_round(t)), problem.context_per_learner)
-
     changes: dict[str, Any] = {field.name: field.default for field in dataclasses.fields(Population)}
-    if (absent := problem.absent) is not None:
-        changes["absent"] = lambda t: select_absent(absent(find_round(t)))
-    if (best_action := problem.best_action) is not None:
-        changes["best_action"] = lambda t: select_best(best_action(find_round(t)))
-    if (graph_at := problem.graph_at) is not None:
-        changes["graph_at"] = lambda t: graph_at(find_round(t))
+    if problem.absent is not None:
+        changes["absent"] = partial(_select_absent, problem.absent, lanes)
+    if problem.best_action is not None:
+        changes["best_action"] = partial(_select_best, problem.best_action, lanes)
+    if problem.graph_at is not None:
+        changes["graph_at"] = partial(_select_graph, problem.graph_at, lanes)
     if problem.info is not None:
-        changes["info"] = {name: select_info(value) for name, value in problem.info.items()}
+        changes["info"] = dict(problem.info)
+        for name, value in problem.info.items():
+            if callable(value):
+                changes["info"][name] = partial(_select_info, value, problem.context_per_learner, lanes)
 
     context = problem.context
     if context is not None and context.features is not None and context.features.shape[-1] > 1:
-        changes["context"] = dataclasses.replace(context, features=select(context.features, False))
+        changes["context"] = dataclasses.replace(context, features=lanes.select(context.features, False))
     return problem.replace(informed_action=None, best_single_arm=None, **changes)
 
 
