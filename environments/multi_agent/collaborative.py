@@ -32,7 +32,7 @@ from bandits import checks
 from bandits.network.adversary import Attack
 from bandits.network.schedule import ActiveLinks
 from bandits.numerics.streams import Streams
-from bandits.registry import former_version, register_environment
+from bandits.registry import register_environment
 
 from ._bandit_means import check_instance, draw_means, given_means, named_means, reference_means
 from ._gossip_matrix import resolve
@@ -169,16 +169,3 @@ class Collaborative(Team):
             malicious=malicious,
             attack=attack,
         )
-
-
-@former_version(1, last_release="0.4.0")
-class _Version1(Collaborative):
-    """The same numbers as version 2, under other keys."""
-
-
-@former_version(0, last_release="0.3.0")
-class _Version0(Collaborative):
-    """Random graphs connect each bandit's learners, and a message under way arrives."""
-
-    _always_connects_bandits = True
-    _cuts_in_transit = False

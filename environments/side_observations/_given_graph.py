@@ -92,13 +92,6 @@ def resolve(
     return plain
 
 
-def rename_sd(parameters: Mapping[str, Any]) -> dict[str, Any]:
-    """Store ``sd``, as other environments call the noise level, under the name ``sigma``."""
-    if "sd" in parameters and "sigma" in parameters:
-        raise ValueError("sd is another name for sigma, and both are given. Remove one.")
-    return {"sigma" if name == "sd" else name: value for name, value in parameters.items()}
-
-
 def _with_graphs(parameters: dict[str, Any], meanings: Collection[str], for_layer: bool) -> dict[str, Any]:
     """Resolve each of ``graphs`` like ``graph``, on the nodes of the first one that has any."""
     graphs = parameters.pop("graphs")

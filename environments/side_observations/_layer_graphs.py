@@ -29,7 +29,7 @@ from bandits.simulation.unbatched import check_environment
 from ..stochastic._arms import Arms
 from ..stochastic.arms import AnyArms
 from ._feedback_graph import Graphs, build_graphs, has_random_graph, matrix_rows, warn_of_unobserved_arms
-from ._given_graph import BuiltIn, rename_sd, resolve
+from ._given_graph import BuiltIn, resolve
 from ._topologies import check_pairs
 
 SIMILAR = "similar"
@@ -50,7 +50,7 @@ def store_graph(parameters: Mapping[str, Any]) -> dict[str, Any]:
 
     Only that needs the arms of the inner environment. So a stored declaration can be read without its data.
     """
-    given = rename_sd(parameters)
+    given = dict(parameters)
     graphs = given["graphs"] if isinstance(given.get("graphs"), list | tuple) else [given.get("graph")]
     is_sigma_stored = isinstance(given.get("sigma"), int | float | list | tuple | None)
     n_names = len(given["arm_names"]) if isinstance(given.get("arm_names"), list | tuple | np.ndarray) else math.inf

@@ -27,9 +27,8 @@ References:
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Sequence
 from functools import cached_property
-from typing import Any, get_args
 
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.streams import Streams
@@ -39,7 +38,6 @@ from bandits.simulation.classes import keywords
 
 from ..stochastic import gaussian
 from ._feedback_graph import Draw, Graph, Sigma, Weights, graph_note, instance, resolve
-from ._given_graph import rename_sd
 from ._graph_bandit import GraphBandit
 
 __all__ = ["GaussianSideObservations"]
@@ -123,10 +121,8 @@ class GaussianSideObservations(GraphBandit):
         if "sd" in keywords(cls) and cls.alternatives == ("sigma", "sd"):
             cls.alternatives = ()
 
-    @classmethod
-    def resolve(cls, parameters: Mapping[str, Any], meanings: Collection[str] = get_args(Weights)) -> dict[str, Any]:
-        """Replace a graph in any form by its edges."""
-        return resolve(parameters if "sd" in keywords(cls) else rename_sd(parameters), meanings)
+    parameter_aliases = (("sd", "sigma"),)
+    resolve = staticmethod(resolve)
 
     def __init__(
         self,

@@ -108,6 +108,7 @@ class GraphFeedback:
     )
     naming_parameters = ("arm_names",)
     alternatives = ("sigma", "sd")
+    parameter_aliases = (("sd", "sigma"),)
     resolve = staticmethod(store_graph)
 
     def __init__(
