@@ -3,7 +3,7 @@
 The experiment of github.com/ShenGroup/PF_MAB. A client sees only its own rewards, but its regret is measured in
 ``share * own means + (1 - share) * average means``. After each phase a server averages the clients' estimates.
 
-Differences from the paper: 30,000 rounds in place of a million, two shares in place of five, and means of our own
+Differences from the paper: 15,000 rounds in place of a million, two shares in place of five, and means of our own
 choice. Messages are counted, but not added to regret. The server keeps the active sets, which saves a second exchange.
 
     python personalised_federated.py
@@ -85,12 +85,12 @@ def main():
     alone = agent("thompson_gaussian")
     agents = [agent(Client).named("PF-UCB"), alone, agent("centralised", learner=alone, pooled=True).named("pooled")]
     study = Experiment(
-        name="pf", environments=[clients.named("clients")], agents=agents, horizon=30_000, replications=4
+        name="pf", environments=[clients.named("clients")], agents=agents, horizon=15_000, replications=4
     )
 
     log = run(study.sweep("multi_agent.own_share, client.share", [0.0, 0.5]), out="results/personalised")
     print(log)
-    log.plot().savefig("personalised_federated.png")
+    log.plot(log="xy").savefig("personalised_federated.png")
 
 
 if __name__ == "__main__":
