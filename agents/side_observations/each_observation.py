@@ -43,8 +43,7 @@ class EachObservation(ObservationUpdates):
     """
 
     examples = ({"learner": "imed"}, {"learner": "linucb_auto"})
-    uses_horizon = True  # like the next, only if the learner does
-    leaves_out_arms = True
+    uses_horizon = True  # only if the learner does. For sleeping arms and contexts, the engine asks the learner
 
     def __init__(self, problem: Problem, streams: Streams, *, learner: Spec) -> None:
         graph = problem.feedback_graph
