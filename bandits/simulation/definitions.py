@@ -1,0 +1,118 @@
+"""The user's definitions in a cell or an experiment: the classes and functions that do not come with the package."""
+
+from __future__ import annotations
+
+import re
+import sys
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+from ..errors import UsageError
+from ..io.plugins.callables import Reference, find_code
+from ..io.plugins.files import plugins
+from ..io.plugins.sources import is_installed
+from ..registry import find, registered
+from ..scheduler.declaration import Declaration
+from ..scheduler.jobs import AnyCell, Job
+from .specs import Spec
+from .typed_values import list_references
+
+Name = tuple[str, str]  # kind and name of a definition
+
+CLASS = "class"  # the kind of a definition that is not registered
+
+
+class UserDefinition(NamedTuple):
+    """A class that does not come with the package, and the name of the module that defines or registers it."""
+
+    target: Any
+    origin: str
+
+
+class SpecifiedJob(Job):
+    """A job whose cell consists of specifications."""
+
+    @property
+    def user_code(self) -> list[object]:
+        """The user's classes and functions that the cell plays."""
+        return [found.target for found in definitions_of(self.cell).values()]
+
+    @property
+    def user_parameters(self) -> list[object]:
+        """The parameters of the user's agent, environment or trial."""
+        return [spec.identity for spec in specs_of(self.cell) if not spec.built_in]
+
+
+def list_declared_specs(experiment: Declaration) -> list[Spec]:
+    """Return the agents and environments of an experiment, or its trials."""
+    return [spec for kind in ("agents", "environments", "trials") for spec in getattr(experiment, kind, ())]
+
+
+def definitions_of(cell: AnyCell) -> dict[Name, UserDefinition]:
+    """Return the user's definitions that a cell plays."""
+    specs = specs_of(cell)
+    return definitions_in(specs) if specs else _list_recipes()  # a training has no specification
+
+
+def specs_of(cell: AnyCell) -> list[Spec]:
+    """Return the agent and the environment of a cell, or its trial."""
+    return [part for part in vars(cell).values() if isinstance(part, Spec)]
+
+
+def definitions_in(specs: Iterable[Spec]) -> dict[Name, UserDefinition]:
+    """Return the user's definitions among specifications, and the code that their parameters name.
+
+    Names that are not registered, and wrong parameters, are left to the plan, which says what the mistake is.
+    """
+    definitions: dict[Name, UserDefinition] = {}
+    for spec in specs:
+        if (own := find(spec.kind, spec.name)) is None:
+            continue
+        entries = [own]
+        with suppress(UsageError):
+            entries = spec.entries
+        for entry in entries:
+            if not entry.built_in:
+                definitions[entry.kind, entry.name] = UserDefinition(entry.target, entry.origin)
+        if spec.kind == "trial":  # it may ask for any trained model
+            definitions |= _list_recipes()
+        for word in _words(spec):
+            if cls := _user_class(word):
+                definitions[CLASS, word] = UserDefinition(cls, cls.__module__)
+        for reference in _references(spec):
+            with suppress(ValueError):  # the plan says that it is missing
+                code = find_code(reference)
+                if not is_installed(module := getattr(code, "__module__", None) or "builtins"):
+                    definitions[CLASS, f"{reference.module}.{reference.label}"] = UserDefinition(code, module)
+    return definitions
+
+
+def _references(spec: Spec) -> Iterator[Reference]:
+    """Yield the references to the functions and classes that were given as parameters."""
+    for name, value in spec.given.items():
+        yield from _references(value) if isinstance(value, Spec) else list_references(spec.types.get(name))
+
+
+def _list_recipes() -> dict[Name, UserDefinition]:
+    own = [entry for entry in registered() if entry.kind == "recipe" and not entry.built_in]
+    return {(entry.kind, entry.name): UserDefinition(entry.target, entry.origin) for entry in own}
+
+
+def _words(spec: Spec) -> Iterator[str]:
+    """Yield the names in the texts among the parameters, as in ``oracle="MyRegressor(depth=3)"``."""
+    for value in spec.given.values():
+        if isinstance(value, Spec):
+            yield from _words(value)
+        elif isinstance(value, str):
+            yield from re.findall(r"[A-Za-z_]\w*", value)
+
+
+def _user_class(name: str) -> type | None:
+    """Return the class of this name that a plug-in, one of its modules, or the notebook or script has."""
+    modules = [module for plugin in plugins() for module in (plugin.module, *(each.module for each in plugin.sources))]
+    for module in (*modules, "__main__"):
+        found = getattr(sys.modules.get(module), "__dict__", {}).get(name)
+        if isinstance(found, type) and not is_installed(found.__module__):
+            return found
+    return None
