@@ -29,8 +29,9 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from ...errors import BadParameter, BanditsError, NotLogged, RunFolderError, in_one_line
-from ...io.store.run_folder import RunFolder, warn_of_failures
+from ...io.store.run_folder import warn_of_failures
 from ...io.store.run_notes import run_notes
+from ...io.store.run_view import RunView
 from ...text.html import html, joined
 from ...text.labels import names_in
 from ...text.tables import TextTable
@@ -347,7 +348,8 @@ def load(place: Runs, *, skip_damaged: bool = False) -> Any:
 def _open(place: Runs, skip_damaged: bool) -> Any:
     if isinstance(place, Log):
         return place
-    folders = [RunFolder.open(path) for path in _paths(place)]
+    paths = _paths(place)
+    folders = [RunView(path, beside_others=len(paths) > 1) for path in paths]
     cells = []
     runs = {folder.place: folder.facts() for folder in folders}
     neural = [facts["experiment"].get("kind") == "neural" for facts in runs.values()]

@@ -30,7 +30,7 @@ def as_one_run(cells: Iterable[CellInfo], runs: Mapping[str, Mapping[str, Any]] 
         cells: Cells of all runs.
         runs: What run.json holds, by run folder; without it, seeds are not pooled.
     """
-    setups = {run: _setup(facts) for run, facts in (runs or {}).items()}
+    setups = {run: _setup(facts) for run, facts in (runs or {}).items() if facts.get("role") != "replaced"}
 
     def setup(facts: CellInfo) -> str:
         """Replays of a log stay apart: each seed has its own halves of the log, and more replays are no more data."""

@@ -197,12 +197,15 @@ class Folder:
             self._fs.handler.fs.invalidate_cache()
 
     def _names(self, below: str = "") -> list[str]:
+        return sorted(info.base_name for info in self._list_entries(below))
+
+    def _list_entries(self, below: str, *, recursive: bool = False) -> list[fs.FileInfo]:
         self._forget_listings()
+        selector = fs.FileSelector(self._path(below), allow_not_found=True, recursive=recursive)
         try:
-            entries = self._fs.get_file_info(fs.FileSelector(self._path(below), allow_not_found=True))
+            return list(self._fs.get_file_info(selector))
         except FileNotFoundError:  # somebody makes the folder at this moment
             return []
-        return sorted(info.base_name for info in entries)
 
     def _has(self, name: str) -> bool:
         self._forget_listings()
