@@ -19,6 +19,7 @@ from .debugger import post_mortem
 from .options import AsJson, Batch, Changes, Device, Display, Execution, Pdb, Plugins, RunPath, path, tuning_data
 
 if TYPE_CHECKING:
+    from ..runs.update import Request
     from ..scheduler.declaration import Declaration
     from ..scheduler.progress import Progress
     from ..scheduler.settings import Settings
@@ -106,7 +107,7 @@ def run(
     ] = None,
     dry_run: Annotated[
         bool,
-        Option("--dry-run", help="Run nothing: say how long it will take here, and how large the log will be."),
+        Option("--dry-run", help="Run nothing: say what --out would keep, how long the rest takes, and its size."),
     ] = False,
     plugin: Plugins = [],
     tune: Annotated[
@@ -119,6 +120,10 @@ def run(
         ),
     ] = None,
     pdb: Pdb = False,
+    rerun: Annotated[
+        list[str],
+        Option(metavar="NAME", help="Play this agent, environment or trial again, even if --out has it up to date."),
+    ] = [],
 ) -> None:
     """Run an experiment and print its table.
 
@@ -146,10 +151,11 @@ def run(
         _check_together(declared, stopping, part=part, tune=tune, dry_run=dry_run)
         if part is not None:
             settings = replace(settings, part=_part(part))
+        request = Request(settings, _progress(display, declared, settings), batch, study_files(experiment), rerun=rerun)
+        request.check(declared)
         if dry_run:
-            _say_costs(declared, settings, batch, display)
+            _say_costs(declared, out, request, display)
             return
-        request = Request(settings, _progress(display, declared, settings), batch, study_files(experiment))
         if stopping.until_separated:
             from ..runs.until_separated import StoppingRule, start_until_separated
 
@@ -194,13 +200,25 @@ def _progress(display: Display, declared: Declaration, settings: Settings) -> Ca
     return partial(display.progress, declared)
 
 
-def _say_costs(declared: Declaration, settings: Settings, batch: int | None, display: Display) -> None:
-    """Print the predicted time and size of a run."""
+def _say_costs(declared: Declaration, out: str | None, request: Request, display: Display) -> None:
+    """Print what a run would keep, and the predicted time and size of the rest."""
+    from ..io.store.run_folder import RunFolder
     from ..runs.costs import predict
+    from ..runs.update import preview_update
 
-    costs = predict(declared, settings, display.progress(declared), batch)
+    missing = None
+    kept = {}
+    if out is not None and not request.settings.part and RunFolder(out).is_run():
+        missing = preview_update(declared, RunFolder(out), request if display.as_json else replace(request, say=say))
+        kept = {"kept": [key for key, replications in missing.items() if not replications]}
+        if declared.horizon is None or not any(missing.values()):  # to time a trial is to train it
+            if display.as_json:
+                print_json(kept | {"replications": sum(missing.values())})
+            return
+
+    costs = predict(declared, request.settings, display.progress(declared), request.batch, missing)
     if display.as_json:
-        print_json(asdict(costs))
+        print_json(asdict(costs) | kept)
         return
     extent = f"{count(costs.cells, 'cell')}, {count(costs.replications, 'replication')} in all"
     if declared.horizon is not None:

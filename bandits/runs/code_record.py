@@ -1,7 +1,7 @@
 """The record of the user's code in a run folder: fingerprints, copies of the source files, and their commit.
 
-run.json lists the files under ``sources``. Under ``user_code`` it has an entry for each state of each agent or
-environment that is not the package's: its fingerprint, the hashes of its files, and the cells that it has played.
+run.json lists the files under ``sources``. Under ``user_code`` it has an entry for each state of each of the user's
+definitions, such as an agent or a trial: its fingerprint, the hashes of its files, and the cells that it has played.
 The copies are there to be read. Nothing imports them.
 """
 
@@ -24,7 +24,8 @@ from ..io.store.run_folder import RunFolder
 from ..scheduler.declaration import Declaration
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell
-from .code_state import NOTEBOOK, CodeState, Name, code_states_of, definitions_in, distinct, read_sources, specs_of
+from ..simulation.definitions import Name, definitions_of, specs_of
+from .code_state import NOTEBOOK, CodeState, code_states_of, distinct, read_sources
 
 
 @dataclass(frozen=True)
@@ -59,7 +60,7 @@ class PresentCode:
         """Return the entries ``user_code`` of run.json for cells that this code plays."""
         keys = defaultdict(list)
         for cell in cells if self.states else ():
-            for name in definitions_in(specs_of(cell)):
+            for name in definitions_of(cell):
                 keys[name].append(cell.key)
         return [
             {
@@ -129,16 +130,17 @@ class StoredCode:
 
     def __init__(self, facts: Mapping[str, Any]) -> None:
         self._entries: dict[tuple[str, str, str], list[Mapping[str, Any]]] = defaultdict(list)
+        self._is_search = "tuned" in facts  # which adds cells as it goes: each entry then stands for all
         for entry in facts.get("user_code", ()):
-            for key in entry["cells"]:
+            for key in [""] if self._is_search else entry["cells"]:
                 self._entries[key, entry["kind"], entry["name"]].append(entry)
 
     def change(self, cell: AnyCell, present: PresentCode) -> str | None:
         """Return the reason why other code may have played a cell; None if it was the present code."""
         specs = specs_of(cell)
         registered = [(entry.kind, entry.name) for spec in specs for entry in spec.entries]
-        for kind, name in dict.fromkeys([*registered, *definitions_in(specs)]):
-            entries = self._entries.get((cell.key, kind, name), [])
+        for kind, name in dict.fromkeys([*registered, *definitions_of(cell)]):
+            entries = self._entries.get(("" if self._is_search else cell.key, kind, name), [])
             state = present.states.get((kind, name))
             if state is None:
                 if entries:

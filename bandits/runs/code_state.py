@@ -5,38 +5,24 @@ from __future__ import annotations
 import hashlib
 import importlib
 import linecache
-import re
 import sys
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, NamedTuple, cast
+from typing import cast
 
-from ..errors import PlayError, PluginError, UsageError
-from ..io.plugins.callables import Reference, find_code
+from ..errors import PlayError, PluginError
 from ..io.plugins.files import plugins
 from ..io.plugins.fingerprint import Fingerprint, fingerprint
 from ..io.plugins.sources import Source, is_installed, loaded_modules, local_sources, module_sources
 from ..registry import Kind, find
 from ..scheduler.declaration import Declaration
 from ..scheduler.isolated_call import IsolatedCall
-from ..scheduler.jobs import AnyCell
-from ..simulation.specs import Spec
-from ..simulation.typed_values import list_references
-
-Name = tuple[str, str]  # kind and name of a definition
+from ..simulation.definitions import CLASS, Name, definitions_in, list_declared_specs
 
 NOTEBOOK = ""  # the folder of code that lies in no file
-_CLASS = "class"  # the kind of a definition that is not registered
 _UNKNOWN = Fingerprint(None, [], [])
-
-
-class UserDefinition(NamedTuple):
-    """A class that does not come with the package, and the name of the module that defines or registers it."""
-
-    target: Any
-    origin: str
 
 
 @dataclass(frozen=True)
@@ -54,8 +40,8 @@ class CodeState:
 
 def code_states_of(experiment: Declaration, apart: IsolatedCall) -> dict[Name, CodeState]:
     """Return the state of each of the user's definitions in an experiment; registered ones as a worker finds them."""
-    definitions = definitions_in(_declared_specs(experiment))
-    prints = {name: fingerprint(found.target) for name, found in definitions.items() if name[0] == _CLASS}
+    definitions = definitions_in(list_declared_specs(experiment))
+    prints = {name: fingerprint(found.target) for name, found in definitions.items() if name[0] == CLASS}
     if registered := [name for name in definitions if name not in prints]:
         with suppress(PlayError):  # planning says what ends the process
             prints |= apart("reading the code of agents and environments", _fingerprints, registered)
@@ -68,73 +54,13 @@ def modules_unlike_their_files(experiment: Declaration, apart: IsolatedCall) -> 
     A worker imports a module from its file. So it sees an edit before a reload, and no variable that was set from
     outside.
     """
-    definitions = definitions_in(_declared_specs(experiment)).values()
+    definitions = definitions_in(list_declared_specs(experiment)).values()
     used = {module for found in definitions for module in fingerprint(found.target).modules}
     modules = [source.module for source in loaded_modules() if source.module in used] if used else []
     if not modules:
         return []
     there = apart("importing your modules", _module_digests, modules)
     return [module for module, digest in _module_digests(modules).items() if digest != there[module]]
-
-
-def specs_of(cell: AnyCell) -> list[Spec]:
-    """Return the agent and the environment of a cell, or its trial."""
-    return [part for part in vars(cell).values() if isinstance(part, Spec)]
-
-
-def definitions_in(specs: Iterable[Spec]) -> dict[Name, UserDefinition]:
-    """Return the user's agents and environments among specifications, and the code that their parameters name.
-
-    Names that are not registered, and wrong parameters, are left to the plan, which says what the mistake is.
-    """
-    definitions: dict[Name, UserDefinition] = {}
-    for spec in specs:
-        if (own := find(spec.kind, spec.name)) is None:
-            continue
-        entries = [own]
-        with suppress(UsageError):
-            entries = spec.entries
-        for entry in entries:
-            if not entry.built_in:
-                definitions[entry.kind, entry.name] = UserDefinition(entry.target, entry.origin)
-        for word in _words(spec):
-            if cls := _user_class(word):
-                definitions[_CLASS, word] = UserDefinition(cls, cls.__module__)
-        for reference in _references(spec):
-            with suppress(ValueError):  # the plan says that it is missing
-                code = find_code(reference)
-                if not is_installed(module := getattr(code, "__module__", None) or "builtins"):
-                    definitions[_CLASS, f"{reference.module}.{reference.label}"] = UserDefinition(code, module)
-    return definitions
-
-
-def _references(spec: Spec) -> Iterator[Reference]:
-    """Yield the references to the functions and classes that were given as parameters."""
-    for name, value in spec.given.items():
-        yield from _references(value) if isinstance(value, Spec) else list_references(spec.types.get(name))
-
-
-def _declared_specs(experiment: Declaration) -> list[Spec]:
-    return [*getattr(experiment, "agents", ()), *getattr(experiment, "environments", ())]
-
-
-def _words(spec: Spec) -> Iterator[str]:
-    """Yield the names in the texts among the parameters, as in ``oracle="MyRegressor(depth=3)"``."""
-    for value in spec.given.values():
-        if isinstance(value, Spec):
-            yield from _words(value)
-        elif isinstance(value, str):
-            yield from re.findall(r"[A-Za-z_]\w*", value)
-
-
-def _user_class(name: str) -> type | None:
-    """Return the class of this name that a plug-in, one of its modules, or the notebook or script has."""
-    modules = [module for plugin in plugins() for module in (plugin.module, *(each.module for each in plugin.sources))]
-    for module in (*modules, "__main__"):
-        found = getattr(sys.modules.get(module), "__dict__", {}).get(name)
-        if isinstance(found, type) and not is_installed(found.__module__):
-            return found
-    return None
 
 
 def _fingerprints(names: Sequence[Name]) -> dict[Name, Fingerprint]:

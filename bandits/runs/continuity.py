@@ -7,18 +7,20 @@ from typing import Any, NamedTuple
 
 import pyarrow as pa
 
-from ..errors import PlayError, RunFolderError
-from ..io.store.parts import Part, missing_ranges
+from ..errors import RunFolderError
+from ..io.plugins.inputs import find_change
+from ..io.store.parts import missing_ranges
 from ..io.store.run_folder import RunFolder
+from ..io.store.run_notes import can_be_updated
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell, Job
 from ..scheduler.progress import Progress
 from ..scheduler.run_jobs import Failure
 from ..scheduler.settings import Settings
-from ..simulation.specs import Spec
 from ..version import __version__
-from .declarations import Planned, begun_by
-from .provenance import plays_on
+from .code_record import PresentCode
+from .declarations import Planned, begun_by, read_declaration
+from .staleness import StalenessCheck, list_run_inputs
 
 
 class Continued(NamedTuple):
@@ -76,89 +78,68 @@ def continued(folder: RunFolder, facts: Mapping[str, Any], plan: Planned) -> Con
 
 
 def changed(
-    folder: RunFolder, facts: Mapping[str, Any], jobs: Sequence[Job], progress: Progress, apart: IsolatedCall
+    folder: RunFolder,
+    facts: Mapping[str, Any],
+    jobs: Sequence[Job],
+    progress: Progress,
+    apart: IsolatedCall,
+    code: PresentCode | None = None,
 ) -> dict[str, tuple[str, str]]:
-    """Find the half-finished cells that no longer reproduce their finished replications, by replaying some.
+    """Find the half-finished cells that cannot go on, because their further replications would not fit the others.
 
-    Where the code is the same, code that is not the package's may still read a file that has changed. To see that, one
-    cell of each such agent, environment or trial plays two replications.
+    A cell whose code and inputs are as recorded goes on, and one with new data does not. After any other change, such
+    as the repair of a failure, a replay decides.
 
     Args:
         folder: The run folder.
         facts: The entries of its run.json.
         jobs: The jobs of its cells.
-        progress: Is told of a longer replay.
+        progress: Is told of a replay.
         apart: Runs user code in another process.
+        code: The user's code as it is now, if that is known already.
 
     Returns:
         Label and reason of each such cell, by key, like `Continued.others`.
-
-    Raises:
-        DamagedPart: A part that is needed to tell is damaged.
     """
+    check = StalenessCheck(folder, facts, code or PresentCode.of(read_declaration(facts["experiment"]), apart), apart)
     parts = {job.key: folder.parts(job.key) for job in jobs}
     begun = [job for job in jobs if parts[job.key] and missing_ranges(job.replications, parts[job.key])]
-    if plays_on(facts):
-        first = {label: job for job in reversed(begun) for label in user_parts(job.cell)}
-        samples = {job.key: job for job in first.values()}
-        if all(plays_alike(folder, job, parts[key][-1:], apart, beside=1) for key, job in samples.items()):
-            return {}
-    if begun:
-        progress.say("replaying some finished replications to check that the code gives the same results")
-    remedy = "start a new run"
+
+    remedy = f"run the study again with --out {folder.place}" if can_be_updated(facts) else "start a new run"
     if facts["versions"].get("bandits") != __version__:
         remedy = f"resume it with {begun_by(facts)}, or {remedy}"
-    why = (
-        "it does not reproduce its finished replications, because its code, or a file that it reads, has changed since "
-        f"{folder.place} was written: {remedy}"
-    )
-    return {job.key: (job.label, why) for job in begun if not plays_alike(folder, job, parts[job.key], apart)}
+    return {
+        job.key: (job.label, f"it does not reproduce its finished replications ({reason}): {remedy}")
+        for job, reason in check.find_discontinued(begun, progress)
+    }
 
 
 def check_sample(
     folder: RunFolder, facts: Mapping[str, Any], jobs: Sequence[Job], settings: Settings, progress: Progress
 ) -> None:
-    """If the code may have changed, replay some finished cells that stand for all, as the trials of a search do.
+    """Refuse to go on with a search whose further trials could not be ranked with the finished ones.
 
     Args:
         folder: The run folder.
         facts: The entries of its run.json.
-        jobs: The jobs of the cells to replay.
+        jobs: The jobs of finished cells that stand for all in a replay, which is needed as for `changed`.
         settings: The time limit of a replay.
-        progress: Is told of each replay.
+        progress: Is told of a replay.
 
     Raises:
-        RunFolderError: One gives other results.
+        RunFolderError: The data of any trial have changed, or a replay gives other results.
     """
-    if plays_on(facts):
-        return
-    with IsolatedCall.of(settings, progress) as apart:
-        for job in jobs:
-            progress.say(f"replaying {job.label} to check that the code gives the same results")
-            if not plays_alike(folder, job, folder.parts(job.key), apart, beside=0):
-                raise RunFolderError(
-                    f"{folder.place} cannot be resumed: {job.label} does not reproduce its results, because its code, "
-                    "or a file that it reads, has changed. Undo the change, or choose another --out"
-                )
-
-
-def user_parts(cell: AnyCell) -> list[str]:
-    """Labels of its agent, environment or trial, where they do not come with the package."""
-    return [part.full_label for part in vars(cell).values() if isinstance(part, Spec) and not part.built_in]
-
-
-def plays_alike(folder: RunFolder, job: Job, parts: Sequence[Part], apart: IsolatedCall, beside: int = 15) -> bool:
-    """Whether a job repeats the first ``1 + beside`` replications of its first part, and of its last one.
-
-    One version of the code wrote a whole part, so its beginning stands for all of it.
-    """
-    what = f"playing {job.label} again"
-    try:
-        return all(
-            apart(what, job.replay, folder.read_part(part), part.first, beside).same for part in {parts[0], parts[-1]}
+    change = find_change(list_run_inputs(folder))
+    reason = change.reason if change and change.is_new_data else None
+    if reason is None:
+        with IsolatedCall.of(settings, progress) as apart:
+            check = StalenessCheck(folder, facts, PresentCode.of(read_declaration(facts["experiment"]), apart), apart)
+            reason = next((why for _, why in check.find_discontinued(jobs, progress)), None)
+    if reason is not None:
+        raise RunFolderError(
+            f"{folder.place} cannot be resumed: the search does not reproduce its results ({reason}). Undo the change, "
+            "or choose another --out"
         )
-    except PlayError:
-        return False
 
 
 def lacking(folder: RunFolder, others: Mapping[str, tuple[str, str]], replications: int) -> list[Failure]:

@@ -63,6 +63,7 @@ def predict(
     settings: Settings | None = None,
     progress: Progress | None = None,
     batch: int | None = None,
+    missing: Mapping[str, int] | None = None,
 ) -> Costs:
     """Estimate the cost of calling `start` with the same arguments. Nothing is written.
 
@@ -74,6 +75,7 @@ def predict(
         settings: Backend and workers of the run.
         progress: Is told of each measured cell; by default nothing is shown.
         batch: Replications per batch.
+        missing: For an update, the number of replications that each cell has to play, by key.
 
     Raises:
         UsageError: The experiment or a setting is invalid.
@@ -87,9 +89,12 @@ def predict(
     measure = measure_trials if neural else _measure
     with IsolatedCall.of(settings, progress) as apart:
         jobs = experiment.jobs(planned(experiment, apart).cells, settings, batch)
+        jobs = [job for job in jobs if missing is None or missing[job.key]]
         estimates, measured = measure(jobs, apart, progress)
     estimates = _measure_short_kinds_once(jobs, estimates)
     work = [(job, settings.share_of(job.cell), estimates[i]) for i, job in enumerate(jobs)]
+    if missing is not None:
+        work = [(job, share[-missing[job.key] :], estimate) for job, share, estimate in work]
     seconds = sum(CELL_S + estimate.once + len(share) * estimate.seconds for _, share, estimate in work)
     serial = choose_backend(settings, seconds) == "serial"
     gpus = len(set(slots_of(max(job.gpus for job in jobs))))  # processes that share one take turns

@@ -29,6 +29,7 @@ from ..scheduler.run_jobs import total_timing
 from ..simulation.parameters import form_in_key
 from ..simulation.specs import key_of
 from .code_record import copy_sources
+from .staleness import list_run_inputs
 
 _MAY_DIFFER = {"agents", "environments", "replications", "seed", "summary", "release"}
 _VERSIONS = pa.schema([("environment_versions", pa.string()), ("agent_versions", pa.string())])  # old runs lack them
@@ -67,6 +68,7 @@ def merge(places: Sequence[str | Path], out: str | Path, say: Callable[[str], ob
     """
     runs = {folder: folder.facts() for folder in _started(places, say)}
     _check(runs)
+    _check_inputs(runs)
     tables = [folder.cells() for folder in runs]
     parts = [cell for folder, table in zip(runs, tables, strict=True) for cell in read_facts(table, {}, folder.place)]
     by_place = {folder.place: facts for folder, facts in runs.items()}
@@ -143,6 +145,15 @@ def _check(runs: Mapping[RunFolder, Mapping[str, Any]]) -> None:
                 f"{folder.place} and {model.place} were played by different code: a plug-in has changed between them, "
                 "or their releases of bandits log other numbers. Repeat one of the runs with the code of the other"
             )
+
+
+def _check_inputs(folders: Iterable[RunFolder]) -> None:
+    """Refuse runs whose code has read different contents from one file."""
+    seen: dict[str, tuple[str, RunFolder]] = {}
+    for folder in folders:
+        for kind, name, state in list_run_inputs(folder):
+            if kind == "file" and state and (first := seen.setdefault(name, (state, folder)))[0] != state:
+                raise RunFolderError(f"{name} changed between {first[1].place} and {folder.place}: repeat one of them")
 
 
 def _warn_of_unknown_parents(
@@ -229,7 +240,7 @@ def _facts(runs: Sequence[Mapping[str, Any]], merged_key: Mapping[str, str]) -> 
     if len({facts["experiment"].get("release") for facts in runs}) > 1:  # each agent and environment has its own
         together["experiment"].pop("release", None)
     latest_calls = [(facts.get("resumed") or [facts])[-1] for facts in runs]
-    own = ("part", "resumed", "sources", "user_code", "role")
+    own = ("part", "resumed", "sources", "user_code", "role", "inputs", "rerun")
     kept = {name: value for name, value in together.items() if name not in own}
     return (
         kept

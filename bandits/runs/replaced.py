@@ -60,6 +60,11 @@ def archives(folder: RunFolder) -> Iterator[tuple[RunFolder, dict[str, Any]]]:
             yield archive, archive.facts()
 
 
+def bar_from_return(facts: Mapping[str, Any], names: Collection[str]) -> dict[str, Any]:
+    """Return the entries of a run.json with a mark that its results of these agents, say, are never taken back."""
+    return {**facts, "rerun": sorted({*facts.get("rerun", ()), *names})} if names else dict(facts)
+
+
 def restore(archive: RunFolder, folder: RunFolder, key: str, replications: int) -> None:
     """Copy those of the first replications of a cell from an archive that the run lacks."""
     damaged = {part.path for part, _ in archive.unfit(key)}
@@ -67,18 +72,23 @@ def restore(archive: RunFolder, folder: RunFolder, key: str, replications: int) 
     for first, count in missing_ranges(replications, folder.parts(key)):
         for part in parts:
             wanted = range(max(first, part.first), min(first + count, part.last + 1))
-            if wanted and (data := _rows_of(archive, part, wanted)):
-                folder.write_part(key, wanted.start, len(wanted), data)
+            if wanted:
+                _copy_replications(archive, part, wanted, folder)
 
 
-def _rows_of(archive: RunFolder, part: Part, wanted: range) -> bytes | None:
-    """Return a file with some replications of a part; None if they cannot be taken out of their batches."""
+def _copy_replications(archive: RunFolder, part: Part, wanted: range, folder: RunFolder) -> None:
+    """Copy some replications of a part with their tensors, unless they cannot be taken out of their batches."""
     rows = archive.read_part(part)
-    facts = facts_of(rows)
-    if facts and wanted == range(part.file_first, part.last + 1):
-        return archive.read(part.path)
-    if "batches" in facts:  # the bits of a torch agent depend on its batch
-        return None
-    numbers = rows["replication"]
-    inside = pc.and_(pc.greater_equal(numbers, wanted.start), pc.less(numbers, wanted.stop))
-    return encode(rows.filter(inside), facts | identity(part.cell, wanted.start, len(wanted)))
+    is_whole = wanted == range(part.file_first, part.last + 1)
+    if not is_whole and "batches" in facts_of(rows) and "metric" not in rows.column_names:
+        return  # the actions of a torch agent depend on its batch
+
+    def encode_wanted(table: pa.Table) -> bytes:
+        numbers = table["replication"]
+        inside = pc.and_(pc.greater_equal(numbers, wanted.start), pc.less(numbers, wanted.stop))
+        return encode(table.filter(inside), facts_of(table) | identity(part.cell, wanted.start, len(wanted)))
+
+    if (tensors := archive.read_tensors(part)) is not None:
+        folder.write_tensors(part.cell, wanted.start, len(wanted), encode_wanted(tensors))
+    data = archive.read(part.path) if is_whole and facts_of(rows) else encode_wanted(rows)
+    folder.write_part(part.cell, wanted.start, len(wanted), data)

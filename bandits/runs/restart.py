@@ -7,17 +7,19 @@ import os
 from pathlib import Path
 
 from ..errors import RunFolderError
+from ..io.plugins.inputs import find_change
 from ..io.store.run_folder import RunFolder
 from ..scheduler.declaration import Declaration
 from ..scheduler.settings import Settings
 from ..simulation.specs import alike
 from .provenance import plays_on
+from .staleness import list_run_inputs
 
 
 def is_restart(experiment: Declaration, out: str | Path, settings: Settings) -> bool:
     """Whether this is a part, or a job that SLURM has requeued, and ``out`` holds the very run that it would start.
 
-    Declaration, part and code must be the same: old results must not pass for those of an edited study.
+    Declaration, part, code and data must be the same: old results must not pass for those of an edited study.
 
     Args:
         experiment: The experiment that is about to start.
@@ -30,9 +32,11 @@ def is_restart(experiment: Declaration, out: str | Path, settings: Settings) -> 
         facts = RunFolder(out).facts()
     except RunFolderError:
         return False
+    change = find_change(list_run_inputs(RunFolder(out)))
     return (
         "sequential" not in facts
         and tuple(facts.get("part", ())) == tuple(settings.part or ())
         and alike(json.loads(json.dumps(experiment.as_json())), facts["experiment"])
         and plays_on(facts)
+        and not (change and change.is_new_data)
     )

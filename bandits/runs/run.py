@@ -8,6 +8,7 @@ from __future__ import annotations
 import logging
 import signal
 import time
+import uuid
 import warnings
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
@@ -171,6 +172,7 @@ def new_facts(
         "left_out": [asdict(pair) for pair in plan.left_out],
         "failures": [],
         "timing": {},
+        "id": uuid.uuid4().hex,
         "started": _utc(),
         "plugins": plugin_facts(),
         "sources": code.described(place, copied),
@@ -323,7 +325,7 @@ class RunWriter:
             for part, why in unfit:
                 self.progress.say(f"{part.path} {why}: set aside as {folder.set_aside(part)}, and played again")
             jobs = self.experiment.jobs(cells, self.settings, None)
-            stuck += lacking(folder, changed(folder, facts, jobs, self.progress, apart), replications)
+            stuck += lacking(folder, changed(folder, facts, jobs, self.progress, apart, code), replications)
             apart.end()  # its memory is needed for playing
             cells = [cell for cell in cells if cell.key not in {failure.cell for failure in stuck}]
             if stuck and not any(map(self._lacks, cells)):

@@ -1,80 +1,147 @@
 """Stale cells: stored results that the present code may not give. When in doubt, a cell is stale.
 
-The key of a cell covers its declaration. Its code is checked in three steps:
+The key of a cell covers its declaration. The rest is compared with the run's record, without playing anything:
 
-1. The user's agents and environments must have the fingerprints that the run has recorded.
-2. A fingerprint does not see files that the code reads. So each of them replays two replications of one cell.
-3. If the package or a library has changed, every cell replays some replications of each of its parts. Up to 0.5.0,
-   one worker could run another agent's machine code while the others were right, so no part stands for another.
+1. The user's agents, environments and trials must have the fingerprints that run.json has.
+2. The inputs that each part lists, such as files and environment variables, must be as they were.
+
+The record cannot vouch for a part that lists no inputs, nor for the code of the package and its libraries after these
+have changed. Then some replications of each part are replayed. Up to 0.5.0, one worker could run another agent's
+machine code while the others were right, so no part stands for another.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping, Sequence
+from functools import cache
 from typing import Any
 
-from ..errors import DamagedPart
+import pyarrow as pa
+
+from ..errors import DamagedPart, PlayError
+from ..io.plugins.inputs import Change, Input, find_change, read_state
+from ..io.plugins.recorder import get_recorder
 from ..io.store.parts import Part
 from ..io.store.run_folder import RunFolder
 from ..scheduler.isolated_call import IsolatedCall
-from ..scheduler.jobs import Job
+from ..scheduler.jobs import AnyCell, Job
 from ..scheduler.progress import Progress
+from ..simulation.definitions import specs_of
+from ..simulation.specs import Spec
 from .code_record import PresentCode, StoredCode
-from .continuity import plays_alike, user_parts
 from .provenance import is_same_engine
 
+_BESIDE = 15  # replications that a replay takes with the first of a part: such a batch costs hardly more than one
 
-@dataclass(frozen=True)
+
 class StalenessCheck:
-    """Compares stored cells with the present code.
+    """Compares the cells of a run folder with the present code and its inputs.
 
-    Attributes:
+    Args:
+        folder: The run folder.
+        facts: The entries of its run.json.
         code: The user's code as it is now.
         apart: Runs user code in another process.
-        progress: Is told of a longer replay.
+
+    Attributes:
+        inputs: For cells with parts that list no inputs, those that a replay has found, by key.
     """
 
-    code: PresentCode
-    apart: IsolatedCall
-    progress: Progress
+    def __init__(self, folder: RunFolder, facts: Mapping[str, Any], code: PresentCode, apart: IsolatedCall) -> None:
+        self.inputs: dict[str, Any] = dict(facts.get("inputs", {}))
+        self._folder = folder
+        self._facts = facts
+        self._code = code
+        self._apart = apart
+        self._stored = StoredCode(facts)
+        self._is_same_engine = is_same_engine(facts)
+        self._read_state = cache(read_state)
 
-    def stale(self, folder: RunFolder, facts: Mapping[str, Any], jobs: Sequence[Job]) -> dict[str, str]:
-        """Return the reason for each stale cell, by key.
+    def find_stale(self, jobs: Sequence[Job], progress: Progress) -> dict[str, str]:
+        """Return the reason for each stale cell among some that have results, by key."""
+        reasons = {job.key: change.reason for job in jobs if (change := self._find_change(job))}
+        doubted = [job for job in jobs if job.key not in reasons and not self._is_vouched_for(job)]
 
-        Args:
-            folder: A run folder.
-            facts: The entries of its run.json.
-            jobs: The jobs of cells that have results there.
-        """
-        stored = StoredCode(facts)
-        reasons = {job.key: why for job in jobs if (why := stored.change(job.cell, self.code))}
-        rest = [job for job in jobs if job.key not in reasons]
-        if is_same_engine(facts):
-            return reasons | self._by_samples(folder, rest)
-        if rest:
-            self.progress.say("bandits or a library has changed: replaying some finished replications of each cell")
-        why = "other results since bandits or a library changed"
-        return reasons | {job.key: why for job in rest if not self._reproduces(folder, job, folder.parts(job.key), 15)}
+        doubt = "the run has no record of its inputs" if self._is_same_engine else "bandits or a library changed"
+        if doubted:
+            progress.say(f"{doubt}: replaying some finished replications of each cell")
+        for job in doubted:
+            if not self._reproduces(job, self._folder.parts(job.key)):
+                reasons[job.key] = f"other results since {doubt}"
+        return reasons
 
-    def _by_samples(self, folder: RunFolder, jobs: Sequence[Job]) -> dict[str, str]:
-        """Replay one cell of each of the user's agents and environments, beside a built-in one where there is any."""
-        labels = {job.key: user_parts(job.cell) for job in jobs}
-        samples: dict[str, Job] = {}
-        for job in sorted(jobs, key=lambda job: len(labels[job.key])):
-            for label in labels[job.key]:
-                samples.setdefault(label, job)
-        distinct = {job.key: job for job in samples.values()}
-        differing = {
-            key for key, job in distinct.items() if not self._reproduces(folder, job, folder.parts(key)[-1:], 1)
-        }
-        suspects = {label for label, job in samples.items() if job.key in differing}
-        why = "other results in a replay: a file that the code reads may have changed"
-        return {key: why for key, own in labels.items() if suspects.intersection(own)}
+    def find_discontinued(self, jobs: Sequence[Job], progress: Progress) -> Iterator[tuple[Job, str]]:
+        """Yield the jobs whose stored results must not be added to, each with the reason."""
+        say_once = cache(progress.say)
+        for job in jobs:
+            change = self._find_change(job)
+            if change and change.is_new_data:
+                yield job, change.reason
+            elif change or not self._is_vouched_for(job):
+                say_once("replaying some finished replications to check that the code gives the same results")
+                parts = self._folder.parts(job.key)
+                if not self._reproduces(job, sorted({*parts[:1], *parts[-1:]})):
+                    yield job, change.reason if change else "its code, or a file that it reads, has changed"
 
-    def _reproduces(self, folder: RunFolder, job: Job, parts: Sequence[Part], beside: int) -> bool:
-        """Whether a job repeats the first ``1 + beside`` replications of each of these parts."""
+    def _find_change(self, job: Job) -> Change | None:
+        """Return what the record shows to have changed since a cell was played."""
+        if any(list_names(spec).intersection(self._facts.get("rerun", ())) for spec in specs_of(job.cell)):
+            return Change("--rerun", is_new_data=True)
+        if self._lacks_tensors(job.cell):
+            return Change("keep changed")
+
+        inputs = {tuple(entry): None for listed in self._list_inputs(job) for entry in listed or ()}
+        change = find_change(inputs, self._read_state)
+        if not (change and change.is_new_data) and (reason := self._stored.change(job.cell, self._code)):
+            return Change(reason)
+        return change
+
+    def _is_vouched_for(self, job: Job) -> bool:
+        """Whether the record covers all that a cell depends on. The engine only calls a trial of the user's."""
+        is_own_trial = "trial" in job.cell.names and not job.built_in
+        return (self._is_same_engine or is_own_trial) and None not in self._list_inputs(job)
+
+    def _reproduces(self, job: Job, parts: Sequence[Part]) -> bool:
+        """Whether a job repeats the first replications of each of these parts; a trial, one batch of the last."""
+        what = f"playing {job.label} again"
         try:
-            return bool(parts) and all(plays_alike(folder, job, [part], self.apart, beside) for part in parts)
-        except DamagedPart:
+            for part in parts[-1:] if "trial" in job.cell.names else parts:
+                is_same, inputs = self._apart(what, _replay, job, self._folder.read_part(part), part.first)
+                if not is_same:
+                    return False
+        except (PlayError, DamagedPart):
             return False
+        if parts and inputs is not None and None in self._list_inputs(job):
+            self.inputs[job.key] = inputs
+        return bool(parts)
+
+    def _list_inputs(self, job: Job) -> list[Any]:
+        """Return the inputs of each part of a cell; None for a part without a record."""
+        if not self._code.states or not job.user_code:
+            return []
+        parts = self._folder.parts(job.key)
+        return [self._folder.part_facts(part).get("inputs", self.inputs.get(job.key)) for part in parts]
+
+    def _lacks_tensors(self, cell: AnyCell) -> bool:
+        """Whether a trial is to keep the tensors of finished replications that have kept none."""
+        kept = self._facts["experiment"].get("keep", 0)
+        return getattr(cell, "keep", 0) > kept and any(part.last >= kept for part in self._folder.listed(cell.key))
+
+
+def list_run_inputs(folder: RunFolder) -> list[tuple[str, ...]]:
+    """Return the inputs of all cells of a run, each once."""
+    parts = [part for key in sorted(folder.logged_cells()) for part in folder.listed(key)]
+    return list({tuple(entry): None for part in parts for entry in folder.part_facts(part).get("inputs", ())})
+
+
+def list_names(spec: Spec) -> set[str]:
+    """Return the names by which ``--rerun`` finds an agent, environment or trial, and those inside it."""
+    return {spec.label, *(entry.name for entry in spec.entries)}
+
+
+def _replay(job: Job, logged: pa.Table, first: int) -> tuple[bool, list[Input] | None]:
+    """Replay, for the other process. Return whether the rows are the same, and the inputs if they were recorded."""
+    if recorder := get_recorder():
+        recorder.begin_cell(job.user_code, job.user_parameters)
+    is_same = job.replay(logged, first, _BESIDE).same
+    return is_same, recorder.list_inputs() if recorder else None

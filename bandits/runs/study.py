@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import Any
 
-from ..analysis.results.log import Log, load_regret
+from ..analysis.results.log import load
 from ..errors import BackendLost, BadParameter, PlayError
 from ..io.plugins.sources import is_installed
 from ..io.store.run_folder import RunFolder
 from ..io.store.run_notes import run_notes
+from ..neural.experiment import NeuralExperiment
+from ..scheduler.declaration import Declaration
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.processes import stop_workers_here
 from ..scheduler.progress import bars_on_terminal
@@ -26,17 +28,18 @@ from .update import Request, update
 
 
 def run(
-    experiment: Experiment,
+    experiment: Experiment | NeuralExperiment,
     out: str | Path | None = None,
     *,
     tune: bool | int | Mapping[str, Iterable[Any]] = False,
     settings: Settings | None = None,
-) -> Log:
+    rerun: str | Sequence[str] = (),
+) -> Any:
     """Run an experiment in a folder, play only the cells that are new or stale there, and return the log.
 
-    A cell is stale if the code of its agent or environment has changed, or a function or constant that it uses, also
-    in a notebook. Replaced results move to the folder ``replaced`` of the run. A line on stderr says what was kept.
-    In a script, call it below ``if __name__ == "__main__":``.
+    A cell is stale if the code of its agent, environment or trial has changed, also in a notebook, or a file or
+    environment variable that this code has read. Replaced results move to the folder ``replaced`` of the run. A line
+    on stderr says what was kept. In a script, call it below ``if __name__ == "__main__":``.
 
     Args:
         experiment: The experiment to run.
@@ -45,9 +48,10 @@ def run(
             number tunes on other replications of the same environments. A dict, such as
             ``{"gaussian_side_observations.draw": range(100, 120)}``, tunes on other instances.
         settings: Backend and workers, as `bandits.scheduler.Settings`; by default all cores.
+        rerun: Names or labels of agents, environments or trials to play again, even if they seem up to date.
 
     Returns:
-        The `Log` of the run folder.
+        The `Log` of the run folder; for a neural experiment, its `NeuralLog`.
 
     Raises:
         UsageError: The experiment is invalid, or the folder holds something else; nothing was played.
@@ -64,18 +68,19 @@ def run(
         >>> run(study.sweep("ucb1.c", [0.5, 50.0]), "results/study", tune=True).agent_labels
         ['ucb1(c=0.5)']
     """
-    if not isinstance(experiment, Experiment):
-        raise BadParameter(
-            f"run takes an Experiment of agents and environments, got {experiment!r:.60}: declare one, or start a "
-            "neural experiment with bandits.runs.start"
-        )
+    if not isinstance(experiment, Experiment | NeuralExperiment):
+        raise BadParameter(f"run takes an Experiment or a NeuralExperiment, got {experiment!r:.60}: declare one")
+    names = [rerun] if isinstance(rerun, str) else list(rerun)
     progress = partial(bars_on_terminal, experiment.horizon)
-    request = Request(settings or Settings(), progress, files=_script_of(sys._getframe(1).f_globals))
+    request = Request(settings or Settings(), progress, files=_script_of(sys._getframe(1).f_globals), rerun=names)
+    request.check(experiment)
     _name_diverged_modules(experiment, request.settings)
     if tune is False:
         finished = update(experiment, out, request)
-    else:
+    elif isinstance(experiment, Experiment):
         finished = tune_and_run(experiment, Tuning.of(tune), out, request)
+    else:
+        raise BadParameter("tune works only with agents and environments: for neural trials, use 'bandits tune'")
     if finished.lost is not None:
         raise BackendLost(f"{finished.lost}. Finished parts are kept in {finished.place}: repeat the call")
     if finished.interrupted:
@@ -84,10 +89,10 @@ def run(
         raise PlayError(f"no setting was chosen: {finished.failures[0]}. Fix the cause, and repeat the call")
     for line in run_notes(RunFolder(finished.place)):
         remark(line)
-    return load_regret(finished.place)
+    return load(finished.place)
 
 
-def _name_diverged_modules(experiment: Experiment, settings: Settings) -> None:
+def _name_diverged_modules(experiment: Declaration, settings: Settings) -> None:
     """Say where the workers will play other code than `simulate` would."""
     stop_workers_here()
     with IsolatedCall.of(settings) as apart, suppress(PlayError):  # the run reports a module that crashes

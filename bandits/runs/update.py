@@ -9,11 +9,12 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from operator import itemgetter
 from pathlib import Path
 from typing import Any
 
-from ..errors import RunFolderError
-from ..io.store.parts import missing_ranges
+from ..errors import BadParameter, RunFolderError
+from ..io.store.parts import Part, missing_ranges
 from ..io.store.run_folder import RunFolder, warn_of_failures
 from ..io.store.run_notes import can_be_updated
 from ..scheduler.declaration import Declaration
@@ -22,14 +23,15 @@ from ..scheduler.jobs import Job
 from ..scheduler.processes import stop_workers_here
 from ..scheduler.progress import Progress
 from ..scheduler.settings import Settings
+from ..simulation.definitions import list_declared_specs
 from ..text.terminal import remark
-from ..text.wording import count
+from ..text.wording import count, some
 from .code_record import PresentCode
 from .costs import check_room
 from .declarations import Planned, planned
-from .replaced import archives, replace_cells, restore
+from .replaced import archives, bar_from_return, replace_cells, restore
 from .run import Run, RunWriter, begin, new_facts, say_left_out
-from .staleness import StalenessCheck
+from .staleness import StalenessCheck, list_names
 
 # Fields of a declaration that are in the key of every cell. Of several that changed, a message names the first.
 _SHARED_FIELDS = ("horizon", "seed", "extras", "checkpoints", "shuffle_arms", "block")
@@ -45,6 +47,7 @@ class Request:
         batch: Replications per batch.
         files: Files that declare the study and are no plug-ins, such as a TOML file.
         say: Gets the lines that say what is kept, and what is played.
+        rerun: Names or labels of the agents, environments or trials that play again in any case.
     """
 
     settings: Settings
@@ -52,6 +55,15 @@ class Request:
     batch: int | None = None
     files: Sequence[Path] = ()
     say: Callable[[str], object] = remark
+    rerun: Sequence[str] = ()
+
+    def check(self, experiment: Declaration) -> None:
+        """Refuse a name in ``rerun`` that the experiment does not have, and a part, which is never updated."""
+        if self.rerun and self.settings.part:
+            raise BadParameter("use either --rerun or --part, not both: give the part a new folder")
+        known = {name for spec in list_declared_specs(experiment) if self.rerun for name in list_names(spec)}
+        if unknown := [name for name in self.rerun if name not in known]:
+            raise BadParameter(f"cannot rerun {unknown[0]!r}: name one of {some(sorted(known), 'or')}")
 
 
 @dataclass
@@ -62,12 +74,16 @@ class _Difference:
         stale: Cells of the study whose stored results other code has played, with the reason.
         dropped: Cells with stored results that the study no longer has.
         too_long: Cells with more stored replications than the study has.
+        available: The parts of each cell that are up to date, in the folder or in its archives.
+        inputs: The entry ``inputs`` of run.json for these parts.
         archived: For cells that lack replications, the archives that have some from the present code.
     """
 
     stale: dict[str, str]
     dropped: set[str]
     too_long: set[str]
+    available: dict[str, list[Part]]
+    inputs: dict[str, Any]
     archived: dict[str, list[RunFolder]] = field(default_factory=dict)
 
     @property
@@ -75,11 +91,15 @@ class _Difference:
         """The cells whose results move to ``replaced``."""
         return {*self.stale, *self.dropped, *self.too_long}
 
+    def count_missing(self, job: Job) -> int:
+        """Return the number of replications that a cell has to play."""
+        return sum(size for _, size in missing_ranges(job.replications, self.available[job.key]))
+
 
 def update(experiment: Declaration, out: str | Path | None, request: Request, **more: Any) -> Run:
     """Run an experiment in a folder, and keep the results there that are still right.
 
-    A neural experiment, and a part of a run, need a new folder, as for `start`.
+    A part of a run needs a new folder, as for `start`.
 
     Args:
         experiment: The experiment.
@@ -93,26 +113,26 @@ def update(experiment: Declaration, out: str | Path | None, request: Request, **
     stop_workers_here()
     settings = request.settings
     progress = request.progress()
-    is_neural = experiment.horizon is None
-    if out is None or settings.part or is_neural or not RunFolder(out).is_run():
+    if out is None or settings.part or not RunFolder(out).is_run():
         return begin(experiment, out, settings, progress, request.batch, request.files, **more)
     folder = RunFolder(out)
     check_updatable(folder)
     with folder.locked() as alone:
-        before = folder.facts()
+        before = bar_from_return(folder.facts(), request.rerun)
         with IsolatedCall.of(settings, progress) as apart:
-            code = PresentCode.of(experiment, apart, request.files)
-            plan = planned(experiment, apart, workers=settings.workers_here)
-            _check_related(folder, before, experiment, plan)
-            jobs = experiment.jobs(plan.cells, settings, None)
+            code, plan, jobs = _plan_update(experiment, folder, request, apart)
             _mend(folder, jobs, progress, alone=alone)
-            difference = _compare(folder, before, jobs, StalenessCheck(code, apart, progress))
-        check_room([job.cell for job in jobs if job.key in difference.stale or _lacks(folder, job)], settings, out)
+            difference = _compare(folder, jobs, code, apart, request.rerun, progress)
+        check_room([job.cell for job in jobs if difference.count_missing(job)], settings, out)
+        summary = _summarise(jobs, difference, _find_successors(folder, experiment, plan, difference))
+
+        for earlier, then in archives(folder) if request.rerun else ():
+            earlier.write_facts(bar_from_return(then, request.rerun))
         facts = new_facts(experiment, plan, code, folder.place, before.get("sources", ())) | more
-        successors = _successors(folder, before, facts, plan, difference)
         archive = _rewrite(folder, before, facts, plan, difference)
         code.write_copies(folder, facts)
-        request.say(_summary(folder, jobs, difference, successors))
+
+        request.say(summary)
         if archive is not None:
             request.say(f"the replaced results are in {archive.place}")
         say_left_out(plan, progress)
@@ -122,21 +142,40 @@ def update(experiment: Declaration, out: str | Path | None, request: Request, **
     return replace(run, kept=kept)
 
 
+def preview_update(experiment: Declaration, folder: RunFolder, request: Request) -> dict[str, int]:
+    """Say what `update` would keep, and write nothing. Return the number of replications to play, by key."""
+    check_updatable(folder)
+    progress = request.progress()
+    with IsolatedCall.of(request.settings, progress) as apart:
+        code, plan, jobs = _plan_update(experiment, folder, request, apart)
+        difference = _compare(folder, jobs, code, apart, request.rerun, progress)
+    request.say(f"dry run: {_summarise(jobs, difference, _find_successors(folder, experiment, plan, difference))}")
+    return {job.key: difference.count_missing(job) for job in jobs}
+
+
 def check_updatable(folder: RunFolder) -> None:
-    """Refuse a folder that holds anything but a whole simulation of fixed size with one seed."""
+    """Refuse a folder that holds anything but a whole study of fixed size with one seed."""
     fits = can_be_updated(folder.facts()) if folder.is_run() else folder.is_free()
     if not fits:
         raise folder.not_empty()
 
 
-def _check_related(folder: RunFolder, before: Mapping[str, Any], experiment: Declaration, plan: Planned) -> None:
-    """Refuse a run of another name that shares no cell with the study: its folder was named by mistake."""
-    name = before["experiment"].get("name")
-    if name != experiment.name and folder.logged_cells().isdisjoint(cell.key for cell in plan.cells):
+def _plan_update(
+    experiment: Declaration, folder: RunFolder, request: Request, apart: IsolatedCall
+) -> tuple[PresentCode, Planned, list[Job]]:
+    """Plan a study. Refuse a run of another name or kind that shares no cell with it: that was named by mistake."""
+    code = PresentCode.of(experiment, apart, request.files)
+    plan = planned(experiment, apart, workers=request.settings.workers_here)
+
+    stored = folder.facts()["experiment"]
+    name = stored.get("name")
+    is_other = name != experiment.name or (stored.get("kind") == "neural") != (experiment.horizon is None)
+    if is_other and folder.logged_cells().isdisjoint(cell.key for cell in plan.cells):
         raise RunFolderError(
             f"{folder.place} is not empty: it holds the experiment '{name}', which shares no cell with "
             f"'{experiment.name}'. Choose another --out"
         )
+    return code, plan, experiment.jobs(plan.cells, request.settings, None)
 
 
 def _mend(folder: RunFolder, jobs: Sequence[Job], progress: Progress, *, alone: bool) -> None:
@@ -148,14 +187,24 @@ def _mend(folder: RunFolder, jobs: Sequence[Job], progress: Progress, *, alone: 
             progress.say(f"{part.path} {why}: set aside as {folder.set_aside(part)}, and played again")
 
 
-def _compare(folder: RunFolder, facts: Mapping[str, Any], jobs: Sequence[Job], check: StalenessCheck) -> _Difference:
+def _compare(
+    folder: RunFolder,
+    jobs: Sequence[Job],
+    code: PresentCode,
+    apart: IsolatedCall,
+    rerun: Sequence[str],
+    progress: Progress,
+) -> _Difference:
     """Find out what must leave a run folder, and what can come back from its archives."""
     logged = {key: parts for key in folder.logged_cells() if (parts := folder.unopened_parts(key))}
     begun = [job for job in jobs if job.key in logged]
-    stale = check.stale(folder, facts, begun)
+    check = StalenessCheck(folder, bar_from_return(folder.facts(), rerun), code, apart)
+    stale = check.find_stale(begun, progress)
     too_long = {job.key for job in begun if job.key not in stale and logged[job.key][-1].last >= job.replications}
-    difference = _Difference(stale, logged.keys() - {job.key for job in jobs}, too_long)
     available = {job.key: [] if job.key in stale else logged.get(job.key, []) for job in jobs}
+    inputs = {key: found for key, found in check.inputs.items() if available.get(key)}
+    difference = _Difference(stale, logged.keys() - available.keys(), too_long, available, inputs)
+
     for archive, then in archives(folder):
         there = archive.logged_cells()
         offers = {job.key: [*available[job.key], *archive.unopened_parts(job.key)] for job in jobs if job.key in there}
@@ -166,11 +215,16 @@ def _compare(folder: RunFolder, facts: Mapping[str, Any], jobs: Sequence[Job], c
             and missing_ranges(job.replications, offers[job.key])
             != missing_ranges(job.replications, available[job.key])
         ]
-        outdated = check.stale(archive, then, useful)
+        if not useful:
+            continue
+        check = StalenessCheck(archive, bar_from_return(then, rerun), code, apart)
+        outdated = check.find_stale(useful, progress)
         for job in useful:
             if job.key not in outdated:
                 difference.archived.setdefault(job.key, []).append(archive)
                 available[job.key] = offers[job.key]
+                if job.key in check.inputs:
+                    inputs.setdefault(job.key, check.inputs[job.key])
     return difference
 
 
@@ -191,6 +245,10 @@ def _rewrite(
     facts["timing"] = {key: timings[found[0]][key] for key, found in archived.items() if key in timings[found[0]]}
     facts["timing"] |= {key: spent for key, spent in before["timing"].items() if key not in leaving}
     facts["sealed"] = before.get("sealed", False)
+    if difference.inputs:
+        facts["inputs"] = difference.inputs
+    if "devices" in before and any(difference.available.values()):
+        facts["devices"] = before["devices"]
     folder.write_facts(facts | {"cells_outdated": True})  # two files cannot be replaced at once
     folder.write_cells(plan.table)
     folder.write_facts(facts)
@@ -200,31 +258,31 @@ def _rewrite(
     return archive
 
 
-def _successors(
-    folder: RunFolder, before: Mapping[str, Any], facts: Mapping[str, Any], plan: Planned, difference: _Difference
+def _find_successors(
+    folder: RunFolder, experiment: Declaration, plan: Planned, difference: _Difference
 ) -> dict[str, str]:
     """Return the cells that take the place of a dropped one with the same labels, and what has changed, by key."""
     if not difference.dropped:
         return {}
-    columns = ["cell", "environment", "agent"]
-    stored = folder.cells().select(columns).to_pylist()
-    dropped = {(row["environment"], row["agent"]) for row in stored if row["cell"] in difference.dropped}
-    changed = [name for name in _SHARED_FIELDS if before["experiment"].get(name) != facts["experiment"].get(name)]
+    then, now = folder.facts()["experiment"], experiment.as_json()
+    changed = [name for name in _SHARED_FIELDS if then.get(name) != now.get(name)]
     why = f"{changed[0]} changed" if changed else "parameters or versions changed"
-    rows = plan.table.select(columns).to_pylist()
-    return {row["cell"]: why for row in rows if (row["environment"], row["agent"]) in dropped}
+
+    get_labels = itemgetter(*{"environment", "agent", "trial"}.intersection(plan.table.column_names))
+    dropped = {get_labels(row) for row in folder.cells().to_pylist() if row["cell"] in difference.dropped}
+    return {row["cell"]: why for row in plan.table.to_pylist() if get_labels(row) in dropped}
 
 
-def _summary(folder: RunFolder, jobs: Sequence[Job], difference: _Difference, successors: Mapping[str, str]) -> str:
+def _summarise(jobs: Sequence[Job], difference: _Difference, successors: Mapping[str, str]) -> str:
     """Return a line such as "kept 60 cells; 20 stale (mine.py changed); 20 new"."""
-    kept = [job for job in jobs if folder.listed(job.key)]
+    kept = [job for job in jobs if difference.available[job.key]]
     reasons = {**successors, **difference.stale}
-    others = Counter(reasons.get(job.key) for job in jobs if not folder.listed(job.key))
+    others = Counter(reasons.get(job.key) for job in jobs if not difference.available[job.key])
     new = others.pop(None, 0)
     details = []
     if restored := sum(job.key in difference.archived for job in kept):
         details.append(f"{restored:,} from replaced results")
-    if short := sum(_lacks(folder, job) for job in kept):
+    if short := sum(difference.count_missing(job) > 0 for job in kept):
         details.append(f"adding replications to {short:,}")
     clauses = [f"kept {count(len(kept), 'cell')}"]
     if details:

@@ -60,8 +60,8 @@ class IsolatedCall:
 
         Args:
             what: Description of the call, for messages.
-            function: A function of a module, or a method of an object that can be pickled. The method of a job
-                sees as many GPUs as its tasks do.
+            function: A function of a module, or a method of an object that can be pickled. A call with a job
+                sees as many GPUs as the job's tasks do.
             arguments: Positional arguments of the function.
 
         Raises:
@@ -69,7 +69,7 @@ class IsolatedCall:
         """
         if not self._code or not self._code.travels:
             return function(*arguments)
-        gpu = _gpus_of(function)
+        gpu = _gpus_of(function, arguments)
         if self._worker is not None and self._worker.gpu != gpu:
             self.end()
         if self._worker is None or not self._worker.alive:
@@ -90,9 +90,7 @@ class IsolatedCall:
         return value
 
 
-def _gpus_of(function: Callable[..., Any]) -> str | None:
-    """``CUDA_VISIBLE_DEVICES`` for the method of a job that takes GPUs; None for any other function."""
-    owner = getattr(function, "__self__", None)
-    if not isinstance(owner, Job):
-        return None
-    return next(iter(slots_of(owner.gpus)), None)
+def _gpus_of(function: Callable[..., Any], arguments: tuple[Any, ...]) -> str | None:
+    """``CUDA_VISIBLE_DEVICES`` for a call with a job that takes GPUs; None for any other call."""
+    jobs = [each for each in (getattr(function, "__self__", None), *arguments) if isinstance(each, Job)]
+    return next((slot for job in jobs for slot in slots_of(job.gpus)), None)

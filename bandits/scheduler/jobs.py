@@ -52,6 +52,16 @@ class Job(ABC):
         """Whether all of its code comes with the package; other code may end its process, or never return."""
 
     @property
+    def user_code(self) -> Sequence[object]:
+        """The user's classes and functions that it runs. If there are any, each part lists what they have read."""
+        return ()
+
+    @property
+    def user_parameters(self) -> Sequence[object]:
+        """The parameters of `user_code`, which may name files."""
+        return ()
+
+    @property
     def one_batch(self) -> bool:
         """Whether all replications are best computed together: no measurement would tell how to cut them."""
         return False

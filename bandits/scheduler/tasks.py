@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ..errors import BanditsError, in_one_line
+from ..io.plugins.recorder import get_recorder
 from ..io.plugins.user_code import NOTHING, UserCode
 from ..io.store.parts import encode, identity
 from .gpu_state import cuda_is_broken, garbage_freed, memory_remedy
@@ -59,6 +60,8 @@ class Task:
     def _attempt(self, code: UserCode) -> Result:
         try:
             code.load()
+            if recorder := get_recorder():
+                recorder.begin_cell(self.job.user_code, self.job.user_parameters)
         except BanditsError as error:
             return self._failed(f"{self.what}: {error}")
         if self.job.kind not in _prepared:
@@ -87,7 +90,9 @@ class Task:
             output = Output(output)
         part = identity(self.job.key, self.first, self.count)
         share = {"gpus": self.job.gpus} if self.job.gpus else {}  # a replay needs as much
-        data = encode(output.rows, {**output.facts, **share, **part})
+        recorder = get_recorder()
+        inputs = {"inputs": recorder.list_inputs()} if recorder and self.job.user_code else {}
+        data = encode(output.rows, {**output.facts, **share, **inputs, **part})
         tensors = None if output.tensors is None else encode(output.tensors, part)
         return Result(self, data, seconds=time.perf_counter() - start, tensors=tensors, facts=output.facts)
 

@@ -16,13 +16,14 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager, nullcontext, suppress
 from importlib import import_module
 from pathlib import Path
 from typing import Any
 
 from ..errors import is_library, location_in
 from ..io.plugins.files import remove_copies
+from ..io.plugins.recorder import recording
 from ..io.plugins.user_code import NOTHING, UserCode
 from ..numerics.numba_internals import optional
 from .calls import Call
@@ -205,8 +206,13 @@ def execute_in_time(work: Work, code: UserCode = NOTHING, file: int = 2) -> Any:
         file: Descriptor that gets the stack at a time-out.
     """
     import_module(PRELOADED)  # before the clock starts
-    with _ended_after(work.limit, file):
+    with _ended_after(work.limit, file), recording() if _has_user_code(work, code) else nullcontext():
         return work.execute(code)
+
+
+def _has_user_code(work: Work, code: UserCode) -> bool:
+    """Whether the work may run code that is not the package's, also that of an installed plug-in."""
+    return bool(code) or (isinstance(work, Task) and not work.job.built_in)
 
 
 @contextmanager

@@ -30,15 +30,15 @@ def tally(record_property) -> Callable[[str, bool], None]:
 @pytest.fixture(scope="module")
 def small_parts() -> Iterator[None]:
     """Cells get several parts, and runs begin at once: nobody looks again and again at what code there is."""
-    from bandits.runs import continuity
     from bandits.runs import run as runs
+    from bandits.runs import staleness
     from bandits.scheduler import task_queue
 
     code = runs.code_states()
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(task_queue, "MAX_ROWS", 12)
         patch.setattr(runs, "code_states", lambda facts=None: code)
-        patch.setattr(continuity, "plays_on", lambda facts: True)
+        patch.setattr(staleness, "is_same_engine", lambda facts: True)
         patch.setattr(runs, "commit", lambda: None)
         patch.setattr(runs, "versions", lambda: {"bandits": "test"})
         yield

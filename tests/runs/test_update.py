@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shutil
 import subprocess
 import sys
 from itertools import count
@@ -157,7 +158,7 @@ def test_a_kill_at_any_write_leaves_a_folder_that_opens_and_loses_nothing(going_
 def test_a_changed_package_keeps_the_cells_that_it_reproduces_and_no_others(monkeypatch, capsys):
     run(STUDY, "out", settings=HERE)
     monkeypatch.setattr(provenance, "_engine_at_start", "edited")
-    monkeypatch.setattr("bandits.runs.staleness.plays_alike", lambda folder, job, *rest: "ucb1" in job.label)
+    monkeypatch.setattr("bandits.runs.staleness._replay", lambda job, *rest: ("ucb1" in job.label, None))
     run(STUDY, "out", settings=HERE)
     assert "kept 1 cell; 1 stale (other results since bandits or a library changed)" in capsys.readouterr().err
 
@@ -225,7 +226,7 @@ def test_a_file_that_the_agent_reads_as_it_plays_makes_it_stale(bandits, study):
     for arm in "01":
         Path("arm.txt").write_text(arm)
         reply = bandits("run", study, "--out", "out", *QUIET)
-    assert "kept 1 cell; 1 stale (other results in a replay" in reply.err
+    assert "kept 1 cell; 1 stale (arm.txt changed)" in reply.err
     assert regret("out") == 10
 
 
@@ -355,3 +356,46 @@ def test_verify_replays_in_the_python_loop_and_says_what_the_sample_has_covered(
     [finding] = verify("out", sample=1)
     assert (finding.ok, finding.finished, finding.sampled_files) == (True, 4, 1)
     assert finding.files == len(files("out")) > 1
+
+
+def test_a_log_keeps_its_results_through_updates_or_says_that_they_are_gone():
+    before = run(STUDY, "out", settings=HERE)
+    rows = load("out").to_pandas()
+    run(STUDY.replace(replications=8), "out", settings=HERE, rerun="ucb1")
+    assert before.to_pandas().equals(rows)
+    assert before.summary()["replications"].tolist() == [6, 6]
+
+    shutil.rmtree("out/replaced")
+    with pytest.raises(RunFolderError, match="load the run again"):
+        before.to_pandas()
+
+
+@pytest.mark.slow
+def test_an_agent_is_paired_with_its_replaced_results(bandits, study):
+    bandits("run", study, "--out", "out", *QUIET)
+    edit("choice.py", "0", "+1")
+    bandits("run", study, "--out", "out", *QUIET)
+    for runs in (["out", "out/replaced/1"], ["out/replaced/1", "out"]):
+        [pair] = bandits("compare", *runs, "--agents", "mine", "--json").json["pairs"]
+        assert (pair["agent"], pair["other"], abs(pair["difference"])) == ("mine (replaced/1)", "mine", 10)
+    assert bandits("report", "out", "out/replaced/1", "--out", "both.html").code == 0
+
+
+def test_results_from_before_a_forced_rerun_never_come_back(monkeypatch):
+    with monkeypatch.context() as patch:  # a change that no record shows
+        patch.setattr("bandits.agents.Uniform.act", lambda self, t, context: self._stream.integers(t, 1))
+        run(STUDY, "out", settings=HERE)
+        run(STUDY.replace(replications=3), "out", settings=HERE)
+    run(STUDY.replace(replications=2), "out", settings=HERE, rerun="uniform")
+    run(STUDY, "out", settings=HERE)
+    assert is_as_a_new_run("out", STUDY)
+
+
+def test_a_dry_run_says_what_is_kept_and_changes_nothing(bandits):
+    options = ("run", "--environment", COINS.label, "--horizon", 9, "--out", "out", *QUIET, "--agents", "ucb1,uniform")
+    bandits(*options)
+    before = files("out"), Path("out/run.json").read_bytes()
+    assert bandits(*options, "--dry-run").out == "dry run: kept 2 cells\n"
+    assert "kept 1 cell; 1 stale (--rerun)\n1 cell, " in bandits(*options, "--dry-run", "--rerun", "ucb1").out
+    assert "cannot rerun 'ucb'" in bandits(*options, "--rerun", "ucb").err
+    assert (files("out"), Path("out/run.json").read_bytes()) == before

@@ -2,7 +2,7 @@
 
 The hash covers bytecode, defaults and closures, and follows the globals that a function reads into other functions,
 classes, local modules and data. So a comment, or another agent in the same file, changes nothing; a constant in another
-cell of a notebook does. Installed code counts by its name and version. Files that the code reads are not seen.
+cell of a notebook does. Installed code counts by its name and version. For files, see `recorder`.
 """
 
 from __future__ import annotations
@@ -12,9 +12,11 @@ import dis
 import hashlib
 import logging
 import random
+import re
 import sys
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Set
 from functools import cached_property
+from pathlib import PurePath
 from types import CodeType, FunctionType, MappingProxyType, ModuleType
 from typing import Any, NamedTuple
 
@@ -29,6 +31,8 @@ _log = logging.getLogger(__name__)
 _SCALARS = (type(None), bool, int, float, complex, str, bytes)
 _IMMUTABLE_TYPE = 1 << 8  # the flag of types that are written in C
 _HIDDEN_LOOKUPS = frozenset({"globals", "eval", "exec"})  # through them, a function may read any global
+_IMPORTS_BY_NAME = frozenset({"import_module", "__import__", "resolve_name"})
+_FILE_NAME = re.compile(r"[^\n]{1,250}\.[A-Za-z]\w{0,11}")
 # Attributes that say where a class or module is written, or that Python adds to it while it is used.
 _INCIDENTAL = frozenset(
     {"__module__", "__doc__", "__firstlineno__", "__annotations__", "__slotnames__", "_abc_impl"}
@@ -44,11 +48,19 @@ class Fingerprint(NamedTuple):
         digest: The hash; None if the object refers to something whose state cannot be read, such as an open file.
         modules: Names of the user's modules that it refers to.
         files: File names of its functions, as in tracebacks; a notebook has one for each cell.
+        names: Names of its functions and of their globals, and "import x" for the local modules that they import.
+        installed: Names of the installed modules that it refers to.
+        texts: Those of its texts and paths that look like the name of a file.
+        imports_by_name: Whether it may use modules that its code does not show.
     """
 
     digest: str | None
     modules: list[str]
     files: list[str]
+    names: Set[str] = frozenset()
+    installed: Set[str] = frozenset()
+    texts: Set[str] = frozenset()
+    imports_by_name: bool = False
 
 
 def fingerprint(target: Any) -> Fingerprint:
@@ -60,7 +72,8 @@ def fingerprint(target: Any) -> Fingerprint:
         digest = hasher.hash.hexdigest()
     except Exception as error:  # whatever the objects raise that it refers to
         _log.info("%r has no fingerprint: %s", target, in_one_line(error))
-    return Fingerprint(digest, sorted(hasher.modules), sorted(hasher.files))
+    references = hasher.names, hasher.installed, hasher.texts, hasher.imports_by_name
+    return Fingerprint(digest, sorted(hasher.modules), sorted(hasher.files), *references)
 
 
 class _Hasher:
@@ -70,10 +83,19 @@ class _Hasher:
         self.hash = hashlib.sha256()
         self.modules: set[str] = set()
         self.files: set[str] = set()
+        self.names: set[str] = set()
+        self.installed: set[str] = set()
+        self.texts: set[str] = set()
+        self.imports_by_name = False
         self._seen: dict[int, tuple[int, Any]] = {}  # by id: its number, and the object, so that the id stays its own
 
     def add(self, value: Any) -> None:
         """Hash a value. One that was met before counts by its number, which ends cycles."""
+        if type(value) is FunctionType:
+            value = vars(value).get("unwatched", value)  # the recorder wraps a few functions of os
+        if isinstance(value, str | PurePath) and _FILE_NAME.fullmatch(str(value)):
+            self.texts.add(str(value))
+
         if type(value) in _SCALARS:
             self._write(repr(value).encode())
         elif type(value) is tuple:  # equal constants are one object or two, as the compiler likes
@@ -120,7 +142,7 @@ class _Hasher:
         yield function.__kwdefaults__
         yield tuple(cell.cell_contents for cell in function.__closure__ or ())
         if is_installed(module):
-            yield _installed_name(module, function.__code__.co_qualname)
+            yield self._name_installed(module, function.__code__.co_qualname)
             return
         self.modules.add(module)
         self.files.add(function.__code__.co_filename)
@@ -129,6 +151,9 @@ class _Hasher:
 
     def _of_code(self, code: CodeType, namespace: Mapping[str, Any]) -> Iterator[Any]:
         """Yield the instructions of a function, without their lines, and the globals and imports that they name."""
+        self.names |= {code.co_qualname, *(name for name in code.co_names if name in namespace)}
+        if _IMPORTS_BY_NAME.intersection(code.co_names) or {"sys", "modules"}.issubset(code.co_names):
+            self.imports_by_name = True
         yield code.co_varnames, code.co_argcount, code.co_kwonlyargcount, code.co_exceptiontable
         for instruction in dis.get_instructions(code):
             argument = instruction.argval
@@ -150,20 +175,31 @@ class _Hasher:
     def _of_import(self, name: str, package: str | None) -> Iterator[Any]:
         """Yield the hashes of the local files that a function imports, perhaps from its own package, as it runs."""
         for imported in filter(None, (name, package)):
-            for source in module_sources(imported):
+            sources = module_sources(imported)
+            if not sources:
+                self.installed.add(imported)
+            for source in sources:
                 self.modules.add(source.module)
+                self.names.add(f"import {source.module}")
                 yield source.sha256
 
     def _of_class(self, cls: type) -> Iterable[Any]:
         if is_installed(cls.__module__) and (cls.__flags__ & _IMMUTABLE_TYPE or _is_importable(cls)):
-            return [_installed_name(cls.__module__, cls.__qualname__)]
+            return [self._name_installed(cls.__module__, cls.__qualname__)]
         return [type(cls), cls.__bases__, *_attributes(vars(cls))]
 
     def _of_module(self, module: ModuleType) -> Iterable[Any]:
         if is_installed(module.__name__):
-            return [_installed_name(module.__name__, "")]
+            return [self._name_installed(module.__name__, "")]
         self.modules.add(module.__name__)
         return _attributes(vars(module))
+
+    def _name_installed(self, module: str, name: str) -> tuple[str, str, str]:
+        """Return what stands for installed code. A run checks the code of this package by replaying."""
+        self.installed.add(module)
+        package = module.partition(".")[0]
+        version = "" if package == "bandits" else getattr(sys.modules.get(package), "__version__", "")
+        return module, name, str(version)
 
 
 def _of_data(value: Any) -> Iterable[Any]:
@@ -189,13 +225,6 @@ def _of_data(value: Any) -> Iterable[Any]:
 
 def _attributes(namespace: Mapping[str, Any]) -> list[tuple[str, Any]]:
     return [(name, namespace[name]) for name in sorted(namespace) if name not in _INCIDENTAL]
-
-
-def _installed_name(module: str, name: str) -> tuple[str, str, str]:
-    """Return what stands for installed code. A run checks the code of this package by replaying."""
-    package = module.partition(".")[0]
-    version = "" if package == "bandits" else getattr(sys.modules.get(package), "__version__", "")
-    return module, name, str(version)
 
 
 def _is_importable(cls: type) -> bool:

@@ -27,7 +27,7 @@ from ...errors import PluginError
 _HOMES = tuple(str(home) for home in (PACKAGE, CHECKOUT) if home is not None)
 _CODE = (".py", *EXTENSION_SUFFIXES)
 _SETTLED = 2 * 10**9  # ns: file systems tell edits apart that are as far from each other
-_hashes: dict[str, tuple[tuple[int, ...], str]] = {}  # stat and hash of the package's files, by path
+_hashes: dict[str, tuple[tuple[int, ...], str]] = {}  # stat and hash of files, by path
 
 
 @dataclass(frozen=True)
@@ -74,20 +74,20 @@ def engine_digest(homes: Sequence[str] = _HOMES) -> str:
     }
     digest = hashlib.sha256()
     for name, file in sorted(files.items()):
-        digest.update(f"{name} {_hash_of(file)}\n".encode())
+        digest.update(f"{name} {hash_file(file)}\n".encode())
     return digest.hexdigest()
 
 
-def _hash_of(file: os.DirEntry[str]) -> str:
+def hash_file(file: os.DirEntry[str] | Path) -> str:
     """Hash of a file, which is read again only if it may have changed: every run asks twice for hundreds of them."""
     stat = file.stat()
     stamp = stat.st_ino, stat.st_size, stat.st_mtime_ns, stat.st_ctime_ns
-    known, sha256 = _hashes.get(file.path, ((), ""))
+    known, sha256 = _hashes.get(os.fspath(file), ((), ""))
     if known != stamp:
         now = time.time_ns()
         sha256 = hashlib.sha256(Path(file).read_bytes()).hexdigest()
         if now - max(stat.st_mtime_ns, stat.st_ctime_ns) > _SETTLED:
-            _hashes[file.path] = stamp, sha256
+            _hashes[os.fspath(file)] = stamp, sha256
     return sha256
 
 

@@ -213,6 +213,7 @@ class Rows:
     Attributes:
         names: Its columns.
         schema: Their types and metadata.
+        facts: The metadata that `encode` kept.
         checksummed: Whether it has checksums.
 
     Raises:
@@ -223,7 +224,7 @@ class Rows:
         self._file = pq.ParquetFile(source, page_checksum_verification=True)
         self.schema: pa.Schema = self._file.schema_arrow
         self.names: list[str] = self.schema.names
-        facts = _facts(self._file.metadata.metadata)
+        self.facts = facts = _facts(self._file.metadata.metadata)
         self._sums: dict[str, int] | None = facts.get("columns")
         self.checksummed = self._sums is not None
         if self._sums is None:

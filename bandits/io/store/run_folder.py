@@ -129,9 +129,14 @@ class RunFolder(Folder):
 
     def move_log(self, cell: str, below: str) -> None:
         """Move the files of a cell, damaged ones included, into a run folder that lies in this one."""
-        folder = f"log/cell={cell}"
-        for name in self._names(folder):
-            self.move(f"{folder}/{name}", f"{below}/{folder}/{name}")
+        tensors = [f"tensors/cell={cell}/{name}" for name in self._names(f"tensors/cell={cell}")]
+        for path in tensors:  # copied, so that a part has its weights beside it at any moment
+            self.write(f"{below}/{path}", self.read(path))
+            self.settle()
+        for name in self._names(f"log/cell={cell}"):
+            self.move(f"log/cell={cell}/{name}", f"{below}/log/cell={cell}/{name}")
+        for path in tensors:
+            self.remove(path)
 
     def _begin(self, facts: Mapping[str, Any], cells: pa.Table) -> bool:
         """Claim the folder, and write cells.parquet and run.json; return False if another run has it."""
@@ -251,15 +256,13 @@ class RunFolder(Folder):
 
     def tensors(self, cell: str) -> Iterator[pa.Table]:
         """Tensors kept of the finished parts of a cell, part by part."""
-        there = set(self._names(f"tensors/cell={cell}"))
-        for part in self.unopened_parts(cell):
-            if part.path.rpartition("/")[2] in there:
-                yield self._tensors_of(part)
+        return (table for part in self.unopened_parts(cell) if (table := self.read_tensors(part)) is not None)
 
-    def _tensors_of(self, part: Part) -> pa.Table:
+    def read_tensors(self, part: Part) -> pa.Table | None:
+        """Read the tensors and files that belong to a part; None if it has none."""
         name = part.path.replace("log/", "tensors/", 1)
         try:
-            return self._rows(name, part)
+            return self._rows(name, part) if self._has(name) else None
         except UNREADABLE as error:
             raise DamagedPart(self.place, name, reason(error)) from error
 
@@ -281,12 +284,10 @@ class RunFolder(Folder):
         """Parts of a cell that should be set aside, and why; each is read whole, with the tensors that belong to it."""
         whole = []
         damaged = []
-        kept_tensors = set(self._names(f"tensors/cell={cell}"))
         for part in self.listed(cell):
             try:
                 self.read_part(part)
-                if part.path.rpartition("/")[2] in kept_tensors:
-                    self._tensors_of(part)
+                self.read_tensors(part)
                 whole.append(part)
             except DamagedPart as error:
                 damaged.append((part, f"is damaged ({error.reason})"))
@@ -365,6 +366,12 @@ class RunFolder(Folder):
         with suppress(*UNREADABLE), self._fs.open_input_file(self._path(part.path)) as source:
             return Rows(source, part, self._checksummed).schema
         return None
+
+    def part_facts(self, part: Part) -> dict[str, Any]:
+        """The metadata of a part, from its footer alone; none if it is damaged."""
+        with suppress(*UNREADABLE), self._fs.open_input_file(self._path(part.path)) as source:
+            return Rows(source, part, self._checksummed).facts
+        return {}
 
     def outline(self, part: Part, column: str) -> Outline | None:
         """The outline that a part holds of a column; None if `read_part` must be asked, which also names damage."""

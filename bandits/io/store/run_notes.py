@@ -20,7 +20,7 @@ def run_notes(folder: RunFolder) -> list[str]:
     """Return the lines that a reader of the run's numbers must see; as a rule none."""
     facts = folder.facts()
     if facts.get("role") == "replaced":
-        return ["An update of the run has replaced these results."]
+        return [f"An update of the run has replaced these results: {folder.place}."]
     try:
         return [*_tuning_notes(folder, facts), *_change_notes(folder, facts)]
     except (KeyError, TypeError, ValueError, AttributeError):
@@ -72,11 +72,10 @@ def _change_notes(folder: RunFolder, facts: Mapping[str, Any]) -> list[str]:
 
 
 def can_be_updated(facts: Mapping[str, Any]) -> bool:
-    """Whether a run is a whole simulation of fixed size with one seed, and no archive of replaced results."""
-    if "part" in facts or "sequential" in facts or facts.get("role") == "replaced":
+    """Whether a run is a whole study of fixed size with one seed: no search, and no archive of replaced results."""
+    if "part" in facts or "sequential" in facts or "tuned" in facts or facts.get("role") == "replaced":
         return False
-    declared = facts["experiment"]
-    return declared.get("kind") != "neural" and isinstance(declared.get("seed"), int)
+    return isinstance(facts["experiment"].get("seed"), int)
 
 
 def _has_changed(source: Mapping[str, Any], folder: RunFolder) -> bool:

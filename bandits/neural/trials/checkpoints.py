@@ -1,7 +1,7 @@
 """Checkpoints inside a trial: if its process is killed, a batch resumes from the last one.
 
 They lie in the folder of caches, `bandits.io.store.cache.cache_folder`, until their batch is finished. A batch
-finds only what the same trial, with the same code, left on the same kind of device with the same torch.
+finds only what the same trial, with the same code and data, left on the same kind of device with the same torch.
 """
 
 from __future__ import annotations
@@ -21,6 +21,8 @@ import torch
 
 from ...errors import BadParameter, in_one_line
 from ...io.plugins.files import plugins
+from ...io.plugins.inputs import find_change
+from ...io.plugins.recorder import get_recorder
 from ...io.plugins.user_code import user_code
 from ...io.store.cache import cache_folder, write_whole
 from ...registry import lookup
@@ -89,6 +91,9 @@ class Checkpoint:
         generators, others = states(self._device)
         devices = [tensor.get_device() for tensor in tensors_in(state)]
         state = state | {"generators": generators, "other_generators": others, "devices": devices, "files": files}
+        if recorder := get_recorder():
+            state["inputs"] = [list(entry) for entry in recorder.list_inputs()]
+            state["all_inputs"] = [list(entry) for entry in recorder.list_inputs(of_all_code=True)]
         written = io.BytesIO()
         try:
             torch.save(state, written)
@@ -120,6 +125,13 @@ class Checkpoint:
             return None
         if (files := state.pop("files", "")) and not (self.folder / files).exists():
             return None
+        if (change := find_change(state.pop("all_inputs", ()))) and change.is_new_data:
+            _remove(self.folder)
+            return None
+
+        inputs = state.pop("inputs", ())
+        if recorder := get_recorder():
+            recorder.adopt(inputs)
         put_back(state.pop("generators"), state.pop("other_generators", None))
         for tensor, index in zip(tensors_in(state), state.pop("devices", ()), strict=False):
             if index >= 0:  # by its data, so that a parameter stays a leaf

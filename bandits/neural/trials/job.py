@@ -25,8 +25,9 @@ from ...io.store.parts import encode, facts_of
 from ...scheduler.calls import collected_warnings
 from ...scheduler.gpu_state import garbage_freed, memory_remedy
 from ...scheduler.gpus import DEFAULT_KERNELS, Kernels
-from ...scheduler.jobs import Estimate, Job, Output, Replayed
+from ...scheduler.jobs import Estimate, Output, Replayed
 from ...scheduler.replay import compare_rows
+from ...simulation.definitions import SpecifiedJob
 from ..devices import computing, describe, deterministic, torch_device
 from .batch_tables import rows_of, set_large_folders_aside, tensors_of
 from .cells import TrialCell
@@ -48,7 +49,7 @@ _repeated: set[str] = set()  # names of the trials that this process has run twi
 
 
 @dataclass(frozen=True)
-class TrialJob(Job):
+class TrialJob(SpecifiedJob):
     """Runs one trial.
 
     Attributes:

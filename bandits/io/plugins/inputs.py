@@ -1,0 +1,112 @@
+"""Inputs of user code: the files, folders, environment variables and installed packages that a result depends on.
+
+Each log part lists its inputs with a hash of their state. `bandits.io.plugins.recorder` finds them.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import importlib.util
+import os
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import NamedTuple
+
+from .sources import hash_file
+
+_LARGE_FILE = 2**28  # bytes from which size and time stand for the content: every worker would read it once more
+_LARGE_PACKAGE = 200  # files from which their sizes stand for their contents, which tells releases apart
+_DIGITS = 16
+
+
+class Input(NamedTuple):
+    """One thing that user code has read.
+
+    Attributes:
+        kind: "file"; "twin", its relative path, which leads elsewhere in a copy of the project; "listing", the names
+            in a folder; "folder", the files in it; "variable"; or "package".
+        name: Its path as the code gave it, or its name.
+        state: Hash of what was there; None if there was nothing.
+    """
+
+    kind: str
+    name: str
+    state: str | None
+
+
+class Change(NamedTuple):
+    """A reason why results may be stale.
+
+    Attributes:
+        reason: Words such as "widths.json changed".
+        is_new_data: Whether the code now reads other values. An upgrade, or a file that has moved, may be harmless.
+    """
+
+    reason: str
+    is_new_data: bool = False
+
+
+def read_state(kind: str, name: str) -> str | None:
+    """Return the present `Input.state`."""
+    if kind == "variable":
+        return hash_value(os.environ.get(name))
+    with suppress(OSError, ValueError, ImportError):
+        if kind == "package":
+            return hash_value(_describe_package(name))
+        if kind in ("file", "twin"):
+            return hash_value(_describe_file(Path(name)))
+        paths = sorted(path for path in Path(name).iterdir() if not path.name.startswith((".", "__pycache__")))
+        if kind == "listing":
+            return hash_value([path.name for path in paths])
+        return hash_value([(path.name, read_stamp(path)) for path in paths if path.is_file()])
+    return None
+
+
+def find_change(inputs: Iterable[Sequence[str]], read: Callable[[str, str], str | None] = read_state) -> Change | None:
+    """Compare recorded inputs with their present state, and return the gravest change; None if there is none."""
+    changes = []
+    for kind, name, then in inputs:
+        now = read(kind, name)
+        if now == then or (kind == "twin" and now is None):
+            continue
+        if kind == "variable":
+            changes.append(Change(f"${name} changed", is_new_data=now is not None))
+        else:
+            is_edit = kind not in ("package", "listing") and None not in (then, now)
+            changes.append(Change(f"{Path(name).absolute().name} changed", is_edit))
+    return max(changes, key=lambda change: change.is_new_data, default=None)
+
+
+def hash_value(value: object) -> str | None:
+    """Hash plain data; None stays None."""
+    return None if value is None else hashlib.sha256(ascii(value).encode()).hexdigest()[:_DIGITS]
+
+
+def read_stamp(path: Path) -> tuple[int, int] | None:
+    """Return the size and the time of a file; None if there is none."""
+    with suppress(OSError, ValueError):
+        status = path.stat()
+        return status.st_size, status.st_mtime_ns
+    return None
+
+
+def _describe_file(path: Path) -> object:
+    if path.stat().st_size >= _LARGE_FILE:
+        return read_stamp(path)
+    return hash_file(path) if path.is_file() else "no regular file"
+
+
+def _describe_package(name: str) -> list[object] | None:
+    """Describe the files of a package or subpackage, without importing it."""
+    top, *below = name.split(".")
+    if (spec := importlib.util.find_spec(top)) is None:
+        return None
+    files = [Path(spec.origin)] if spec.origin and not spec.submodule_search_locations else []
+    for root in spec.submodule_search_locations or ():
+        for folder, subfolders, names in os.walk(Path(root, *below)):
+            subfolders[:] = sorted(set(subfolders) - {"__pycache__", "include"})  # bytecode, and headers of C
+            files += [Path(folder, file) for file in sorted(names)]
+    if len(files) >= _LARGE_PACKAGE:
+        return [file.stat().st_size for file in files]
+    return [_describe_file(file) for file in files]

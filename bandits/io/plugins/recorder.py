@@ -1,0 +1,306 @@
+"""Dependency tracing: record the inputs that user code reads in a worker process.
+
+An audit hook (PEP 578) reports opened files, listed folders and imported modules. Compiled libraries open files without
+such an event. So a file also counts if it is *mentioned*: the code or a parameter has its name, or its path passes
+``os.stat`` or ``os.path.expanduser``, as in transformers, Arrow and polars. What the code writes is no input.
+
+A worker plays many cells, and user code may keep what it has read in memory. So each read has *owners*: the names of
+the user's functions on the stack, and of their globals. A cell inherits the earlier reads of the owners that its code
+refers to.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+import threading
+import time
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from functools import cache, wraps
+from pathlib import Path
+from types import FrameType
+from typing import Any
+
+from ...checkout import PACKAGE
+from ...errors import is_library
+from ..store.cache import cache_folder
+from .files import plugins
+from .fingerprint import Fingerprint, fingerprint
+from .inputs import Input, hash_value, read_stamp, read_state
+from .sources import is_installed, loaded_modules
+
+_EVENTS = frozenset({"open", "exec", "os.listdir", "os.scandir", "os.mkdir", "os.rename", "sqlite3.connect"})
+_WRITING = os.O_WRONLY | os.O_CREAT | os.O_TRUNC
+_EVERYONE = "*"  # the owner of a read that may be kept where any cell finds it
+_WEIGHTS = (".pt", ".pth", ".bin", ".ckpt", ".safetensors")  # compiled code writes them without an event
+_MANY_FILES = 100  # of one folder, from which the folder is recorded in their place
+# Modules that read for their own ends, such as the source for a traceback
+_BOOKKEEPERS = ("linecache", "inspect", "tempfile", "numba", "importlib.metadata", "bandits.numerics", __package__)
+_THREAD_POOLS = ("concurrent.futures.thread", "multiprocessing.pool")
+_IN_RUN_JSON = frozenset({"bandits", "numpy", "scipy", "numba", "pyarrow", "pandas"})  # by their versions
+_NEURAL_LIBRARY = "bandits.neural.methods"
+_SET_BY_SCHEDULER = ("CUDA_VISIBLE_DEVICES", "OMP_NUM_THREADS")
+_CACHE_VARIABLES = ("XDG_CACHE_HOME", "HF_HOME", "HF_HUB_CACHE", "TORCH_HOME", "TORCHINDUCTOR_CACHE_DIR")
+
+
+class Recorder:
+    """The reads of user code in this process."""
+
+    def __init__(self) -> None:
+        self._variables = dict(os.environ)  # before the code sets any
+        self._folder = Path.cwd()
+        self._reads: dict[tuple[str, str, frozenset[str]], str | None] = {}  # first state, by kind, name and owners
+        self._mentioned: dict[Path, tuple[int, int] | None] = {}  # the stamp of each at that time
+        self._opened: set[Path] = set()  # read for sure: a later change is an edit, and not the code's own output
+        self._begun = time.time_ns()
+        self._files_in = Counter[Path]()
+        self._outputs: set[Path] = set()
+        self._prints: dict[tuple[int, ...], Fingerprint] = {}
+        self._code: Fingerprint | None = None  # of the cell that plays
+        self._homes: set[str] = set()  # packages of its classes, which are the user's even if they are installed
+        self._own: set[Input] = set()  # inputs that no other cell inherits
+        self._busy = threading.local()
+        self._read_package = cache(read_state)  # a process imports a package once
+
+        caches = [cache_folder(), Path("~/.cache").expanduser(), *filter(None, map(os.getenv, _CACHE_VARIABLES))]
+        self._foreign = {Path(folder) for folder in ("/proc", "/sys", "/dev", PACKAGE, *caches)}
+
+    def begin_cell(self, definitions: Sequence[object], parameters: object) -> None:
+        """Record for a cell from now on, given its classes and functions that are the user's, and their parameters."""
+        with self._paused():
+            key = tuple(map(id, definitions))
+            if key not in self._prints:
+                self._prints[key] = fingerprint(tuple(definitions))
+            self._code = code = self._prints[key]
+            self._folder = Path.cwd()
+            self._begun = time.time_ns()
+            self._mentioned.clear()
+            self._homes = {str(getattr(each, "__module__", "")).partition(".")[0] for each in definitions} - {"bandits"}
+
+            packages = {package for module in code.installed if (package := _name_package(module))}
+            self._own = {Input("package", name, self._read_package("package", name)) for name in packages}
+            folders = {Path(), *(Path(file).parent for file in code.files)}
+            for path in (folder / text for text in code.texts | fingerprint(parameters).texts for folder in folders):
+                if (stamp := read_stamp(path)) and path.is_file() and not self._is_foreign(path.absolute()):
+                    self._mentioned.setdefault(path.absolute(), stamp)
+                    self._own.add(Input("file", str(path), read_state("file", str(path))))
+
+    def adopt(self, inputs: Iterable[Sequence[str]]) -> None:
+        """Add the inputs of a checkpoint from which the cell goes on."""
+        self._own.update(Input(*entry) for entry in inputs)
+
+    def list_inputs(self, *, of_all_code: bool = False) -> list[Input]:
+        """Return the inputs of the cell so far; ``of_all_code`` adds those that its fingerprint stands for."""
+        if (code := self._code) is None:
+            return []
+        with self._paused():
+            is_opaque = code.digest is None or code.imports_by_name
+            inputs = set(self._own)
+            for (kind, name, owners), state in list(self._reads.items()):
+                if of_all_code or is_opaque or _EVERYONE in owners or owners & code.names:
+                    inputs.add(Input(kind, name, state))
+            if is_opaque:
+                inputs |= {Input("file", module.path, hash_value(module.sha256)) for module in loaded_modules()}
+
+            changed = {path for path, stamp in list(self._mentioned.items()) if read_stamp(path) != stamp}
+            self._outputs |= changed - self._opened
+            sources = {Path(file).absolute() for file in (*code.files, *(plugin.path for plugin in plugins()))}
+            for entry in [entry for entry in inputs if entry.kind not in ("variable", "package")]:
+                path = self._folder / entry.name
+                if path in sources or self._is_output(path):
+                    inputs.remove(entry)
+                elif entry.kind == "file" and Path(entry.name).is_relative_to(self._folder):
+                    inputs.add(Input("twin", str(path.relative_to(self._folder)), entry.state))
+            return sorted(inputs, key=repr)
+
+    def observe(self, event: str, arguments: Sequence[Any], frame: FrameType) -> None:
+        """Note an audit event, or the call of a watched function, that comes from a frame."""
+        if getattr(self._busy, "is_set", False):
+            return
+        with self._paused(), suppress(TypeError, ValueError, OSError, RuntimeError):  # no path, but a descriptor, say
+            if event == "variable":
+                self._note_variable(arguments[0], frame)
+            elif event == "exec":
+                self._note_module(getattr(arguments[0], "co_filename", "<none>"), frame)
+            elif event == "os.rename":
+                self._outputs.add(_as_path(arguments[1]).absolute())
+            elif event == "os.mkdir":
+                if not _as_path(arguments[0]).exists():
+                    self._outputs.add(_as_path(arguments[0]).absolute())
+            elif event == "open" and arguments[2] & _WRITING:
+                if not _as_path(arguments[0]).is_dir():  # as for a temporary file without a name
+                    self._outputs.add(_as_path(arguments[0]).absolute())
+            elif not _get_module(frame).startswith(("importlib._bootstrap", "zipimport")):
+                self._note_path(event, arguments[0], frame)
+
+    def _note_variable(self, name: str, frame: FrameType) -> None:
+        """Note a variable that the user's code asks for itself. Libraries read hundreds, such as those of terminals."""
+        while frame.f_back and frame.f_code.co_name in ("get", "getenv", "setdefault", "__contains__", "__iter__"):
+            if self._is_users(frame):
+                break
+            frame = frame.f_back
+        if self._is_users(frame) and name not in _SET_BY_SCHEDULER and (owners := self._find_owners(frame)):
+            self._reads.setdefault(("variable", name, owners), hash_value(self._variables.get(name)))
+
+    def _note_module(self, file: str, frame: FrameType) -> None:
+        """Note a local module that runs, or an installed one that the user's code imports."""
+        if file.startswith("<") or not (owners := self._find_owners(frame)):
+            return
+        module = getattr(frame.f_back and frame.f_back.f_locals.get("module"), "__name__", "")  # of the loader
+        if not (is_installed(module) or self._is_foreign(Path(file))):
+            self._reads.setdefault(("file", file, owners), read_state("file", file))
+            return
+        while frame.f_back and _get_module(frame).startswith("importlib"):
+            frame = frame.f_back
+        if self._is_users(frame) and (package := _name_package(module)):
+            self._reads.setdefault(("package", package, owners), self._read_package("package", package))
+
+    def _note_path(self, event: str, given: str | None, frame: FrameType) -> None:
+        if not (owners := self._find_owners(frame)):
+            return
+        path = _as_path(given or ".")
+        whole = path.absolute()
+        if path.suffix in _WEIGHTS and (stamp := read_stamp(path)) and self._begun < stamp[1] <= time.time_ns():
+            self._outputs.add(whole)
+        if self._is_foreign(whole) or self._is_output(whole):
+            return
+        if self._code is not None and Path.cwd() != self._folder:
+            path = whole
+
+        kind = "listing" if event in ("os.listdir", "os.scandir") else "file"
+        if kind == "file" and path.is_dir():
+            if event != "expanduser" or self._folder.is_relative_to(whole) or whole == Path.home():
+                return
+            kind = "folder"  # a data set of several files
+        if event == "open":
+            self._opened.add(whole)
+        if (kind, str(path), owners) in self._reads:
+            return
+
+        if kind == "file" and whole.parent != self._folder and self._files_in[whole.parent] >= _MANY_FILES:
+            kind, path = "folder", path.parent
+        elif kind != "listing":
+            self._mentioned.setdefault(whole, read_stamp(whole))
+        if (key := (kind, str(path), owners)) not in self._reads:
+            self._reads[key] = read_state(kind, str(path))
+            self._files_in[whole.parent] += self._reads[key] is not None
+
+    def _find_owners(self, frame: FrameType | None) -> frozenset[str]:
+        """Return the owners of a read; none if the engine or a library reads for itself."""
+        owners: set[str] = set()
+        may_be_cached = False
+        while frame is not None and not (module := _get_module(frame)).startswith("bandits.scheduler"):
+            if self._is_users(frame):
+                names = {frame.f_code.co_qualname, f"import {module}"}
+                owners |= names | _list_globals(frame)
+                if self._code is not None and (may_be_cached or not names & self._code.names):
+                    owners.add(_EVERYONE)
+            elif frame.f_code.co_name == "<module>" or (not owners and module.startswith(_BOOKKEEPERS)):
+                return frozenset()
+            elif module in _THREAD_POOLS:
+                owners.add(_EVERYONE)
+            elif module.startswith("bandits."):  # as by batch.model
+                may_be_cached = True
+            frame = frame.f_back
+        return frozenset(owners)
+
+    def _is_users(self, frame: FrameType) -> bool:
+        package = _get_module(frame).partition(".")[0]
+        return package in self._homes or not _is_installed(package)
+
+    def _is_foreign(self, path: Path) -> bool:
+        """Whether a file belongs to the system, a library or a cache, in which the project itself does not lie."""
+        homes = self._foreign.intersection((path, *path.parents))
+        return is_library(str(path)) or not all(map(self._folder.is_relative_to, homes))
+
+    def _is_output(self, path: Path) -> bool:
+        return not self._outputs.isdisjoint((path, *path.parents))
+
+    @contextmanager
+    def _paused(self) -> Iterator[None]:
+        """Overlook the recorder's own reads in this thread."""
+        self._busy.is_set = True
+        try:
+            yield
+        finally:
+            self._busy.is_set = False
+
+
+_is_installed = cache(is_installed)
+_active: Recorder | None = None
+
+
+def get_recorder() -> Recorder | None:
+    """Return the recorder while a worker runs user code; None elsewhere, as in the user's own process."""
+    return _active
+
+
+@contextmanager
+def recording() -> Iterator[None]:
+    """Record what user code reads in this block."""
+    global _active
+    _active = _install_recorder()
+    try:
+        yield
+    finally:
+        _active = None
+
+
+@cache
+def _install_recorder() -> Recorder:
+    """Hook into this process, for good: Python cannot remove an audit hook."""
+
+    def audit(event: str, arguments: tuple[Any, ...]) -> None:
+        if event in _EVENTS and _active is not None and (caller := sys._getframe().f_back):
+            _active.observe(event, arguments, caller)
+
+    sys.addaudithook(audit)
+    _watch(os, "stat", "stat")
+    _watch(os.path, "expanduser", "expanduser")
+    _watch(type(os.environ), "__getitem__", "variable")
+    return Recorder()
+
+
+def _watch(owner: object, name: str, event: str) -> None:
+    """Let a function that raises no audit event report its last positional argument."""
+    function: Callable[..., object] = getattr(owner, name)
+
+    @wraps(function)
+    def watched(*arguments: object, **keywords: object) -> object:
+        if _active is not None and arguments and (caller := sys._getframe().f_back):
+            _active.observe(event, arguments[-1:], caller)
+        return function(*arguments, **keywords)
+
+    vars(watched)["unwatched"] = function  # for fingerprints
+    setattr(owner, name, watched)
+    for able in (os.supports_fd, os.supports_dir_fd, os.supports_follow_symlinks):  # shutil looks there
+        if function in able:
+            able.add(watched)
+
+
+def _list_globals(frame: FrameType) -> set[str]:
+    """Return the names of the globals in which a function could keep something."""
+    if frame.f_code.co_name == "<module>":  # a fingerprint covers the values of globals
+        return set()
+    values = {name: frame.f_globals.get(name, os) for name in frame.f_code.co_names}
+    homes = {name: getattr(value, "__name__", "") for name, value in values.items() if isinstance(value, type(os))}
+    homes |= {name: getattr(value, "__module__", "") for name, value in values.items() if callable(value)}
+    return {name for name in values if not _is_installed(str(homes.get(name)))}
+
+
+def _name_package(module: str) -> str | None:
+    """Return the input that stands for an installed module; None if the versions in run.json do."""
+    if module.startswith(_NEURAL_LIBRARY):
+        return _NEURAL_LIBRARY
+    package = module.partition(".")[0]
+    return None if package in _IN_RUN_JSON or package in sys.stdlib_module_names else package
+
+
+def _get_module(frame: FrameType) -> str:
+    return str(frame.f_globals.get("__name__"))
+
+
+def _as_path(given: str | bytes) -> Path:
+    return Path(os.fsdecode(given)).expanduser()
