@@ -100,7 +100,7 @@ def show(
     _name_damaged(opened)
     _note_stopped(opened, at)
     if as_json:
-        _note_shared_noise(opened, column, at)
+        _note_missing_intervals(opened)
         print_json(rows)
     else:
         if not isinstance(opened, Log) and opened.search and (at, column, best) == (None, None, None):
@@ -181,7 +181,7 @@ def compare(
     except NotLogged as error:  # a damaged part was skipped
         verdicts = None
         remark(f"no sequential test: {error}")
-    _note_shared_noise(chosen, column, at)
+    _note_missing_intervals(chosen)
     _print_run_notes(opened, remark)
     _name_damaged(opened)
     if as_json:
@@ -236,7 +236,7 @@ def export(
     opened = selection.of(selection.load(runs), labels=[text for text in label if text not in of_parameter])
     written = write_table(opened, table, format_, out, at, column, against=against, label=heading, math=math)
     if table in (PAPER, "summary", "compare", "best"):
-        _note_shared_noise(opened, column, at)
+        _note_missing_intervals(opened)
     if table != "log":
         _note_stopped(opened, at)
     _name_damaged(opened)
@@ -295,9 +295,7 @@ def plot(
 
     Example: bandits plot results/quickstart-20260101T000000Z --kind regret --kind difference --out figures/
     """
-    from ..analysis.plots.draw import OF_ONE_INSTANCE
     from ..analysis.plots.files import save_kinds, save_overview
-    from ..analysis.results.instances import is_instance_axis
     from ..analysis.results.log import load_regret
 
     choices: dict[str, Any] = {"log": log_axes, "band": band, "at": at, "reference": reference, "against": against}
@@ -320,9 +318,6 @@ def plot(
     }
     drawn, left_out = save_kinds(opened, run, kind, out, style=style, width=width, **choices)
     _name_damaged(opened)
-    if set(kind) - {"constant", *OF_ONE_INSTANCE} and not is_instance_axis(opened.cells, against):
-        shown = opened._view(selection.over or "auto", choices["environments"], choices["labels"])
-        _note_shared_noise(shown.select(choices["agents"]), None, None)
     _print_run_notes(opened, remark)
     for figure in drawn:
         say(figure.path)
@@ -373,13 +368,13 @@ def _note_stopped(log: Log | NeuralLog, at: int | None) -> None:
         remark(line)
 
 
-def _note_shared_noise(log: Log | NeuralLog, column: str | None, at: int | None) -> None:
-    """Say on stderr if intervals over instances are too narrow."""
+def _note_missing_intervals(log: Log | NeuralLog) -> None:
+    """Say on stderr why means over instances have no intervals."""
     from ..analysis.results.log import Log
-    from ..analysis.results.shared_noise import shared_noise_notes
+    from ..analysis.results.tables import explain_missing_intervals
 
     if isinstance(log, Log):
-        for line in shared_noise_notes(log, log.column(column), at):
+        for line in explain_missing_intervals(log.cells):
             remark(line)
 
 

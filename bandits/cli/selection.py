@@ -29,8 +29,8 @@ Over = Annotated[
     str | None,
     Option(
         metavar="PARAM,...",
-        help="Average over the instances that these parameters of environments select, such as draw: instances are "
-        "then the units of intervals and tests. 'none' keeps them apart. By default, many instances are averaged in "
+        help="Average over the instances that these parameters of environments select, such as draw: agents are "
+        "then paired by instance. 'none' keeps them apart. By default, many instances are averaged in "
         "tables and figures, but not in JSON and exports.",
     ),
 ]

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any
 from rich.text import Text
 
 from ..analysis.results.log import Log
-from ..analysis.results.shared_noise import shared_noise_notes
 from ..analysis.results.summaries import summary_rows
 from ..analysis.results.tables import leading_tables, pivot_tables, quantity_notes, tables_and_notes
 from ..analysis.results.trials.summaries import ranked
@@ -51,7 +50,6 @@ def print_summary(
         if column is None:
             notes += quantity_notes(opened)
         if any(facts.instances for facts in opened.cells):
-            notes += shared_noise_notes(opened, opened.column(column), at)
             notes.append("'bandits show RUN --over none' prints each instance.")
         print_parts([*tables, *notes])
     else:

@@ -12,6 +12,8 @@ from ...errors import BadParameter, did_you_mean
 from ...numerics.arrays import FloatArray, IntArray
 from ..results.cells import CellInfo, units_of
 from ..results.log import Band, Log, band_of
+from ..results.tables import explain_missing_intervals
+from ..statistics.crossed import Margins
 from .style import current, line_style, marker, plain_text
 
 # What a band is called, the line or point inside it, and what it spans.
@@ -48,8 +50,11 @@ def explained(what: str, kind: str, n: int, marks: str = "bands", cells: Iterabl
         cells: The cells that are drawn, which say what n counts.
     """
     middle, span = BANDS[kind]
+    cells = list(cells)
     over = units_of(cells, n)
-    if span and n > 1:
+    if kind == "median" and any(facts.shares_noise for facts in cells):
+        return f"{middle} {what} over {over}; instances share their noise, so only the mean has an interval (band t)"
+    if span and n > 1 and (kind == "quantiles" or not explain_missing_intervals(cells)):
         return f"{middle} {what}; {marks}: {span.format(n=over)}"
     return f"{middle} {what} over {over}"
 
@@ -63,22 +68,23 @@ def over_time(opened: Log, facts: CellInfo, kind: str, column: str | None = None
     return Band(curve.t, curve.mean, curve.mean - half, curve.mean + half, "t", 0.95, curve.replications)
 
 
-def sample(opened: Log, facts: CellInfo, kind: str, column: str, at: int | None) -> FloatArray:
+def sample(opened: Log, facts: CellInfo, kind: str, column: str, at: int | None) -> Margins:
     """The values at one round that a kind of band is made of: (R,)."""
-    read = opened.singles if kind in OF_SINGLES else opened.evidence
-    return read(facts, column, facts.checkpoint(at))[1]
+    if kind in OF_SINGLES and not facts.shares_noise:
+        return Margins(opened.singles(facts, column, facts.checkpoint(at))[1])
+    return opened.margins(facts, column, facts.checkpoint(at))
 
 
-def ratios(opened: Log, facts: CellInfo, kind: str, at: int | None = None) -> FloatArray:
+def ratios(opened: Log, facts: CellInfo, kind: str, at: int | None = None) -> Margins:
     """The values that a band of regret over the bound is made of: (R, C), or (R,) at one round."""
     if kind not in OF_SINGLES:
-        return opened.ratios(facts, at)
+        return opened.ratio_margins(facts, at=at)
     if facts.bound_varies:
         raise BadParameter(
             f"band {kind} does not apply to the ratio of two means over instances: choose band t, or kind 'constant' "
             "to see each instance"
         )
-    return sample(opened, facts, kind, "regret", at) / facts.bound_at(at)
+    return sample(opened, facts, kind, "regret", at).apply(lambda regret: regret / facts.bound_at(at))
 
 
 def scaled(band: Band, factor: FloatArray | float) -> Band:
@@ -87,9 +93,9 @@ def scaled(band: Band, factor: FloatArray | float) -> Band:
     return replace(band, middle=band.middle * factor, low=np.minimum(low, high), high=np.maximum(low, high))
 
 
-def at_round(values: FloatArray, kind: str) -> tuple[Any, Any, Any]:
+def at_round(values: FloatArray | Margins, kind: str) -> tuple[Any, Any, Any]:
     """Middle, lower and upper end of values over replications, (R,) or (R, G); NaN where there is no end."""
-    rounds = np.arange(values.shape[-1])
+    rounds = np.arange(0)  # only the ends are read
     if kind == "none":
         middle = band_of(rounds, values, "t").middle
         return middle, np.full_like(middle, np.nan), np.full_like(middle, np.nan)
@@ -98,7 +104,7 @@ def at_round(values: FloatArray, kind: str) -> tuple[Any, Any, Any]:
     return band.middle, low, high
 
 
-def draw_level(panel: Any, values: FloatArray, kind: str, i: int, label: str) -> float:
+def draw_level(panel: Any, values: FloatArray | Margins, kind: str, i: int, label: str) -> float:
     """A horizontal line with its band, for the i-th agent where it has no position on the axis; its height."""
     middle, low, high = map(float, at_round(values, kind))
     style = line_style(i)

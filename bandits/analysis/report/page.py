@@ -19,13 +19,12 @@ from ..results.identification import answer_tables, answering
 from ..results.log import Log
 from ..results.pairs import MANY_PAIRS
 from ..results.several_runs import facts_together
-from ..results.shared_noise import shared_noise_notes
 from ..results.tables import environment_notes, too_good
 from ..statistics.comparison import LARGER_IS_BETTER, Comparison
 from .about import about_agents, about_environment, about_runs, primer
 from .again import again, again_each
 from .charts import MOST_AGENTS, chart_data
-from .document import as_list, document, header, images, notes, section, trouble, warnings
+from .document import as_list, document, header, images, notes, section, trouble
 from .tables import comparison_matrix, result_table, table
 
 EXPLAINED = (
@@ -72,7 +71,6 @@ def build_page(
         _head(opened, facts, [environment["name"] for environment in data["environments"]], summary[~stopped]),
         *trouble(facts, opened.damaged),  # after the log was read: only then is it known what is damaged
         *about_runs(opened.folders),
-        *warnings(shared_noise_notes(opened, opened.column())),
         primer(opened),
         *results,
         *notes(remarks),

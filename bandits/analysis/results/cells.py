@@ -116,8 +116,14 @@ class CellInfo:
 
     @property
     def unit(self) -> str:
-        """The independent unit of its intervals and tests: "replication", or "instance" after `Log.over`."""
+        """The unit by which agents are paired: "replication", or "instance" after `Log.over`."""
         return "instance" if self.instances else "replication"
+
+    @property
+    def shares_noise(self) -> bool:
+        """Whether it is a mean over instances of which some have the same seed, and so the same random numbers."""
+        seeds = [seed for one in self.instances.values() for seed in {source.seed for source in one.sources}]
+        return len(set(seeds)) < len(seeds)
 
     @property
     def bound_varies(self) -> bool:

@@ -10,7 +10,6 @@ import numpy as np
 from ...errors import NotLogged
 from ...text.numbers import interval, number
 from ...text.tables import TextTable
-from ..statistics.intervals import mean_interval
 from .cells import CellInfo, unfolded
 from .records import Records
 
@@ -49,8 +48,7 @@ def answers(log: Records, at: int | None = None, level: float = 0.95) -> pd.Data
     averaged = any(facts.instances for facts in log.cells)
     for facts in answering(log):
         t = facts.checkpoint(at)
-        values = {name: log.values(facts, name, t)[1] for name in ("samples", "wrong") if log.logs(facts, name)}
-        samples = mean_interval(np.asarray(values["samples"], dtype=np.float64), level)
+        samples = log.margins(facts, "samples", t).estimate_mean(level)
         rows.append(
             {
                 "cell": facts.cell,
@@ -61,7 +59,7 @@ def answers(log: Records, at: int | None = None, level: float = 0.95) -> pd.Data
                 "samples": float(samples.mean),
                 "low": float(samples.low),
                 "high": float(samples.high),
-                "wrong": float(np.mean(values["wrong"])) if "wrong" in values else float("nan"),
+                "wrong": float(log.values(facts, "wrong", t)[1].mean()) if log.logs(facts, "wrong") else float("nan"),
                 "undecided": _undecided(log, facts, t),
                 "fewest": float("nan") if facts.fewest_samples is None else facts.fewest_samples,
             }

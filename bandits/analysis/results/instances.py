@@ -1,7 +1,8 @@
 """Families of instances: environments that differ only in some parameters, such as the draw, averaged into one.
 
 An averaged cell keeps the cells of its instances, and the reader gives their means in place of replications. So every
-summary, test and figure of a log works on it unchanged, with instances as the units, and agents paired by instance.
+summary, test and figure of a log works on it unchanged, with agents paired by instance. `Records.margins` adds the
+noise that the instances share.
 """
 
 from __future__ import annotations

@@ -43,8 +43,7 @@ from .records import Band, Curve, Records, band_of, with_mean_bounds
 from .relabel import relabelled
 from .results_table import ResultsTable
 from .several_runs import as_one_run
-from .shared_noise import shared_noise_notes
-from .tables import as_html, leading_tables
+from .tables import as_html, explain_missing_intervals, leading_tables
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -119,7 +118,6 @@ class Log(Records):
         except BanditsError as error:
             return [], [str(error)]
         more = []
-        notes += shared_noise_notes(shown, shown.column())
         if shown is not self:
             more.append('summary() has each instance, and over("auto").summary() these means.')
         if len(tables) > MOST_TABLES:
@@ -144,12 +142,12 @@ class Log(Records):
         """Return the log averaged over instances: environments that differ only in these parameters become one.
 
         An instance counts once, with the mean of its replications. Instances then take the place of replications in
-        every summary, test and figure: they are the units of intervals, and agents are paired by instance. The bound is
+        every summary, test and figure: agents are paired by instance, and the bound is
         the mean of theirs. Environments without the parameters stay as they are. One draw under several settings, as in
         ``over("draw", "density")``, is one instance.
 
-        Instances of one seed share the noise of their replications, which these intervals leave out: give each enough
-        replications. A `UserWarning` says where that makes them too narrow.
+        Instances of one seed share the noise of their replications, so intervals and tests count both as samples. With
+        one replication there are none, and a `UserWarning` says so.
 
         Args:
             parameters: Parameters of environments, such as "draw" or ``environment.draw``. "auto" averages where there
@@ -169,9 +167,8 @@ class Log(Records):
             [['bernoulli', 'ucb1', 3, 'instance'], ['bernoulli', 'uniform', 3, 'instance']]
         """
         families = self._averaged(parameters)
-        with suppress(BanditsError):  # a log that cannot be read says so when its results are asked for
-            for line in shared_noise_notes(families, families.column()):
-                warnings.warn(line, stacklevel=2)
+        for line in explain_missing_intervals(families.cells):
+            warnings.warn(line, stacklevel=2)
         return families
 
     def _averaged(self, parameters: Sequence[str]) -> Log:

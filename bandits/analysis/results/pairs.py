@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
+from functools import cache, partial
 from itertools import combinations
 from typing import TYPE_CHECKING
 
@@ -14,6 +15,7 @@ from ...numerics.arrays import FloatArray, IntArray
 from ...text.comparisons import verdict_line
 from ...text.wording import count
 from ..statistics.comparison import Comparison, Sample, compare_samples, cost_sign
+from ..statistics.crossed import Margins
 from ..statistics.intervals import cap_by_p_values, chance_of_least_mean, share_best
 from ..statistics.sequential import judge
 from ..statistics.significance import gaps, shared
@@ -126,12 +128,14 @@ def best(log: Records, at: int | None = None, column: str | None = None) -> pd.D
         t = _common_round(cells, at)
         cells = _comparable(log, cells, column)
         cells = [facts for facts in cells if log.values(facts, column, t)[0].size] or cells  # one may have failed
-        _, values = common_values(log, cells, column, t)
-        sure = values
+        units, values = common_values(log, cells, column, t)
+        sure = Margins(values)
         if len(values) > 1 and all(log.replays_log(facts, column) for facts in cells):
-            sure = np.column_stack([log.evidence(facts, column, t)[1] for facts in cells])
+            sure = Margins.stack([log.margins(facts, column, t) for facts in cells])
+        elif any(facts.shares_noise for facts in cells):
+            sure = Margins.stack([log.margins(facts, column, t, units) for facts in cells])
         shares = share_best(sign * values)
-        chances = chance_of_least_mean(sign * sure)
+        chances = chance_of_least_mean(sign * sure.values, sure.fold_noise())
         if any(facts.block > 1 for facts in cells):
             shares = np.full_like(shares, NAN)  # single replications were not kept
         if np.isfinite(chances).all():
@@ -295,6 +299,7 @@ def _sample(log: Records, facts: CellInfo, column: str, t: int) -> Sample:
         blocks = f"{count(len(values), 'block')} of {count(facts.block, 'replication')}"
         return Sample(facts.agent, facts.noise, numbers, values, pairs=blocks)
     if not log.replays_log(facts, column):
-        return Sample(facts.agent, facts.noise, numbers, values, unit=facts.unit)
+        margins = cache(partial(log.margins, facts, column, t)) if facts.instances else None
+        return Sample(facts.agent, facts.noise, numbers, values, unit=facts.unit, margins=margins)
     replays = count(len(log.values(facts, column, t)[0]), "replay")
     return Sample(facts.agent, facts.noise, numbers, values, pairs=f"{replays} of one log")

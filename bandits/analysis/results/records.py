@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Literal
 
 import numpy as np
@@ -15,13 +16,13 @@ from ...io.store.run_folder import RunFolder, why_empty
 from ...numerics.arrays import FloatArray, IntArray
 from ...protocol import Bound
 from ...simulation.instances import BOUND_COLUMN
+from ..statistics.crossed import Margins
 from ..statistics.intervals import (
     Interval,
     check_level,
     half_width,
     linearised_ratio,
     log_slopes,
-    mean_interval,
     quantile_interval,
     quantiles,
 )
@@ -193,7 +194,7 @@ class Records:
             return np.zeros(0, dtype=np.int64), np.zeros(shape)
 
     def evidence(self, facts: CellInfo, column: str, at: int | None = None) -> tuple[IntArray, FloatArray]:
-        """Return the independent values on which means, intervals and tests rest; usually these are `values`.
+        """Return the values on which means, intervals and tests rest; usually these are `values`.
 
         Of a log that was summarised, these are the means of the blocks. Where all replications replay one log, they are
         its pseudo-values: see `bandits.analysis.results.one_log`.
@@ -215,6 +216,26 @@ class Records:
         pseudo = pseudo_values(values.reshape(len(values), -1), np.moveaxis(halves, 1, 2), share)
         return np.arange(len(pseudo)), pseudo if at is None else pseudo[:, 0]
 
+    def margins(
+        self, facts: CellInfo, column: str, at: int | None = None, units: Sequence[int] | IntArray | None = None
+    ) -> Margins:
+        """Return the `evidence`, or that of some units, with the noise that instances share, for an interval."""
+        numbers, values = self.evidence(facts, column, at)
+        if units is not None:
+            chosen = shared(numbers, np.asarray(units))[0]
+            numbers, values = numbers[chosen], values[chosen]
+
+        total = Margins(values[:0])
+        for number in numbers.tolist() if facts.shares_noise else ():  # one by one: all may not fit into memory
+            settings = [self.evidence(one, column, at) for one in unfolded([facts.instances[number]])]
+            settings = [(replications, own) for replications, own in settings if len(own)]
+            for replications, own in settings:
+                with np.errstate(invalid="ignore"):  # an agent's quantity may be infinite
+                    noise = (own - own.mean(axis=0)) / (len(own) * len(settings) * len(numbers))
+                    both = Margins.stack([total, Margins(values[:0], noise, replications, len(own))])
+                    total = both.apply(lambda terms: terms.sum(axis=-1))
+        return replace(total, values=values)
+
     def replays_log(self, facts: CellInfo, column: str = "reward") -> bool:
         """Whether the rewards of a cell come from one log, so that more replications are no more data."""
         return column in REWARDS and facts.regret_unknown and not facts.instances and self.logs(facts, "halves")
@@ -223,12 +244,13 @@ class Records:
         """Return the mean of a cumulative column at every checkpoint."""
         column = self.column(column)
         _check_quantity(column)
-        if self.replays_log(facts, column):
+        if facts.shares_noise or self.replays_log(facts, column):
             _, values = self.values(facts, column)
-            interval = mean_interval(self.evidence(facts, column)[1])
+            interval = self.margins(facts, column).estimate_mean()
             sd = np.full(facts.checkpoints.size, np.nan)
             if len(values) > 1:
-                sd = values.std(axis=0, ddof=1)
+                with np.errstate(invalid="ignore"):
+                    sd = values.std(axis=0, ddof=1)
             return Curve(facts.checkpoints, interval.mean, interval.high - interval.mean, sd, len(values))
         outline = self._outline(facts, column)
         n = len(outline.last)
@@ -242,9 +264,8 @@ class Records:
 
     def growth(self, facts: CellInfo, decades: float = 1.0, level: float = 0.95) -> Interval:
         """Mean growth of the regret per unit of ln t in the last decades of rounds, over replications or blocks."""
-        if decades != 1.0 or facts.regret_unknown:
-            late = last_decades(facts.checkpoints, decades)
-            return mean_interval(log_slopes(facts.checkpoints[late], self.evidence(facts, "regret")[1][:, late]), level)
+        if decades != 1.0 or facts.regret_unknown or facts.shares_noise:
+            return self.margins(facts, "regret").apply(partial(fit_slopes, facts, decades)).estimate_mean(level)
         outline = self._outline(facts, "regret")
         n = len(outline.last)
         mean = outline.mean[-1]
@@ -261,8 +282,7 @@ class Records:
                 f"the median has no interval on {facts.environment}, where all replications replay one log: choose "
                 "band t or quantiles"
             )
-        read = self.singles if kind == "quantiles" else self.evidence
-        _, values = read(facts, column)
+        values = Margins(self.singles(facts, column)[1]) if kind == "quantiles" else self.margins(facts, column)
         played = len(values)
         if self.replays_log(facts, column):  # its rows are pseudo-values, not replications
             played = len(self.values(facts, column)[0])
@@ -281,9 +301,10 @@ class Records:
         if not (bound > 0).all():
             return None
         if facts.bound_varies and curve.replications:
-            outline = Outline.of(t, self.ratios(facts)[:, late])
-            sd = outline.sd[:-1]
-            return Curve(t, outline.mean[:-1], half_width(sd, len(outline.last)), sd, curve.replications)
+            ratios = self.ratio_margins(facts, lambda values: values[:, late])
+            interval = ratios.estimate_mean()
+            sd = Outline.of(t, ratios.values).sd[:-1]
+            return Curve(t, interval.mean, interval.high - interval.mean, sd, curve.replications)
         scaled = (curve.mean[late] / bound, curve.half_width[late] / bound, curve.sd[late] / bound)
         return Curve(t, *scaled, curve.replications)
 
@@ -313,11 +334,21 @@ class Records:
         Where instances differ, the mean bound is an estimate, too, and hard instances have more of both: the spread of
         these values allows for that.
         """
-        numbers, regret = self.evidence(facts, "regret", at)
+        return self.ratio_margins(facts, at=at).values
+
+    def ratio_margins(
+        self, facts: CellInfo, linear: Callable[[FloatArray], FloatArray] = np.asarray, at: int | None = None
+    ) -> Margins:
+        """Return the `margins` of `ratios`, after a linear function of regret and bound, such as their slope."""
+        numbers, _ = self.evidence(facts, "regret", at)
+        regret = self.margins(facts, "regret", at, numbers).apply(linear)
         bounds = self.bounds(facts, numbers)
-        if at is not None:
-            bounds = bounds[:, facts.position(at)]
-        return linearised_ratio(regret, bounds)
+        bounds = linear(bounds if at is None else bounds[:, facts.position(at)])
+        if not len(regret):
+            return regret
+
+        unit = np.where(bounds.mean(axis=0) > 0, bounds.mean(axis=0), np.nan)
+        return replace(regret.apply(lambda values: values / unit), values=linearised_ratio(regret.values, bounds))
 
     def pulls(self, facts: CellInfo, at: int | None = None) -> IntArray:
         """Return the pulls of each arm in each replication, (R, K), by default up to the horizon.
@@ -384,6 +415,12 @@ def with_mean_bounds(cells: Sequence[CellInfo], reader: Reader) -> list[CellInfo
     return bounded
 
 
+def fit_slopes(facts: CellInfo, decades: float, values: FloatArray) -> FloatArray:
+    """Return the growth of a cell's values, (R, C), per unit of ln t in the last decades of rounds: (R,)."""
+    late = last_decades(facts.checkpoints, decades)
+    return log_slopes(facts.checkpoints[late], values[:, late])
+
+
 def _check_quantity(column: str) -> None:
     """Refuse columns of the log that have no mean over replications."""
     if column == "pulls":
@@ -392,16 +429,20 @@ def _check_quantity(column: str) -> None:
         raise NotLogged(f"{column} is an index column of the log: choose a quantity, such as regret or reward")
 
 
-def band_of(t: IntArray, values: FloatArray, kind: BandKind = "t", level: float = 0.95) -> Band:
+def band_of(t: IntArray, values: FloatArray | Margins, kind: BandKind = "t", level: float = 0.95) -> Band:
     """Return the mean or median of values (R, C) at rounds t, with an interval; see `Band` for the kinds."""
     check_level(level)
+    margins = values if isinstance(values, Margins) else Margins(values)
+    values = margins.values
     if kind == "quantiles":
         low, middle, high = quantiles(values, ((1 - level) / 2, 0.5, (1 + level) / 2))
     elif kind == "median":
         (middle,) = quantiles(values, (0.5,))
         low, high = quantile_interval(values, 0.5, level)
+        if margins.noise is not None:  # ranks need independent values
+            low = high = np.full_like(middle, np.nan)
     else:
-        interval = mean_interval(values, level, kind)
+        interval = margins.estimate_mean(level, kind)
         middle = interval.mean
         low = interval.low
         high = interval.high

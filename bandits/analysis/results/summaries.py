@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -16,13 +17,12 @@ from ..statistics.intervals import (
     Interval,
     Method,
     check_level,
-    linearised_ratio,
     log_slopes,
     mean_interval,
     pareto_mask,
 )
 from .cells import CellInfo, by_environment
-from .records import Records
+from .records import Records, fit_slopes
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -105,7 +105,7 @@ def summary_rows(
     averaged = any(facts.instances for facts in log.cells)
     for facts in log.cells:
         t = facts.checkpoint(at)
-        values, interval = _mean(log, facts, column, t, level, method)
+        values, interval = estimate_column(log, facts, column, t, level, method)
         known = facts.bound if column == "regret" else None
         bound = NAN if known is None else facts.bound_at(t)
         row = _named(facts) | {
@@ -122,7 +122,7 @@ def summary_rows(
                 continue
             row |= dict.fromkeys((metric, f"{metric}_low", f"{metric}_high"), NAN)
             if metric == facts.metric:
-                row |= _over_bound(_mean(log, facts, metric, t, level, method)[1], 1.0, metric)
+                row |= _over_bound(estimate_column(log, facts, metric, t, level, method)[1], 1.0, metric)
         if has_learners:
             row |= _worst_learner(log, facts, t, level, method, len(values))
         if normalised:
@@ -131,7 +131,7 @@ def summary_rows(
         row["bound_name"] = None if known is None else known.name
         row |= _over_bound(interval, bound)
         if known is not None and facts.bound_varies:
-            row |= _over_bound(mean_interval(log.ratios(facts, t), level, method), 1.0)
+            row |= _over_bound(log.ratio_margins(facts, at=t).estimate_mean(level, method), 1.0)
         row["run_steps_per_s"] = facts.horizon / facts.seconds
         if averaged:
             row["unit"] = facts.unit
@@ -144,25 +144,24 @@ def summary_rows(
 def _worst_learner(log: Records, facts: CellInfo, t: int, level: float, method: Method, rows: int) -> dict[str, float]:
     """Mean and interval of the largest regret of any learner; NaN unless all ``rows`` of replications have it."""
     if rows and log.logs(facts, "worst_regret"):
-        values, interval = _mean(log, facts, "worst_regret", t, level, method)
+        values, interval = estimate_column(log, facts, "worst_regret", t, level, method)
         if len(values) == rows:  # replications of an earlier release lack it
             return _over_bound(interval, 1.0, "worst_regret")
     return dict.fromkeys(("worst_regret", "worst_regret_low", "worst_regret_high"), NAN)
 
 
-def _mean(
+def estimate_column(
     log: Records, facts: CellInfo, column: str, t: int, level: float, method: Method = "t"
 ) -> tuple[FloatArray, Interval]:
     """Values of a column at a round, and their mean with its interval; NaN where an agent's values mean nothing."""
     values = log.values(facts, column, t)[1]
-    evidence = values
-    if log.replays_log(facts, column) or facts.block > 1:
-        evidence = log.evidence(facts, column, t)[1]
     if not (len(values) or log.logs(facts, column)):  # others do
-        evidence = values = np.full(len(log.values(facts, "reward", t)[0]), NAN)
+        values = np.full(len(log.values(facts, "reward", t)[0]), NAN)
     elif column in SENT and why_uncounted(facts, values) is not None:
-        evidence = values = np.full_like(values, NAN)
-    return values, mean_interval(evidence, level, method)
+        values = np.full_like(values, NAN)
+    else:
+        return values, log.margins(facts, column, t).estimate_mean(level, method)
+    return values, mean_interval(values, level, method)
 
 
 def _sd(log: Records, facts: CellInfo, column: str, t: int, values: FloatArray) -> float:
@@ -257,10 +256,8 @@ def slope(log: Records, decades: float = 1.0, level: float = 0.95) -> pd.DataFra
         bound = NAN if known is None else float(log_slopes(t, known)[0])
         ratio = _over_bound(interval, bound)
         if facts.bound_varies:
-            numbers, regret = log.evidence(facts, "regret")
-            bounds = log.bounds(facts, numbers)
-            ratios = linearised_ratio(log_slopes(t, regret[:, late]), log_slopes(t, bounds[:, late]))
-            ratio = _over_bound(mean_interval(ratios, level), 1.0)
+            ratios = log.ratio_margins(facts, partial(fit_slopes, facts, decades))
+            ratio = _over_bound(ratios.estimate_mean(level), 1.0)
         rows.append(
             _named(facts)
             | {
@@ -311,7 +308,7 @@ def pareto(
             if cost == "seconds":
                 row |= {cost: facts.seconds, f"{cost}_low": NAN, f"{cost}_high": NAN}
                 continue
-            values, interval = _mean(log, facts, cost, t, level)
+            values, interval = estimate_column(log, facts, cost, t, level)
             row |= {
                 cost: float(interval.mean),
                 f"{cost}_low": float(interval.low),

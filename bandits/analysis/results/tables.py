@@ -14,7 +14,7 @@ from ...text.numbers import interval, number
 from ...text.tables import TextTable
 from ...text.wording import count
 from ..statistics.comparison import cost_sign
-from .cells import CellInfo, units_of
+from .cells import CellInfo, unfolded, units_of
 from .grouping import grouped
 from .identification import answer_tables, answering, answers
 from .records import Records
@@ -128,7 +128,9 @@ def summary_notes(summary: Summary, cells: Sequence[CellInfo]) -> list[str]:
     """Return the notes below a summary: on its intervals, its environments, and agents without any regret."""
     line = f"Intervals are for the mean over {units_of(cells)} (Student's t)."
     if any(facts.instances for facts in cells):
-        line += " An instance counts once, with the mean of its replications."
+        line += (
+            " An instance counts once, with the mean of its replications. Shared noise is included."
+        )
     if not all(isnan(row["bound"]) for row in _rows(summary)):
         line += " The bound is asymptotic: at finite T, regret can be lower."
         if any(facts.bound_varies for facts in cells):
@@ -155,7 +157,17 @@ def environment_notes(cells: Sequence[CellInfo]) -> list[str]:
             continue
         owners = "" if len(environments) == len(notes) else ", ".join(environments)
         lines.append(prefixed(owners, note))
-    return lines
+    return lines + explain_missing_intervals(cells)
+
+
+def explain_missing_intervals(cells: Sequence[CellInfo]) -> list[str]:
+    """Return a line if a mean over instances has no interval, because nothing measures the noise that they share."""
+    for facts in unfolded(facts for facts in cells if facts.shares_noise):
+        if facts.replications < 2 * facts.block:
+            unit = "block" if facts.block > 1 else "replication"
+            remedy = f"Run with --replications {5 * facts.block} or more."
+            return [f"No intervals or tests: the instances share the noise of one {unit}. {remedy}"]
+    return []
 
 
 def too_good(summary: Summary, cells: Sequence[CellInfo]) -> list[str]:

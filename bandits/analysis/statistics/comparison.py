@@ -8,7 +8,7 @@ without pairs.
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from itertools import combinations
 from typing import Any
@@ -19,9 +19,10 @@ from ...numerics.arrays import FloatArray, IntArray
 from ...text.comparisons import pair_line
 from ...text.wording import count
 from .correction import holm
-from .crossed import crossed_mean
+from .crossed import Margins, crossed_mean
 from .intervals import check_level
 from .significance import (
+    ROUNDING,
     TestResult,
     effect_size,
     gaps,
@@ -68,6 +69,7 @@ class Sample:
             where there is no network. A replication counts once for each network.
         pairs: What is paired, in words, where values are not those of replications.
         unit: What ``replications`` numbers: "replication" or "instance".
+        margins: Of instances, which share noise: returns the margins of the instances with the given numbers.
     """
 
     agent: str
@@ -77,6 +79,7 @@ class Sample:
     crossed: tuple[IntArray, IntArray | None] | None = None
     pairs: str | None = None
     unit: str = "replication"
+    margins: Callable[[tuple[int, ...]], Margins] | None = None
 
     @property
     def networks(self) -> IntArray | None:
@@ -326,7 +329,7 @@ def _p_values(samples: Sequence[Sample], sign: float) -> FloatArray:
 
 def _directly_paired(a: Sample, b: Sample) -> bool:
     """Whether the values of two agents are paired as they stand."""
-    together = a.crossed is None and b.crossed is None and a.noise == b.noise
+    together = a.crossed is None and b.crossed is None and a.margins is None and a.noise == b.noise
     return together and np.array_equal(a.replications, b.replications)
 
 
@@ -339,11 +342,29 @@ def _test(a: Sample, b: Sample, level: float, sign: float) -> _Test:
     elif a.noise == b.noise:
         in_a, in_b = shared(a.replications, b.replications)
         result = paired_test(sign * a.values[in_a], sign * b.values[in_b], level)
+        if a.margins and b.margins and result.replications:
+            common = tuple(a.replications[in_a].tolist())
+            result, pairs = _add_shared_noise(result, Margins.stack([a.margins(common), b.margins(common)]), level)
     else:
         result = independent_test(sign * a.values, sign * b.values, level)
     if result.difference < 0:
         a, b, result = b, a, _swapped(result)
     return _Test(a.agent, b.agent, crossed or a.noise == b.noise, pairs, result)
+
+
+def _add_shared_noise(result: TestResult, both: Margins, level: float) -> tuple[TestResult, str | None]:
+    """Widen the paired test of two agents' means on instances by the noise that the instances share."""
+    if both.noise is None or math.isnan(result.low):
+        return result, None
+
+    gap = both.apply(lambda values: gaps(values[:, 0], values[:, 1]))
+    estimate = gap.estimate_mean(level)
+    half = float(estimate.high - estimate.mean)
+    p = math.nan
+    if not math.isnan(half):
+        p = gap.find_p_value() if half > ROUNDING * np.abs(both.values).max() else result.p
+    result = replace(result, low=result.difference - half, high=result.difference + half, p=p)
+    return result, count(len(gap), "paired instance")
 
 
 def _crossed_test(a: Sample, b: Sample, level: float, sign: float) -> tuple[TestResult, str]:

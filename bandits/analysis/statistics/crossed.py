@@ -1,5 +1,13 @@
-"""Confidence intervals for a mean over crossed random effects: items, such as images, and networks of several seeds.
+"""Confidence intervals for a mean over crossed random effects: instances by replications, or items by networks.
 
+The variance of such a mean is that between the means of the rows plus that between the means of the columns.
+
+**Instances by replications** (`Margins`). Replication r has the same random numbers on every instance, so a lucky
+replication moves the means of all instances together. The intervals of the two margins are added in squares, each with
+its own degrees of freedom (Banerjee 1961, from memory). That keeps the level even with two rows or columns:
+benchmarks/calibration/instances.py measures it.
+
+**Items by networks** (`crossed_mean`), such as images by seeds of a training.
 Two results for one image are alike, and so are two results of one network: the replications of such a study are not
 independent, and an interval that takes them for it is too short. Items and networks are crossed here, every network on
 every item, and both are samples of more. The *pigeonhole bootstrap* (Owen 2007) draws items and networks, each with
@@ -26,13 +34,90 @@ correction of many pairs does not keep its promise with three networks.
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass
-from functools import lru_cache
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from functools import lru_cache, reduce
 
 import numpy as np
 
 from ...numerics.arrays import FloatArray, IntArray
-from .intervals import RESAMPLES, bootstrap_counts, check_level
+from .intervals import RESAMPLES, Interval, Method, bootstrap_counts, check_level, mean_interval
+
+_LOG_LEAST_P = -200.0  # below, quantiles of Student's t overflow when they are squared
+
+
+@dataclass(frozen=True)
+class Margins:
+    """The values of N units, and the noise that the units share. Further axes, such as rounds, are pointwise.
+
+    Attributes:
+        values: Of each replication, or the mean of each instance, (N, ...).
+        noise: Each replication's part of the error of the mean over instances, (R, ...), with the sum 0. None if the
+            values are independent.
+        replications: Numbers of these replications, increasing, (R,).
+        fewest: Replications of the instance that has the fewest. With one, there is no interval.
+    """
+
+    values: FloatArray
+    noise: FloatArray | None = None
+    replications: IntArray | tuple[()] = ()
+    fewest: int = 0
+
+    def __len__(self) -> int:
+        return len(self.values)
+
+    @classmethod
+    def stack(cls, several: Sequence[Margins]) -> Margins:
+        """Join the margins of several agents on the same units, along a new last axis."""
+        values = np.stack([one.values for one in several], axis=-1)
+        crossed = {k: one for k, one in enumerate(several) if one.noise is not None}
+        if not crossed:
+            return cls(values)
+
+        replications = reduce(np.union1d, (one.replications for one in crossed.values()))
+        noise = np.zeros((len(replications), *values.shape[1:]))
+        for k, one in crossed.items():
+            noise[np.searchsorted(replications, one.replications), ..., k] = one.noise
+        return cls(values, noise, replications, min(one.fewest for one in crossed.values()))
+
+    def apply(self, linear: Callable[[FloatArray], FloatArray]) -> Margins:
+        """Return the margins of a linear function of each unit's values, such as a slope or a difference."""
+        return replace(self, values=linear(self.values), noise=None if self.noise is None else linear(self.noise))
+
+    def fold_noise(self) -> FloatArray | None:
+        """Return the centred means of the replications, (fewest, ...): those that only some instances have join in."""
+        if self.noise is None:
+            return None
+        folded = np.zeros((self.fewest, *self.noise.shape[1:]))
+        np.add.at(folded, np.arange(len(self.noise)) % self.fewest, self.fewest * self.noise)
+        return folded
+
+    def estimate_mean(self, level: float = 0.95, method: Method = "t") -> Interval:
+        """Return the mean with its confidence interval; `mean_interval` explains the arguments."""
+        rows = mean_interval(self.values, level, method)
+        if (noise := self.fold_noise()) is None:
+            return rows
+
+        columns = mean_interval(noise, level, method)
+        below = np.hypot(rows.mean - rows.low, columns.mean - columns.low)
+        above = np.hypot(rows.high - rows.mean, columns.high - columns.mean)
+        return replace(rows, low=rows.mean - below, high=rows.mean + above)
+
+    def find_p_value(self) -> float:
+        """Return the two-sided p-value of mean 0, for values (N,): where the interval of level 1 - p ends at 0."""
+        from scipy.optimize import brentq
+        from scipy.special import stdtrit
+
+        margins = [margin for margin in (self.values, self.fold_noise()) if margin is not None]
+        freedom = np.array([len(margin) - 1 for margin in margins])
+        errors = np.array([margin.std() for margin in margins]) / np.sqrt(freedom)
+
+        def overshoot(log_p: float) -> float:
+            return math.hypot(*stdtrit(freedom, math.exp(log_p) / 2) * errors) - abs(float(self.values.mean()))
+
+        if overshoot(0.0) >= 0:
+            return 1.0
+        return math.exp(brentq(overshoot, _LOG_LEAST_P, 0.0)) if overshoot(_LOG_LEAST_P) > 0 else 0.0
 
 
 @dataclass(frozen=True)

@@ -213,21 +213,25 @@ def share_best(values: FloatArray) -> FloatArray:
     return share
 
 
-def chance_of_least_mean(values: FloatArray) -> FloatArray:
+def chance_of_least_mean(values: FloatArray, noise: FloatArray | None = None) -> FloatArray:
     """Probability that each agent's mean is the least, ties shared out: (A,) from (R, A).
 
     Means are drawn from the t distribution around those that were seen, with the covariance of the agents. So the
     chance that one of two agents is better is 1 - p / 2, with p of the paired t test, for any number of replications.
-    NaN where a value is not finite.
+    NaN where a value is not finite. Of instances, ``noise`` has the means of the replications that they share.
     """
-    n, n_agents = values.shape
-    if n < 2 or not np.isfinite(values).all():
-        return np.full(n_agents, np.nan)
-    mean = values.mean(axis=0)
-    spread = np.linalg.qr(values - mean).R / math.sqrt(n * (n - 1))  # a root of the covariance of the means
+    margins = [values] if noise is None else [values, noise]
+    if min(map(len, margins)) < 2 or not np.isfinite(values).all():
+        return np.full(values.shape[1], np.nan)
+
     rng = np.random.default_rng(0)
-    tails = np.sqrt((n - 1) / rng.chisquare(n - 1, size=(DRAWS, 1)))
-    drawn = mean - mean.min() + tails * (rng.standard_normal((DRAWS, len(spread))) @ spread)
+    drawn = values.mean(axis=0) - values.mean(axis=0).min()
+    for margin in margins:
+        n = len(margin)
+        spread = np.linalg.qr(margin - margin.mean(axis=0)).R / math.sqrt(n * (n - 1))  # a root of the covariance
+        tails = np.sqrt((n - 1) / rng.chisquare(n - 1, size=(DRAWS, 1)))
+        drawn = drawn + tails * (rng.standard_normal((DRAWS, len(spread))) @ spread)
+
     least = drawn <= drawn.min(axis=1, keepdims=True) + 1e-9 * np.abs(values).max()  # equal agents, but for rounding
     chance: FloatArray = (least / least.sum(axis=1, keepdims=True)).mean(axis=0)
     return chance

@@ -7,14 +7,12 @@ import numpy as np
 import pytest
 from scipy import stats
 
+from bandits.analysis.statistics.crossed import Margins
 from bandits import Experiment, agent, environment, load, simulate
-from bandits.analysis.results.shared_noise import widening
 from bandits.analysis.statistics.intervals import linearised_ratio, mean_interval
 from bandits.errors import BadParameter, NotLogged
 from bandits.runs import start
 from bandits.scheduler.settings import Settings
-
-pytestmark = pytest.mark.filterwarnings("ignore:Careful")  # few replications keep these tests quick
 
 AGENTS = [agent("ucb1"), agent("uniform")]
 
@@ -39,21 +37,49 @@ def instance_means(log, at=60):
     return log.to_pandas(at=at).groupby(["environment", "agent"])["regret"].mean().unstack()
 
 
+def crossed(log, name, at=60):
+    """Regret of an agent, by instance and replication."""
+    rows = log.select([name]).to_pandas(at=at)
+    return rows.pivot(index="environment", columns="replication", values="regret").to_numpy()
+
+
+def half_width(values, level=0.95):
+    margins = values.mean(axis=1), values.mean(axis=0)
+    return np.hypot(*(stats.t.ppf((1 + level) / 2, len(means) - 1) * stats.sem(means) for means in margins))
+
+
 @pytest.mark.parametrize("at", [60, 10])
-def test_the_interval_is_that_of_the_instances_means(log, at):
+def test_the_interval_counts_instances_and_replications(log, at):
     means = instance_means(log, at)["ucb1"]
     row = log.over("draw").summary(at).iloc[0]
-    low, high = stats.t.interval(0.95, 5, means.mean(), stats.sem(means))
+    low, high = means.mean() + np.array([-1, 1]) * half_width(crossed(log, "ucb1", at))
     assert (row.replications, row.unit) == (6, "instance")
     assert [row.regret, row.low, row.high] == pytest.approx([means.mean(), low, high])
     assert row.environment == "gaussian_side_observations(graph=random, n_arms=4, density=0.3, sigma=0.5)"
 
 
 def test_agents_are_paired_by_instance(log):
-    means = instance_means(log)
+    gap = crossed(log, "uniform") - crossed(log, "ucb1")
     (pair,) = log.over("environment.draw").comparisons()
-    assert pair.p == pytest.approx(stats.ttest_rel(means["ucb1"], means["uniform"]).pvalue)
+    assert pair.high - pair.gain == pytest.approx(half_width(gap))
+    assert half_width(gap, 1 - pair.p) == pytest.approx(gap.mean())
     assert "6 paired instances" in pair.line
+
+
+def test_tables_curves_and_figures_have_the_interval_of_the_summary(log):
+    def last_ends(figure):
+        x, y = figure.axes[0].collections[0].get_paths()[0].vertices.T
+        return [y[x == 60].min(), y[x == 60].max()]
+
+    family = log.over("draw")
+    row = family.summary().iloc[0]
+    (pair,) = family.comparisons()
+    assert family.table().to_pandas().iloc[0, 1] == pytest.approx(row.high - row.regret)
+    assert family.band(family.cells[0]).high[-1] == pytest.approx(row.high)
+    assert last_ends(family.plot()) == pytest.approx([row.low, row.high])
+    assert last_ends(family.plot("ratio")) == pytest.approx([row.ratio_low, row.ratio_high])
+    assert last_ends(family.plot("difference")) == pytest.approx([pair.low, pair.high])
+    assert np.isnan(family.band(family.cells[0], "median").low).all()
 
 
 def test_the_bound_is_the_mean_of_the_instances_bounds(log):
@@ -93,17 +119,36 @@ def test_one_draw_under_several_settings_is_one_instance():
     assert [row.replications, row.regret, row.sd] == pytest.approx([3, by_draw.mean(), by_draw.std(ddof=1)])
 
 
-def test_the_widening_by_shared_noise_is_that_of_the_variance_components():
+@pytest.mark.parametrize("method", ["t", "normal", "bootstrap"])
+def test_copies_of_one_instance_add_no_evidence(method):
+    fixed = [environment("gaussian_side_observations", graph="random", means=[0, 0.3, 0.6], draw=k) for k in range(5)]
+    log = simulate(fixed, AGENTS, horizon=60, replications=8)  # neither agent looks at the graph
+    family, one = log.over("draw"), log.select(environments=["draw=0"])
+    for read in (lambda log: log.summary(method=method), lambda log: log.slope(), lambda log: log.compare()):
+        assert read(family)[["low", "high"]].to_numpy() == pytest.approx(read(one)[["low", "high"]].to_numpy())
+    assert family.compare()["p"][0] == pytest.approx(one.compare()["p"][0])
+    assert family.best()["chance_best_mean"][0] == pytest.approx(one.best()["chance_best_mean"][0], abs=0.01)
+
+
+@pytest.mark.parametrize("shape", [(30, 2), (2, 30), (30, 5)])
+def test_crossed_intervals_cover_the_truth(shape):
     rng = np.random.default_rng(0)
-    values = rng.normal(size=(900, 1)) + rng.normal(size=300) + rng.normal(size=(900, 300))
-    assert widening(values) == pytest.approx(np.sqrt(1 + 900 / 300), rel=0.1)
+    n, r = shape
+    values = rng.normal(size=(n, 1, 4000)) + rng.normal(size=(r, 4000))
+    noise = (values.mean(axis=0) - values.mean(axis=(0, 1))) / r
+    interval = Margins(values.mean(axis=1), noise, np.arange(r), r).estimate_mean()
+    assert 0.94 < np.mean((interval.low < 0) & (interval.high > 0)) < 0.98
 
 
-def test_instances_with_one_replication_get_a_warning():
-    log = simulate(graphs(range(5)), agent("ucb1"), horizon=20, replications=1)
-    assert "noise of one replication" in repr(log)
+def test_instances_with_one_replication_have_no_interval_and_no_winner():
+    log = simulate(graphs(range(5)), AGENTS, horizon=20, replications=1)
+    assert "--replications 5" in repr(log)
     with pytest.warns(UserWarning, match="noise of one replication"):
-        log.over("draw")
+        family = log.over("draw")
+    assert family.summary()["low"].isna().all() and family.best()["chance_best_mean"].isna().all()
+    assert "cannot be compared" in family.compare()["line"][0]
+    text = family.table().to_markdown()
+    assert "±" not in text and "**" not in text and "No intervals" in text
 
 
 def test_an_agent_that_lacks_an_instance_is_paired_on_the_others():

@@ -14,6 +14,7 @@ from ....numerics.arrays import FloatArray
 from ...results.families import Families, Point, families, shown_value
 from ...results.log import Log
 from ...results.tables import environment_notes
+from ...statistics.crossed import Margins
 from ..bands import at_round, check_band, draw_level, explained, ratios, sample
 from ..heights import limit_height
 from ..panels import Grid, log_axes, moment, need_replications, not_shown, plain_logarithms
@@ -136,7 +137,7 @@ class _Panel:
     panel: Any
     sweep: Families
     points: list[Point]
-    values: dict[str, FloatArray]
+    values: dict[str, Margins]
     ratio: bool
     at: int | None
     column: str

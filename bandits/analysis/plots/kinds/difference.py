@@ -13,6 +13,7 @@ from ...results.cells import CellInfo, by_environment, choose
 from ...results.log import Band, Log, band_of
 from ...results.tables import environment_notes
 from ...statistics.comparison import LARGER_IS_BETTER, cost_sign
+from ...statistics.crossed import Margins
 from ...statistics.significance import gaps
 from ..bands import OF_SINGLES, check_band, draw_bands, explained
 from ..heights import limit_height
@@ -122,9 +123,13 @@ def _difference(opened: Log, facts: CellInfo, other: CellInfo, kind: str, column
     read = opened.values if kind == "quantiles" else opened.evidence
     mine, values = read(facts, column)
     theirs, others = read(other, column)
-    _, i, j = np.intersect1d(mine, theirs, assume_unique=True, return_indices=True)
+    common, i, j = np.intersect1d(mine, theirs, assume_unique=True, return_indices=True)
     t, k, m = np.intersect1d(facts.checkpoints, other.checkpoints, assume_unique=True, return_indices=True)
-    apart = gaps(others[np.ix_(j, m)], values[np.ix_(i, k)])
+    sides = [Margins(others[j]), Margins(values[i])]
+    if facts.shares_noise:
+        sides = [opened.margins(side, column, units=common) for side in (other, facts)]
+    both = Margins.stack([sides[0].apply(lambda curves: curves[:, m]), sides[1].apply(lambda curves: curves[:, k])])
+    apart = both.apply(lambda curves: gaps(curves[..., 0], curves[..., 1]))
     band = band_of(t, apart, "t" if kind == "none" else kind)  # type: ignore[arg-type]  # a kind with an interval
     played = len(apart)
     if one_log:  # the rows of `apart` are pseudo-values, not replications

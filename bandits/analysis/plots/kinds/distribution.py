@@ -69,7 +69,7 @@ def draw_distribution(
     values = {facts.cell: opened.singles(facts, column, facts.checkpoint(at))[1] for facts in cells}
     cells = [facts for facts in cells if len(values[facts.cell])]
     need_replications(cells)
-    means = {f.cell: at_round(opened.evidence(f, column, f.checkpoint(at))[1], band) for f in cells}
+    means = {f.cell: at_round(opened.margins(f, column, f.checkpoint(at)), band) for f in cells}
     labels = chosen.colour_order
     groups = by_environment(cells)
     rows = max(map(len, groups.values()))

@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import numpy as np
 
 from ....errors import NotLogged
-from ....numerics.arrays import FloatArray
 from ....text.labels import as_call
 from ...results.cells import CellInfo, by_environment, varied
 from ...results.families import shown_value
 from ...results.grouping import grouped
 from ...results.log import Log
 from ...results.summaries import why_uncounted
+from ...statistics.crossed import Margins
 from ..bands import at_round, check_band, draw_level, explained, sample
 from ..panels import Grid, log_axes, logarithms_with_zero, moment, need_replications
 from ..style import current, line_style, marker, plain_text
@@ -159,7 +159,7 @@ def _swept_parameter(alike: Sequence[CellInfo]) -> str | None:
 
 
 def _draw_series(
-    panel: Any, i: int, series: _Series, sent: Mapping[str, float], regret: Mapping[str, FloatArray], band: str
+    panel: Any, i: int, series: _Series, sent: Mapping[str, float], regret: Mapping[str, Margins], band: str
 ) -> None:
     """Draw a point with its bar, or a curve through those of a sweep, with the parameter's value at both ends."""
     x = [sent[facts.cell] for facts in series.cells]

@@ -84,7 +84,7 @@ def _ratio_band(opened: Log, facts: CellInfo, kind: str) -> Band:
     late = facts.checkpoints >= min(10, facts.horizon)
     assert facts.bound is not None
     if facts.bound_varies:
-        values = ratios(opened, facts, kind)[:, late]
+        values = ratios(opened, facts, kind).apply(lambda ratio: ratio[:, late])
         return Band(facts.checkpoints[late], *at_round(values, kind), "t", 0.95, len(values) * facts.block)
     band = over_time(opened, facts, kind, "regret")
     cut = replace(band, t=band.t[late], middle=band.middle[late], low=band.low[late], high=band.high[late])
