@@ -17,6 +17,7 @@ from ..analysis.results.versions import list_releases
 from ..analysis.statistics.comparison import LARGER_IS_BETTER
 from ..errors import BadParameter, RunFolderError, did_you_mean
 from ..text.csv_cells import csv_cell
+from ..text.labels import round_labels
 from ..text.latex import NEEDS_BOOKTABS, Entry, Group, fitted_tabular, latex_text, tabular, text_width
 from ..text.markdown import markdown_table, markdown_text
 from ..text.numbers import number
@@ -64,24 +65,24 @@ def write_table(
 ) -> str:
     """Write a table of a run, and return the path, or without one the text itself.
 
-    The table is `PAPER` or one of `TABLES`; of neural runs, one of `NEURAL_TABLES`. The last three arguments are for
+    The table is `PAPER` or one of `TABLES`, for neural runs of `NEURAL_TABLES`. The last three arguments are for
     `PAPER`: see `Log.table` and `ResultsTable.to_latex`.
 
     Raises:
         BadParameter: There is no such table or format, or Parquet has no file to go to.
         RunFolderError: The file cannot be written.
     """
-    format_ = _format_of(format_, out)
+    format_ = choose_format(format_, out)
     neural = hasattr(opened, "trials")
     tables: Mapping[str, Callable[..., pd.DataFrame]] = NEURAL_TABLES if neural else TABLES
-    _check_choice("table", name, [*tables] if neural else [PAPER, *tables])
+    _check_choice("table", name, [PAPER, *tables])
     if at is not None and (name in ("slope", "bound", "parameters") or (neural and name == "log")):
         raise BadParameter(f"--at does not work with the table '{name}'")
     if column is not None and name not in _OF_ONE_COLUMN:
         raise BadParameter(f"--column does not work with the table '{name}'")
     if name != PAPER and (against is not None or math):
         raise BadParameter(f"--against and --math work only with the table '{PAPER}', not with '{name}'")
-    if isinstance(opened, Log) and name == PAPER:
+    if name == PAPER:
         results = opened.table(against, at, column=column, label=label)
         if format_ in ("latex", "markdown"):
             text = results.to_latex(math=math) if format_ == "latex" else results.to_markdown()
@@ -109,7 +110,7 @@ def _comment_on_releases(opened: Log | NeuralLog, format_: str) -> str:
     return "".join(f"% {line}\n" for line in describe_releases(opened)) if format_ == "latex" else ""
 
 
-def _format_of(asked: str | None, out: Path | None) -> str:
+def choose_format(asked: str | None, out: Path | None) -> str:
     """The format that was asked for, else that of the file's ending, else CSV."""
     ending = "" if out is None else out.suffix.lower()
     if out is not None and ending in SPREADSHEETS:
@@ -178,6 +179,8 @@ def _as_entries(table: pd.DataFrame, entry: Callable[[object], str]) -> tuple[li
     """The heads and the formatted rows of a table for people, without the keys of cells and the sentences."""
     table = _lists_as_text(table)
     columns = [c for c in table.columns if c not in ("cell", "line")]
+    for column in {"trial", "task", "agent", "other"} & set(columns):
+        table = table.assign(**{column: table[column].map(round_labels(table[column]))})
     rows = []
     for row in table.to_dict("records"):
         for column in columns:

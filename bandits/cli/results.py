@@ -52,20 +52,22 @@ def show(
 
     Example: bandits show results/quickstart-20260101T000000Z
     """
+    from ..analysis.results import families
     from ..analysis.results.instances import is_instance_axis
     from ..analysis.results.log import Log
     from ..analysis.results.summaries import summary_rows
+    from ..analysis.results.trials.metric_log import MetricLog, choose_metrics
     from .neural_compare import print_search
     from .tables import print_judged, print_pivot, print_summary
 
     whole = selection.load(runs)
     keeps_instances = as_json or (isinstance(whole, Log) and is_instance_axis(whole.cells, against))
-    opened = selection.of(whole, "none" if keeps_instances else "auto")
+    opened = selection.of(whole, "none" if keeps_instances else "auto", exact=as_json)
     if against is not None:
-        if not isinstance(opened, Log):
-            raise BadParameter("--against does not work with neural runs; use --best METRIC --for-each PARAM")
-        column = opened.column(column)
-        pivot = opened.pivot(against, at, column=column)
+        shown = opened if isinstance(opened, Log) else MetricLog(opened, choose_metrics(opened, column), at)
+        column = shown.column(column if shown is opened else None)
+        pivot = families.pivot(shown, against, at, column=column)
+        _note_stopped(opened, at)
         _name_damaged(opened)
         if as_json:
             print_json(pivot.reset_index().to_dict("records"))
@@ -144,7 +146,7 @@ def compare(
     from .tables import print_comparisons, print_verdicts
 
     opened = selection.load(runs)
-    chosen = selection.of(opened, "none" if as_json else "auto")
+    chosen = selection.of(opened, "none" if as_json else "auto", exact=as_json)
     if not isinstance(chosen, Log):
         if chosen.search and not as_json and at is None:
             print_search(chosen, most=0)
@@ -204,7 +206,8 @@ def export(
         str | None,
         Option(
             help="summary (default), paper (agents by environments: mean ± interval, the best in bold), compare, best, "
-            "slope, bound, allocation, parameters or log (every row). For neural runs: summary, compare or log."
+            "slope, bound, allocation, parameters or log (every row). For neural runs: paper, summary, "
+            "compare or log."
         ),
     ] = None,
     at: Annotated[int | None, Option(help="Round to export; default: the horizon (table log: every round).")] = None,
@@ -227,13 +230,16 @@ def export(
 
     Example: bandits export results/quickstart-20260101T000000Z --table paper --out table.tex
     """
-    from .export import PAPER, describe_releases, write_table
+    from .export import PAPER, choose_format, describe_releases, write_table
 
     out = None if str(out) == "-" else out
     table = table or ("summary" if against is None else PAPER)
     of_parameter = [text for text in label if against is not None and text.startswith(f"{against}=")]
     heading = of_parameter[-1].partition("=")[2] if of_parameter else None
-    opened = selection.of(selection.load(runs), labels=[text for text in label if text not in of_parameter])
+    exact = table != PAPER and choose_format(format_, out) in ("csv", "parquet")
+    opened = selection.of(
+        selection.load(runs), labels=[text for text in label if text not in of_parameter], exact=exact
+    )
     written = write_table(opened, table, format_, out, at, column, against=against, label=heading, math=math)
     if table in (PAPER, "summary", "compare", "best"):
         _note_missing_intervals(opened)
@@ -253,7 +259,8 @@ def plot(
         list[str],
         Option(
             help="regret, ratio, constant, distribution, difference, allocation, graph, messages, bits, spreading, "
-            "learners, learner_curves, cost, all; may be repeated. For neural runs: overview or pictures."
+            "learners, learner_curves, cost, all; may be repeated. Neural runs have learning curves by default, "
+            "and overview and pictures."
         ),
     ] = ["regret"],
     out: Annotated[
@@ -296,7 +303,7 @@ def plot(
     Example: bandits plot results/quickstart-20260101T000000Z --kind regret --kind difference --out figures/
     """
     from ..analysis.plots.files import save_kinds, save_overview
-    from ..analysis.results.log import load_regret
+    from ..analysis.results.log import Log, load_quietly
 
     choices: dict[str, Any] = {"log": log_axes, "band": band, "at": at, "reference": reference, "against": against}
     choices |= {"environments": selection.environment or None, "column": column}
@@ -304,16 +311,19 @@ def plot(
     choices |= {"xlabel": xlabel, "ylabel": ylabel, "share": share}
     choices |= {"xlim": parse_limits("--xlim", xlim), "ylim": parse_limits("--ylim", ylim)}
     if kind in (["overview"], ["pictures"], ["answer"]):  # one figure; its file is named as it was asked for
-        options = (*choices.values(), selection.names(), width, label or None)
-        if any(value not in (None, "auto") for value in options) or style != "default":
-            raise BadParameter(f"--kind {kind[0]} takes no option but --out")
-        opened = selection.load([run])
-        say(save_overview(opened, run, out, name=kind[0]))
+        options = (*choices.values(), width)
+        if any(value not in (None, "auto") for value in options):
+            raise BadParameter(f"--kind {kind[0]} takes no option but --out, --agents, --label and --style")
+        opened = selection.of(selection.load([run]), labels=label)
+        say(save_overview(opened, run, out, name=kind[0], style=style))
         _name_damaged(opened)
         return
-    opened = load_regret(run, skip_damaged=selection.skip_damaged)
+    opened = load_quietly(run, selection.skip_damaged)
+    if selection.over and not isinstance(opened, Log):
+        raise BadParameter("--over does not work with neural runs")
+    _note_stopped(opened, at)
     choices |= {
-        "agents": selection.names(opened),
+        "agents": selection.names(opened if isinstance(opened, Log) else None),
         "labels": parse_labels(label, opened, selection.over or "auto") or None,
     }
     drawn, left_out = save_kinds(opened, run, kind, out, style=style, width=width, **choices)

@@ -35,7 +35,8 @@ Over = Annotated[
     ),
 ]
 Labels = Annotated[
-    list[str], Option(metavar="NAME=LABEL", help="Another label for an agent or environment; may be repeated.")
+    list[str],
+    Option(metavar="NAME=LABEL", help="Another label for an agent, environment, trial or metric; may be repeated."),
 ]
 Math = Annotated[bool, Option("--math", help="Typeset text between dollar signs in labels as mathematics.")]
 SkipDamaged = Annotated[
@@ -68,18 +69,21 @@ class Selection:
         titles = () if log is None else {facts.agent for facts in log.cells}
         return names_in([text for text in self.agents if text], titles) or None
 
-    def of(self, log: Log | NeuralLog, default_over: str = "none", labels: Sequence[str] = ()) -> Any:
+    def of(
+        self, log: Log | NeuralLog, default_over: str = "none", labels: Sequence[str] = (), *, exact: bool = False
+    ) -> Any:
         """Return the selected part of a log, averaged over instances and relabelled as the options say."""
         from ..analysis.results.log import Log
 
         if isinstance(log, Log):
             over = self.over or default_over
-            shown = log._view(over, self.environment or None, parse_labels(labels, log, over) or None)
+            shown = log._view(over, self.environment or None, parse_labels(labels, log, over) or None, exact=exact)
             return shown.select(self.names(log))
-        for flag, value in (("--environment", self.environment), ("--over", self.over), ("--label", labels)):
+        for flag, value in (("--environment", self.environment), ("--over", self.over)):
             if value:
                 raise BadParameter(f"{flag} does not work with neural runs")
-        return log.select(self.names())
+        named = log.relabel(parse_labels(labels, log, "none")) if labels else log
+        return named.select(self.names())
 
 
 def parse_limits(flag: str, typed: str | None) -> tuple[float | None, float | None] | None:
@@ -93,13 +97,15 @@ def parse_limits(flag: str, typed: str | None) -> tuple[float | None, float | No
     return low, high
 
 
-def parse_labels(typed: Sequence[str], log: Log, over: str) -> dict[str, str]:
+def parse_labels(typed: Sequence[str], log: Log | NeuralLog, over: str) -> dict[str, str]:
     """Parse NAME=LABEL options. Both parts may have equals signs: the name is the longest that the log has."""
+    from ..analysis.results.log import Log
+
     if not typed:
         return {}
-    known = {
-        label for facts in (*log.cells, *log._view(over, None).cells) for label in (facts.agent, facts.environment)
-    }
+    view = log if isinstance(log, Log) else log._view_all()
+    cells = (*view._round_labels().cells, *view._view(over, None).cells)
+    known = {name for facts in cells for kind in ("agent", "environment") for name in facts.list_names(kind)}
     labels = {}
     for text in typed:
         if "=" not in text:

@@ -14,7 +14,7 @@ from ..analysis.results.tables import leading_tables, pivot_tables, quantity_not
 from ..analysis.results.trials.summaries import ranked
 from ..analysis.statistics.comparison import LARGER_IS_BETTER, Comparison
 from ..text.comparisons import sequential_note
-from ..text.labels import tell_apart, wrapped
+from ..text.labels import round_labels, tell_apart, wrapped
 from ..text.numbers import CROSSED_NOTE, count_text, interval, interval_note, number
 from ..text.tables import print_parts, print_table
 from ..text.terminal import say
@@ -61,6 +61,8 @@ def print_summary(
 def print_pivot(pivot: pd.DataFrame, column: str, at: int | None) -> None:
     """Means by the value of a parameter: a table for each environment."""
     when = "at the horizon" if at is None else f"at t = {at:,}"
+    if "trial" in pivot.index.names:
+        when = "at the last step" if at is None else f"at step {at:,}"
     for table in pivot_tables(pivot, f"mean {column.replace('_', ' ')} {when}"):
         print_table(table.title, table.columns, table.rows)
 
@@ -226,7 +228,8 @@ def print_finding(finding: Finding) -> None:
 
 def _shortened(labels: Sequence[str]) -> dict[str, str]:
     """Print the parameters that all trials share, and return their labels without these."""
-    short, shared = tell_apart(labels)
+    rounded = round_labels(labels)
+    short, shared = tell_apart([rounded[label] for label in labels])
     for line in shared:
         say(line)
     return dict(zip(labels, short, strict=True))

@@ -1,9 +1,54 @@
-"""Short labels of trials, such as ``psld(steps=50, options={'gamma': 0.1})``, by the parameters that differ."""
+"""Labels such as ``ucb1(c=0.5)``, and the values in them, shortened to what tells them apart."""
 
 from __future__ import annotations
 
+import json
+import math
 import re
-from collections.abc import Collection, Sequence
+from collections import Counter
+from collections.abc import Collection, Iterable, Sequence
+
+_NUMBER = r"-?\d+\.\d+(?:e[+-]?\d+)?"
+_VALUE = re.compile(rf"(?:^|(?<=[=\[(])|(?<=[,:=] )){_NUMBER}(?![\w./-])")
+_TYPED_DIGITS = 6  # a number with more was computed, as by np.logspace
+_FEWEST_DIGITS = 3
+_EXACT_DIGITS = 12  # numbers that agree in so many differ by rounding errors
+_LONGEST_VALUE = 24  # letters
+
+
+def round_labels(labels: Iterable[str]) -> dict[str, str]:
+    """Map each label to one whose computed values have the fewest digits that tell all labels and settings apart."""
+    exact = {label: _round_values(label, _EXACT_DIGITS) for label in labels}
+    uses = Counter(exact.values())
+    texts = {*uses, *(setting for label in uses for setting in re.findall(rf"\w+={_NUMBER}", label))}
+    digits = _FEWEST_DIGITS
+    while digits < _EXACT_DIGITS and len({_round_values(text, digits) for text in texts}) < len(texts):
+        digits += 1
+    return {label: _round_values(text, digits) if uses[text] == 1 else label for label, text in exact.items()}
+
+
+def _round_values(label: str, digits: int) -> str:
+    def round_value(match: re.Match[str]) -> str:
+        value = float(match[0])
+        if float(f"{value:.{_TYPED_DIGITS}g}") == value:
+            return match[0]
+        kept = max(digits, len(f"{abs(value):.0f}"))
+        if 0.9 < value < 1.1:  # of a discount such as 0.99968, the distance from 1 matters
+            kept = min(kept - 1 - math.floor(math.log10(abs(1 - value))), _EXACT_DIGITS)
+        return f"{value:.{kept}g}"
+
+    return _VALUE.sub(round_value, label)
+
+
+def format_values(values: Iterable[object]) -> list[str]:
+    """Format the values of one parameter, with as many digits and letters as tell them apart."""
+    texts = [value if isinstance(value, str) else json.dumps(value) for value in values]
+    rounded = round_labels(texts)
+    cut = {
+        text: one if len(one) <= _LONGEST_VALUE else f"{one[: _LONGEST_VALUE - 4]} ..." for text, one in rounded.items()
+    }
+    shown = cut if len(set(cut.values())) == len(cut) else rounded
+    return [shown[text] for text in texts]
 
 
 def split(text: str) -> list[str]:
@@ -36,7 +81,7 @@ def tell_apart(labels: Sequence[str]) -> tuple[list[str], list[str]]:
     The parameters of a mapping stand for themselves, and what is None or empty is left out. Where all labels have one
     name it stands in the line alone. Labels that would not be told apart so are left as they are.
     """
-    taken = [_parts(label) for label in labels]
+    taken = [read_label(label) for label in labels]
     own = []
     shared: dict[str, list[str]] = {}
     for name, inside in taken:
@@ -55,6 +100,19 @@ def tell_apart(labels: Sequence[str]) -> tuple[list[str], list[str]]:
         (name,) = shared
         return short, [f"All are {as_call(name, shared[name])}."]
     return short, [f"All of {name}: {', '.join(common)}." for name, common in shared.items() if common]
+
+
+def drop_settings(label: str, paths: Collection[str]) -> str:
+    """Return a label without some parameters, such as ``draw`` or ``of.draw``."""
+    title, bracket, inside = label.partition("(")
+    if not (paths and bracket and inside.endswith(")")):
+        return label
+    kept = []
+    for name, equals, value in (part.partition("=") for part in split(inside[:-1])):
+        nested = [path.removeprefix(f"{name}.") for path in paths if path.startswith(f"{name}.")]
+        if name not in paths:
+            kept.append(name + equals + drop_settings(value, nested))
+    return as_call(title, kept)
 
 
 def prefixed(subject: str, text: str) -> str:
@@ -82,16 +140,19 @@ def wrapped(label: str, width: int) -> str:
     return "\n".join(lines)
 
 
-def _parts(label: str) -> tuple[str, list[str]]:
-    """Name and parameters of a label."""
+def read_label(label: str) -> tuple[str, list[str]]:
+    """Return the name and the settings of a label; a nested one gives ``of=bernoulli`` and ``of.n_arms=5``."""
     call = re.fullmatch(r"([^()=]+)\((.*)\)", label, re.DOTALL)
     if call is None:
         return label, []
     parts: list[str] = []
     for part in split(call[2]):
-        _, equals, value = part.partition("=")
+        name, equals, value = part.partition("=")
+        nested, settings = read_label(value)
         if equals and value.startswith("{") and value.endswith("}"):
             parts += [_as_assignments(inner) for inner in split(value[1:-1]) if inner]
+        elif settings and all("=" in setting for setting in settings):
+            parts += [f"{name}={nested}", *(f"{name}.{setting}" for setting in settings)]
         elif not (equals and value == "None"):
             parts.append(part)
     return call[1], parts

@@ -14,10 +14,17 @@ from typing import NamedTuple
 _SPECIAL = {
     "\\": r"\textbackslash{}", "{": r"\{", "}": r"\}", "$": r"\$", "&": r"\&", "#": r"\#", "%": r"\%", "_": r"\_",
     "~": r"\textasciitilde{}", "^": r"\textasciicircum{}", "<": r"\textless{}", ">": r"\textgreater{}",
-    "|": r"\textbar{}", "[": "{[}", "]": "{]}", "*": "{*}", '"': "''",
-    "\u2264": r"$\leq$", "\u2265": r"$\geq$", "\u00b1": r"$\pm$", "\u00d7": r"$\times$", "\u2013": "--",
+    "|": r"\textbar{}", "[": "{[}", "]": "{]}", "*": "{*}", '"': "''", "\u2013": "--", "\u2212": "$-$", "\u2032": "$'$",
     "\u2014": "---", "\u2010": "-", "\u2011": "-", "\u2018": "`", "\u2019": "'", "\u201c": "``", "\u201d": "''",
 }  # fmt: skip  # a table of characters
+_SYMBOLS = {
+    "≤": "leq", "≥": "geq", "≠": "neq", "≈": "approx", "≪": "ll", "≫": "gg", "∝": "propto", "∈": "in", "±": "pm",
+    "·": "cdot", "⋅": "cdot", "÷": "div", "√": "surd", "∞": "infty", "∑": "sum", "∏": "prod", "∂": "partial",
+    "∇": "nabla", "∆": "Delta", "→": "to", "←": "gets", "↑": "uparrow", "↓": "downarrow", "†": "dagger", "‖": "|",
+    "⋆": "star", "\u00d7": "times", "\u223c": "sim", "\u2113": "ell", "\u2217": "ast",
+}  # fmt: skip  # a table of characters
+_SCRIPTS = {"<super>": r"\textsuperscript", "<sub>": r"\textsubscript"}
+_ACCENTS = {"\u0302": "hat", "\u0303": "tilde", "\u0304": "bar"}  # combining marks, as on an estimate
 _GREEK_CAPITALS = ("GAMMA", "DELTA", "THETA", "LAMBDA", "XI", "PI", "SIGMA", "UPSILON", "PHI", "PSI", "OMEGA")
 _LETTERS_OF_WIDTH = {
     0.28: "il.,:;'![]|",
@@ -59,8 +66,14 @@ _SIZES = (
 
 
 def latex_text(text: str) -> str:
-    """Text that LaTeX prints as it stands; Greek through mathematics, letters that its fonts lack by their number."""
-    return "".join(_SPECIAL.get(c) or _letter(c) for c in text)
+    """Text that LaTeX prints as it stands; Greek and symbols as mathematics, what its fonts lack by its number."""
+    letters: list[str] = []
+    for c in unicodedata.normalize("NFC", text):
+        if c in _ACCENTS and letters:
+            letters[-1] = f"$\\{_ACCENTS[c]}{{\\mbox{{{letters[-1]}}}}}$"
+        else:
+            letters.append(_SPECIAL.get(c) or _letter(c))
+    return "".join(letters)
 
 
 def _letter(c: str) -> str:
@@ -68,6 +81,8 @@ def _letter(c: str) -> str:
         return c if c.isprintable() else " "
     if "\u00c0" <= c <= "\u017e" and c.isalpha():
         return c
+    if c in _SYMBOLS:
+        return f"$\\{_SYMBOLS[c]}$"
     words = unicodedata.name(c, "").replace("LAMDA", "LAMBDA").split()
     if len(words) == 4 and words[0] == "GREEK":
         if words[1] == "SMALL" and words[3] != "OMICRON":
@@ -76,8 +91,9 @@ def _letter(c: str) -> str:
             return f"$\\{words[3].capitalize()}$"
     base = "".join(part for part in unicodedata.normalize("NFKD", c) if not unicodedata.combining(part))
     base = base.replace("\u2044", "/")  # of fractions
-    if base.isascii() and base.isprintable():
-        return latex_text(base)
+    if base.isprintable() and unicodedata.normalize("NFC", base) != c and "U+" not in (spelt := latex_text(base)):
+        script = _SCRIPTS.get(unicodedata.decomposition(c).partition(" ")[0])
+        return f"{script}{{{spelt}}}" if script else spelt
     return f"U+{ord(c):04X}"
 
 

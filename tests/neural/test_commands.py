@@ -89,9 +89,8 @@ def test_one_figure_has_the_answer_of_a_run(bandits, run, tmp_path, monkeypatch)
     assert bandits("plot", run, "--kind", "overview", "--out", tmp_path).out.strip().endswith("overview.png")
 
 
-@pytest.mark.parametrize("command", ["plot", "watch"])
-def test_what_draws_regret_refuses_a_neural_run(bandits, run, command):
-    ran = bandits(command, run)
+def test_what_draws_regret_refuses_a_neural_run(bandits, run):
+    ran = bandits("watch", run)
     assert ran.code == 2
     assert re.search("neural run.*no regret", ran.err)
 

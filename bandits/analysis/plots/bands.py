@@ -11,8 +11,9 @@ import numpy as np
 from ...errors import BadParameter, did_you_mean
 from ...numerics.arrays import FloatArray, IntArray
 from ..results.cells import CellInfo, units_of
-from ..results.log import Band, Log, band_of
+from ..results.log import Band, band_of
 from ..results.tables import explain_missing_intervals
+from ..results.views import LogView
 from ..statistics.crossed import Margins
 from .style import current, line_style, marker, plain_text
 
@@ -53,14 +54,17 @@ def explained(what: str, kind: str, n: int, marks: str = "bands", cells: Iterabl
     cells = list(cells)
     over = units_of(cells, n)
     if kind == "median" and any(facts.shares_noise for facts in cells):
-        return f"{middle} {what} over {over}; instances share their noise, so only the mean has an interval (band t)"
+        return f"{middle} {what} over {over}; they are not independent, so only the mean has an interval (band t)"
     if span and n > 1 and (kind == "quantiles" or not explain_missing_intervals(cells)):
         return f"{middle} {what}; {marks}: {span.format(n=over)}"
     return f"{middle} {what} over {over}"
 
 
-def over_time(opened: Log, facts: CellInfo, kind: str, column: str | None = None) -> Band:
+def over_time(opened: LogView, facts: CellInfo, kind: str, column: str | None = None) -> Band:
     """A column over the rounds with its band; without ends where there is none."""
+    if facts.is_trial:
+        curves = opened.margins(facts, opened.column())
+        return Band(facts.checkpoints, *at_round(curves, kind), "t", 0.95, len(curves))
     if kind not in ("t", "none"):
         return opened.band(facts, kind, column)  # type: ignore[arg-type]  # a kind with an interval
     curve = opened.curve(facts, column)  # one pass over the parts, without holding them
@@ -68,14 +72,14 @@ def over_time(opened: Log, facts: CellInfo, kind: str, column: str | None = None
     return Band(curve.t, curve.mean, curve.mean - half, curve.mean + half, "t", 0.95, curve.replications)
 
 
-def sample(opened: Log, facts: CellInfo, kind: str, column: str, at: int | None) -> Margins:
+def sample(opened: LogView, facts: CellInfo, kind: str, column: str, at: int | None) -> Margins:
     """The values at one round that a kind of band is made of: (R,)."""
     if kind in OF_SINGLES and not facts.shares_noise:
         return Margins(opened.singles(facts, column, facts.checkpoint(at))[1])
     return opened.margins(facts, column, facts.checkpoint(at))
 
 
-def ratios(opened: Log, facts: CellInfo, kind: str, at: int | None = None) -> Margins:
+def ratios(opened: LogView, facts: CellInfo, kind: str, at: int | None = None) -> Margins:
     """The values that a band of regret over the bound is made of: (R, C), or (R,) at one round."""
     if kind not in OF_SINGLES:
         return opened.ratio_margins(facts, at=at)

@@ -10,6 +10,9 @@ from ...errors import BadParameter, NotLogged, did_you_mean
 from ..results.cells import CellInfo, by_environment
 from ..results.instances import is_instance_axis
 from ..results.log import Log
+from ..results.trial_log import NeuralLog
+from ..results.trials.metric_log import MetricLog, choose_metrics
+from ..results.views import LogView
 from .axis_options import AxisOptions, Limits
 from .kinds.allocation import draw_allocation
 from .kinds.constant import draw_constant, has_many_bounds
@@ -48,7 +51,7 @@ OF_ONE_INSTANCE = ("allocation", "graph", "learners", "learner_curves")  # their
 
 
 def draw(
-    opened: Log,
+    opened: LogView | NeuralLog,
     kind: str = "regret",
     *,
     agents: Sequence[str] | None = None,
@@ -75,7 +78,8 @@ def draw(
     """Draw a figure of a log, by default mean cumulative regret with confidence bands.
 
     Args:
-        opened: Log, from `bandits.load` or `bandits.simulate`.
+        opened: Log, from `bandits.load` or `bandits.simulate`. Of a neural run, the default kind draws metrics:
+            ``column`` lists them, ``agents`` are trials, and ``at`` is a step.
         kind: "regret", "ratio" (to the lower bound), "constant" (regret / ln T against the bound's constant, for each
             instance), "distribution", "difference", "allocation" or "cost"; with side observations also "graph"; in
             multi-agent settings also "messages", "bits", "spreading", "learners" and "learner_curves".
@@ -119,10 +123,19 @@ def draw(
         >>> figure = draw(log, "difference", reference="ucb1")
         >>> figure.savefig("difference.png")
     """
+    if isinstance(opened, NeuralLog) and kind != "regret":
+        raise NotLogged(
+            f"a neural run has no figure of kind '{kind}': leave it out, or use --kind overview or pictures"
+        )
     if kind not in KINDS:
         raise BadParameter(
             f"unknown kind of figure '{kind}'.{did_you_mean(kind, KINDS)} Choose from: {', '.join(KINDS)}."
         )
+    if isinstance(opened, NeuralLog):
+        named = opened.relabel(labels) if labels else opened
+        opened = MetricLog(named, choose_metrics(named, column, curves=against is None), at)
+        column = labels = None
+        over = "none"
     options: dict[str, Any] = {"band": band, "at": at, "reference": reference}
     if log != "auto":
         options = {"log": log} | options

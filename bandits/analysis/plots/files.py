@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from ...errors import BadParameter, BanditsError, NotLogged, RunFolderError, UsageError, with_location
-from ..results.log import Log, load_regret
+from ..results.log import Log, load_quietly, load_regret
 from ..results.trial_log import NeuralLog
 from .draw import draw, kinds_for, taken
 from .style import STYLES, using
@@ -75,11 +75,11 @@ def save(
         choices: The other choices of `draw`: agents, environments, log, band, at, reference, against, column, labels,
             math, bound, over, xlabel, ylabel, xlim, ylim, share.
     """
-    return _save(load_regret(place, skip_damaged=skip_damaged), place, kind, out, style, width, choices).path
+    return _save(load_quietly(place, skip_damaged), place, kind, out, style, width, choices).path
 
 
 def save_kinds(
-    opened: Log,
+    opened: Log | NeuralLog,
     place: str | Path,
     kinds: Sequence[str],
     out: Path | None = None,
@@ -100,7 +100,7 @@ def save_kinds(
         NotLogged: The run does not hold a kind that was asked for by name, or none at all.
     """
     wanted = kinds
-    if "all" in kinds:
+    if "all" in kinds and isinstance(opened, Log):
         wanted = kinds_for(
             opened._view(choices.get("over") or "auto", choices.get("environments"), choices.get("labels"))
         )
@@ -157,7 +157,9 @@ def save_regret(
     return save(place, "regret", out, agents=agents, log=log)
 
 
-def save_overview(opened: Log | NeuralLog, place: str | Path, out: Path | None = None, *, name: str = "answer") -> Path:
+def save_overview(
+    opened: Log | NeuralLog, place: str | Path, out: Path | None = None, *, name: str = "answer", style: str = "default"
+) -> Path:
     """Draw the overview of a neural run into a file (`bandits.analysis.plots.trials.overview`), and return its path.
 
     With the name "pictures", draw only the grid of the images that its trials kept.
@@ -170,14 +172,15 @@ def save_overview(opened: Log | NeuralLog, place: str | Path, out: Path | None =
 
     if not isinstance(opened, NeuralLog):
         raise NotLogged(f"{place} is not a neural run, so it has no overview: choose another kind of figure")
-    if name == "pictures":
-        return _written(draw_pictures(opened), _file(opened, place, name, out, None, None), dpi=100)
     claim = str(opened.folders[0].facts()["experiment"].get("claim", ""))
-    return _written(draw_overview(opened, claim), _file(opened, place, name, out, None, None), dpi=120)
+    with using(style):
+        figure = draw_pictures(opened) if name == "pictures" else draw_overview(opened, claim)
+        dpi = 100 if name == "pictures" else 120
+        return _written(figure, _file(opened, place, name, out, None, None), dpi if style == "default" else _DPI[style])
 
 
 def _save(
-    opened: Log,
+    opened: Log | NeuralLog,
     run: str | Path,
     kind: str,
     out: str | Path | None,
@@ -228,7 +231,9 @@ def _file(
 ) -> Path:
     """Return the path of a figure: ``out``, a file in that folder, or one in the run's folder ``figures``."""
     about = "" if against is None else f"-against-{_file_name(against)}"
-    if column is not None:
+    if isinstance(opened, NeuralLog) and kind == "regret":
+        kind = _file_name(column or "metrics")
+    elif column is not None:
         kind = column if kind == "regret" else f"{kind}-{column}"
     name = f"{kind}{about}.png"
     if out is None:

@@ -12,7 +12,7 @@ from ...errors import BadParameter, RunFolderError
 from ...numerics.arrays import IntArray
 from ...text.labels import tell_apart
 from ...text.wording import count
-from ..results.cells import CellInfo
+from ..results.cells import CellInfo, name_clock
 from .style import current, plain_text, wrapped
 
 if TYPE_CHECKING:
@@ -219,7 +219,7 @@ def axis_name(column: str, facts: CellInfo, *, by_agent: bool = False) -> str:
         return "share of optimal actions"
     if column == "worst_regret":
         return "cumulative regret of the worst learner"
-    name = column.replace("_", " ")
+    name = plain_text(facts.name_quantity(column))
     if column in ("regret", "reward"):
         name = f"cumulative {name}"
     if facts.n_learners is not None:
@@ -227,13 +227,12 @@ def axis_name(column: str, facts: CellInfo, *, by_agent: bool = False) -> str:
     return name
 
 
-def moment(cells: Iterable[CellInfo], at: int | None, word: str = "at") -> str:
+def moment(cells: Sequence[CellInfo], at: int | None, word: str = "at") -> str:
     """The round that a figure shows, such as " at T = 1,000"; empty where cells have different ones."""
     rounds = {facts.checkpoint(at) for facts in cells}
     if len(rounds) != 1:
         return ""
-    letter = "T" if at is None else "t"
-    return f" {word} {letter} = {max(rounds):,}"
+    return f" {word} {name_clock(cells, at)} {max(rounds):,}"
 
 
 def time_axis(panel: Any, t: IntArray, logarithmic: bool) -> None:
@@ -241,6 +240,8 @@ def time_axis(panel: Any, t: IntArray, logarithmic: bool) -> None:
     panel.set_xlabel("round t")
     if logarithmic:
         panel.set_xscale("log")
+    elif panel.get_xscale() == "linear":
+        panel.locator_params(axis="x", integer=True)
     if len(t) > 1:
         panel.set_xlim(t[0], t[-1])
 

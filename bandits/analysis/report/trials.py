@@ -35,7 +35,7 @@ FIGURES: Mapping[str, str] = {  # by kind, what is said below it
     "pictures": "What each method made of the same replication; of several variants the best.",
     "differences": "Paired differences with 95 % intervals; right of 0 is better. Hollow: not separated from the "
     "reference (Holm, 5 %). Grey squares are controls; one far outside stands as an arrow at the edge.",
-    "metrics-by-step": "Mean with pointwise 95 % interval.",
+    "metrics-by-step": "Of many variants, the best are drawn. 'bandits plot RUN --column METRIC' draws all.",
 }
 HOW_SURE = "Intervals are 95 % and of each pair alone. Separated: at 5 %, corrected by Holm for the pairs of a task."
 NO_ANSWER = (

@@ -7,15 +7,18 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from typing import Any, NamedTuple
+from functools import lru_cache
+from typing import Any, ClassVar, NamedTuple
 
 import numpy as np
 import pyarrow as pa
 
 from ...errors import BadParameter, did_you_mean
 from ...protocol import Bound, IntArray
-from ...text.labels import split
-from ...text.wording import count
+from ...simulation.values import read_call
+from ...text.labels import read_label, split
+from ...text.wording import count, some
+from ..statistics.comparison import LARGER_IS_BETTER, SMALLER_IS_BETTER, cost_sign
 from .grouping import grouped
 from .trials.variants import READINGS
 
@@ -71,6 +74,7 @@ class CellInfo:
             name; empty if the run does not say.
     """
 
+    is_trial: ClassVar[bool] = False
     cell: str
     environment: str
     agent: str
@@ -149,6 +153,35 @@ class CellInfo:
         """Return the parameters of the "agent" or the "environment"."""
         return self.agent_parameters if kind == "agent" else self.environment_parameters
 
+    def settings_of(self, kind: str, whole: str = "") -> dict[str, Any]:
+        """Return the parameters by path: a nested one, unless it is ``whole``, gives ``of`` and ``of.n_arms``."""
+        return _flatten(self.parameters_of(kind), whole)
+
+    def list_targets(self, kind: str, path: str) -> set[str]:
+        """Return the ways to name a parameter, such as ``of.n_arms``, ``n_arms`` and ``bernoulli.n_arms``."""
+        outer, _, name = path.rpartition(".")
+        if path not in (settings := self.settings_of(kind)):
+            return set()
+        owner = settings.get(outer, kind)
+        return {path, name, f"{kind}.{path}", f"{kind}.{name}", f"{self.name_of(kind)}.{path}", f"{owner}.{name}"}
+
+    def list_names(self, kind: str) -> set[str]:
+        """Return the names that select the "agent" or the "environment": see `choose`."""
+        labels = {getattr(self, kind), self.declared_as.get(kind, self.name_of(kind))}
+        names = {*labels, *(re.split("[:(]", label)[0].strip() for label in labels), self.name_of(kind)}
+        for label in labels if kind == "environment" or self.is_trial else ():
+            settings = {*split(label.partition("(")[2][:-1]), *read_label(label)[1]}
+            names |= {name for part in settings if "=" in part for name in (part, re.sub(r"^(\w+\.)+", "", part))}
+        return names
+
+    def name_quantity(self, column: str) -> str:
+        """Return the name of a log column in captions."""
+        return column.replace("_", " ")
+
+    def find_cost_sign(self, column: str) -> float | None:
+        """Return -1 if more of a column is better, 1 if less is, and None if that is unknown."""
+        return cost_sign(column) if column in LARGER_IS_BETTER | SMALLER_IS_BETTER else None
+
     def versions_of(self, kind: str) -> Mapping[str, int]:
         """Return the versions of the "agent" or the "environment"."""
         return self.agent_versions if kind == "agent" else self.environment_versions
@@ -177,6 +210,19 @@ class CellInfo:
     def position(self, at: int | None) -> int:
         """Return the position of a round among the checkpoints; see `checkpoint`."""
         return int(np.searchsorted(self.checkpoints, self.checkpoint(at)))
+
+
+def _flatten(parameters: Mapping[str, Any], whole: str, prefix: str = "") -> dict[str, Any]:
+    flat = {prefix + name: value for name, value in parameters.items()}
+    for path, value in list(flat.items()):
+        if isinstance(value, str) and value.endswith(")") and path != whole:
+            with suppress(ValueError):  # other text
+                flat[path], nested = _read_nested(value)
+                flat |= _flatten(nested, whole, f"{path}.")
+    return flat
+
+
+_read_nested = lru_cache(maxsize=1024)(read_call)
 
 
 def read_facts(table: pa.Table, timing: Mapping[str, Any], run: str = "", streams: int = 0) -> list[CellInfo]:
@@ -326,22 +372,14 @@ def choose(
         if asked is None:
             continue
         asked = [asked] if isinstance(asked, str) else asked
-        known: set[str] = set().union(*(_names(facts, kind) for facts in cells))
+        known: set[str] = set().union(*(facts.list_names(kind) for facts in cells))
         for name in asked:
             if name not in known:
                 there = ", ".join(dict.fromkeys(getattr(facts, kind) for facts in cells))
                 remedy = did_you_mean(name, known) or f" There are: {there}."
-                raise BadParameter(f"no {kind} of this run is called '{name}'.{remedy}")
-        chosen = [facts for facts in chosen if _names(facts, kind) & set(asked)]
+                raise BadParameter(f"no {name_kind(cells, kind)} of this run is called '{name}'.{remedy}")
+        chosen = [facts for facts in chosen if facts.list_names(kind) & set(asked)]
     return chosen
-
-
-def _names(facts: CellInfo, kind: str) -> set[str]:
-    labels = {getattr(facts, kind), facts.declared_as.get(kind, facts.name_of(kind))}
-    names = {*labels, *(re.split("[:(]", label)[0].strip() for label in labels), facts.name_of(kind)}
-    if kind == "environment" and facts.environment.endswith(")"):
-        names |= {part for part in split(facts.environment.partition("(")[2][:-1]) if "=" in part}
-    return names
 
 
 def by_environment(cells: Sequence[CellInfo]) -> dict[str, list[CellInfo]]:
@@ -357,6 +395,23 @@ def units_of(cells: Iterable[CellInfo], n: int | None = None) -> str:
     return count(n, units[0])
 
 
+def name_kind(cells: Iterable[CellInfo], kind: str) -> str:
+    """Return "agent" or "environment", or what takes its place in a neural run."""
+    return {"agent": "trial", "environment": "metric"}[kind] if any(facts.is_trial for facts in cells) else kind
+
+
+def name_quantities(cells: Iterable[CellInfo], column: str) -> str:
+    """Name what some cells show, for a caption: "simple regret", or "loss and accuracy"."""
+    return some(list(dict.fromkeys(facts.name_quantity(column) for facts in cells)), "and")
+
+
+def name_clock(cells: Iterable[CellInfo], at: int | None) -> str:
+    """Return what stands before the number of a round or step in a caption."""
+    if any(facts.is_trial for facts in cells):
+        return "step"
+    return "T =" if at is None else "t ="
+
+
 def unfolded(cells: Iterable[CellInfo]) -> list[CellInfo]:
     """The cells, with each that `Log.over` has averaged replaced by those of its instances, under its agent's label."""
     single = []
@@ -368,15 +423,15 @@ def unfolded(cells: Iterable[CellInfo]) -> list[CellInfo]:
     return single
 
 
-def varied(cells: Sequence[CellInfo]) -> dict[str, list[Any]]:
+def varied(cells: Sequence[CellInfo], *, nested: bool = False) -> dict[str, list[Any]]:
     """Parameters that differ between cells, such as ``environment.gap`` and ``agent.c``: the value of each cell.
 
     None where a cell's environment or agent has no such parameter. It is what ``Experiment.sweep`` varied, and
-    whatever else differs.
+    whatever else differs; with ``nested``, also paths such as ``environment.of.n_arms``.
     """
     values: dict[str, list[Any]] = {}
     for kind in ("environment", "agent"):
-        parameters = [facts.parameters_of(kind) for facts in cells]
+        parameters = [{**(facts.settings_of(kind) if nested else {}), **facts.parameters_of(kind)} for facts in cells]
         for name in dict.fromkeys(name for own in parameters for name in own):
             if len({json.dumps(own[name]) for own in parameters if name in own}) > 1:
                 values[f"{kind}.{name}"] = [own.get(name) for own in parameters]

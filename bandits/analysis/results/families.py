@@ -7,13 +7,14 @@ from __future__ import annotations
 
 import json
 import math
-from collections.abc import Mapping, Sequence
+from collections import Counter
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
 from ...errors import BadParameter, did_you_mean
-from ...text.labels import as_call
-from .cells import CellInfo, varied
+from ...text.labels import as_call, format_values
+from .cells import CellInfo, name_kind, varied
 from .grouping import grouped
 from .records import Records
 
@@ -118,7 +119,7 @@ def pivot(log: Records, against: str, at: int | None = None, *, column: str | No
         return float(evidence.mean()) if len(evidence) else math.nan
 
     means = [{value: mean(facts) for value, facts in row.items()} for row in rows.values()]
-    index = pd.MultiIndex.from_tuples(rows, names=["environment", "agent"])
+    index = pd.MultiIndex.from_tuples(rows, names=[name_kind(log.cells, kind) for kind in ("environment", "agent")])
     return pd.DataFrame(means, index=index, columns=pd.Index(values, name=against))
 
 
@@ -130,15 +131,18 @@ def arranged(cells: Sequence[CellInfo], against: str) -> tuple[list[Any], Rows]:
     """
     sweep = families(cells, against)
     own = {}  # of agents that were not swept, and have one value
-    if sweep.kind == "agent" and against in (sweep.parameter, f"agent.{sweep.parameter}"):
-        own = {point.facts.cell: point.facts.agent_parameters.get(sweep.parameter) for point in sweep.points}
+    if sweep.kind == "agent" and against.removeprefix("agent.").removeprefix("trial.") == sweep.parameter:
+        own = {
+            point.facts.cell: point.facts.settings_of("agent", sweep.parameter).get(sweep.parameter)
+            for point in sweep.points
+        }
         known = {json.dumps(value): value for value in (*sweep.values, *own.values()) if value is not None}
         sweep = replace(sweep, values=list(known.values()))
         if sweep.numeric:
             sweep.values.sort()
     names = sweep.values
     if not sweep.numeric:
-        names = [shown_value(value) for value in names]
+        names = format_values(names)
     rows: Rows = {}
     for point in sweep.points:
         if point.value is None and sweep.kind == "environment":
@@ -157,8 +161,7 @@ def arranged(cells: Sequence[CellInfo], against: str) -> tuple[list[Any], Rows]:
 
 def shown_value(value: Any) -> str:
     """A parameter's value as a label shows it."""
-    text = value if isinstance(value, str) else json.dumps(value)
-    return text if len(text) <= 24 else text[:20] + " ..."
+    return format_values([value])[0]
 
 
 def _joined(points: Sequence[Point]) -> list[Point]:
@@ -182,7 +185,7 @@ def _values_by_family(points: Sequence[Point], kind: str) -> dict[str, set[str]]
 def _axes(cells: Sequence[CellInfo]) -> list[str]:
     """Return the swept parameters, such as ``agent.c``; one that only differs between agents is not swept."""
     axes = []
-    for target in varied(cells):
+    for target in varied(cells, nested=True):
         kind, _, parameter = target.partition(".")
         points = _points(cells, kind, "", parameter)
         if any(len(values) > 1 for values in _values_by_family(points, kind).values()):
@@ -201,15 +204,21 @@ def _resolve_parameter(cells: Sequence[CellInfo], target: str) -> tuple[str, str
         BadParameter: There is none.
     """
     every = [(kind, facts) for kind in ("environment", "agent") for facts in cells]
-    known = [f"{kind}.{name}" for kind, facts in every for name in facts.parameters_of(kind)]
-    owned = [f"{facts.name_of(kind)}.{name}" for kind, facts in every for name in facts.parameters_of(kind)]
+    known = [f"{kind}.{name}" for kind, facts in every for name in facts.settings_of(kind)]
+    owned = [f"{facts.name_of(kind)}.{name}" for kind, facts in every for name in facts.settings_of(kind)]
     if target not in known and target not in owned:
         axes = _axes(cells)
-        meant = [axis for axis in axes if axis.partition(".")[2] == target]
+        paths = [(kind, path) for kind, _, path in (axis.partition(".") for axis in axes)]
+        meant = [axis for axis in paths if axis[1] == target]
+        meant = meant or [axis for axis in paths if any(target in facts.list_targets(*axis) for facts in cells)]
         if len(meant) == 1:
-            return meant[0].partition(".")[0], "", target
+            return meant[0][0], "", meant[0][1]
+        owners = "environment or agent"
+        if name_kind(cells, "agent") == "trial":
+            owners = "trial"
+            axes = [path for _, path in paths]
         raise BadParameter(
-            f"no environment or agent of this run has the parameter '{target}'."
+            f"no {owners} of this run has the parameter '{target}'."
             f"{did_you_mean(target, [*axes, *known, *owned])} Those that vary: {', '.join(axes) or 'none'}."
         )
     first, _, parameter = target.partition(".")
@@ -222,68 +231,79 @@ def _resolve_parameter(cells: Sequence[CellInfo], target: str) -> tuple[str, str
 
 def _points(cells: Sequence[CellInfo], kind: str, owner: str, parameter: str) -> list[Point]:
     """Assign each cell its panel, its curve and its value of the parameter."""
-    groups = grouped(cells, lambda facts: facts.name_of(kind))
-    apart = {
-        name: _distinguishing_parameters(alike, kind, parameter)
-        for name, alike in groups.items()
-        if owner in ("", name)
-    }
-    called = {name: _shared_title([getattr(facts, kind) for facts in groups[name]], name) for name in apart}
+    labels: dict[str, str] = {}
+    for name, alike in grouped(cells, lambda facts: facts.name_of(kind)).items():
+        if owner in ("", name):
+            labels |= _label_families(alike, kind, parameter)
+
     points = []
     for facts in cells:
-        name = facts.name_of(kind)
-        value = facts.parameters_of(kind).get(parameter) if name in apart else None
+        value = facts.settings_of(kind, parameter).get(parameter) if facts.cell in labels else None
         panel, curve = _names(facts)
-        if value is not None:
-            label = _label(called[name], facts, kind, apart[name])
-            if kind == "environment":
-                panel = label
-            else:
-                curve = label
+        if value is not None and kind == "environment":
+            panel = labels[facts.cell]
+        elif value is not None:
+            curve = labels[facts.cell]
         points.append(Point(panel, curve, value, facts))
     return points
 
 
-def _distinguishing_parameters(alike: Sequence[CellInfo], kind: str, parameter: str) -> dict[str, list[Any] | None]:
-    """Return the other parameters in which cells of one registered name differ.
+def _label_families(alike: Sequence[CellInfo], kind: str, parameter: str) -> dict[str, str]:
+    """Label the family of each cell of one registered name: by its title, and by the other parameters that differ.
 
-    A parameter that changes in step with the swept one, as in a joint sweep, maps to all its values; others to None.
+    A parameter that changes in step with the swept one, as in a joint sweep, shows all its values.
     """
-    others = [_settings(facts, kind) for facts in alike]
-    apart: dict[str, list[Any] | None] = {}
-    for name in dict.fromkeys(name for settings in others for name in settings if name != parameter):
-        pairs = {(json.dumps(settings.get(parameter)), json.dumps(settings.get(name))) for settings in others}
-        values = {json.dumps(settings.get(name)): settings.get(name) for settings in others}
-        if len(values) > 1:
-            in_step = len(pairs) == len(values) == len({value for value, _ in pairs}) and name not in ("seed", "T")
-            apart[name] = list(values.values()) if in_step else None
-    return apart
+    settings = {facts.cell: _list_settings(facts, kind, parameter) for facts in alike}
+    apart: dict[str, list[str]] = {cell: [] for cell in settings}
+    for name in dict.fromkeys(name for own in settings.values() for name in own if name != parameter):
+        values = {cell: own.get(name) for cell, own in settings.items()}
+        distinct = {json.dumps(value): value for value in values.values()}
+        if len(distinct) < 2:
+            continue
+        texts = format_values(values.values())
+        pairs = {(json.dumps(settings[cell].get(parameter)), json.dumps(value)) for cell, value in values.items()}
+        if len(pairs) == len(distinct) == len(dict(pairs)) and name not in ("seed", "run_seed", "T"):
+            texts = format_values([list(distinct.values())]) * len(values)
+        for cell, text in zip(values, texts, strict=True):
+            if name in settings[cell]:
+                apart[cell].append(f"{name}={text}")
+
+    members = grouped(alike, lambda facts: tuple(apart[facts.cell]))
+    name = alike[0].name_of(kind)
+    titles = {key: _shared_title([getattr(facts, kind) for facts in own], name) for key, own in members.items()}
+    uses = Counter(titles.values())
+    labels = {
+        key: title if uses[title] == 1 and title != name and len(uses) > 1 else as_call(title, key)
+        for key, title in titles.items()
+    }
+    return {cell: labels[tuple(own)] for cell, own in apart.items()}
 
 
-def _settings(facts: CellInfo, kind: str) -> dict[str, Any]:
-    """Return the parameters, seed and horizon of a cell: all in which two cells of one registered name can differ."""
-    return {**facts.parameters_of(kind), "seed": facts.seed, "T": facts.horizon}
+def _list_settings(facts: CellInfo, kind: str, parameter: str) -> dict[str, Any]:
+    """Return all in which two cells of one registered name can differ. A trial's last step follows from the rest."""
+    settings = facts.settings_of(kind, parameter)
+    seed = "run_seed" if "seed" in settings else "seed"
+    return settings | {seed: facts.seed, "T": None if facts.is_trial else facts.horizon}
 
 
 def _shared_title(labels: Sequence[str], name: str) -> str:
     """Return the title that all labels share before their brackets; otherwise the registered name."""
-    titles = {label.rpartition("(")[0].strip() for label in labels}
+    titles = {_cut_title(label) for label in labels}
     if len(titles) == 1:
         return titles.pop() or name
     return name
 
 
-def _label(name: str, facts: CellInfo, kind: str, apart: Mapping[str, list[Any] | None]) -> str:
-    """The name, and whatever tells cells of that name apart."""
-    settings = _settings(facts, kind)
-    inside = [f"{name}={shown_value(apart[name] or settings[name])}" for name in settings if name in apart]
-    return as_call(name, inside)
+def _cut_title(label: str) -> str:
+    """Return what stands before the last brackets of a label, which may have others inside; empty without any."""
+    starts = [k for k, letter in enumerate(label) if letter == "(" and label.count("(", 0, k) == label.count(")", 0, k)]
+    return label[: max(starts, default=0)].strip()
 
 
 def _not_varied(cells: Sequence[CellInfo], target: str, kind: str, parameter: str, values: Sequence[str]) -> str:
     """Return the error message for a parameter that no sweep varied."""
     elsewhere = [name for name in _axes(cells) if name != f"{kind}.{parameter}"]
-    name = next(facts.name_of(kind) for facts in cells if parameter in facts.parameters_of(kind))
+    name = next(facts.name_of(kind) for facts in cells if parameter in facts.settings_of(kind))
     vary = f"; what varies: {', '.join(elsewhere)}" if elsewhere else ""
     if not values:
         much = "is null throughout"

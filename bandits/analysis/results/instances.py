@@ -8,6 +8,7 @@ noise that the instances share.
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 from typing import Any, TypeVar
@@ -16,7 +17,7 @@ import numpy as np
 
 from ...errors import BadParameter, did_you_mean
 from ...protocol import Bound
-from ...text.labels import as_call, split
+from ...text.labels import as_call, drop_settings
 from .cells import CellInfo, by_environment
 from .families import shown_value
 from .grouping import grouped
@@ -54,7 +55,17 @@ def is_instance_axis(cells: Sequence[CellInfo], against: str | None) -> bool:
     """Whether a table or figure is against a parameter that "auto" would average over."""
     if against is None:
         return False
-    return any(against.rpartition(".")[2] in _differing(family) for family in _evident_families(cells))
+    return any(_find_paths(family, against) for family in _evident_families(cells))
+
+
+def _find_paths(environments: Sequence[CellInfo], target: str) -> set[str]:
+    """The parameters that a user's name stands for, of those in which environments differ; "of" has all inside it."""
+    return {
+        path
+        for path in _differing(environments)
+        for named in (path, path.partition(".")[0])
+        if any(target in facts.list_targets("environment", named) for facts in environments)
+    }
 
 
 def _environments(cells: Sequence[CellInfo]) -> list[CellInfo]:
@@ -66,7 +77,7 @@ def _families(environments: Iterable[CellInfo], parameters: Collection[str]) -> 
     """Group the environments that differ in nothing but the parameters; a family has two or more."""
 
     def rest(facts: CellInfo) -> tuple[str, str]:
-        others = {name: value for name, value in facts.environment_parameters.items() if name not in parameters}
+        others = {name: value for name, value in facts.settings_of("environment").items() if name not in parameters}
         return facts.environment_name, json.dumps(others, sort_keys=True)
 
     return [family for family in grouped(environments, rest).values() if len(family) > 1]
@@ -74,7 +85,7 @@ def _families(environments: Iterable[CellInfo], parameters: Collection[str]) -> 
 
 def _differing(environments: Sequence[CellInfo]) -> list[str]:
     """Names of the parameters in which some environments differ."""
-    parameters = [facts.environment_parameters for facts in environments]
+    parameters = [facts.settings_of("environment") for facts in environments]
     names = dict.fromkeys(name for own in parameters for name in own)
     return [name for name in names if any(own.get(name) != parameters[0].get(name) for own in parameters)]
 
@@ -90,15 +101,14 @@ def _named_families(cells: Sequence[CellInfo], targets: Sequence[str]) -> list[l
         raise BadParameter(f"name the parameter to average over. {choices}")
     meant: dict[str, set[str]] = {kind: set() for kind in kinds}
     for target in targets:
-        owner, _, name = str(target).rpartition(".")
-        owners = [kind for kind in kinds if owner in ("", "environment", kind) and name in _differing(kinds[kind])]
-        if not owners:
+        name = str(target).rpartition(".")[2]
+        paths = {kind: _find_paths(alike, str(target)) for kind, alike in kinds.items()}
+        if not any(paths.values()):
             raise BadParameter(
                 f"cannot average over '{target}': it is no parameter in which environments of this run differ."
                 f"{did_you_mean(name, set(varying) - {name})} {choices}"
             )
-        for kind in owners:
-            meant[kind].add(name)
+        meant = {kind: meant[kind] | paths[kind] for kind in kinds}
     families = [family for kind, alike in kinds.items() if meant[kind] for family in _families(alike, meant[kind])]
     if not families:
         raise BadParameter(
@@ -122,7 +132,9 @@ def _evident_families(cells: Sequence[CellInfo]) -> list[list[CellInfo]]:
         if indices:
             families += [family for family in _families(alike, indices) if len(family) >= MANY_DRAWS]
             continue
-        lists = [name for name in differing if all(isinstance(f.environment_parameters.get(name), list) for f in alike)]
+        lists = [
+            name for name in differing if all(isinstance(f.settings_of("environment").get(name), list) for f in alike)
+        ]
         for family in _families(alike, lists):
             one_size = all(_same_length(name, family) for name in lists)
             if len(family) >= MANY_LISTS and one_size and not all(_on_a_line(name, family) for name in lists):
@@ -131,20 +143,20 @@ def _evident_families(cells: Sequence[CellInfo]) -> list[list[CellInfo]]:
 
 
 def _is_index(name: str, environments: Sequence[CellInfo]) -> bool:
-    values = [facts.environment_parameters.get(name) for facts in environments]
-    return name.rpartition("_")[2] in INDEX_NAMES and len({value for value in values if type(value) is int}) > 1
+    values = [facts.settings_of("environment").get(name) for facts in environments]
+    return re.split("[._]", name)[-1] in INDEX_NAMES and len({value for value in values if type(value) is int}) > 1
 
 
 def _same_length(name: str, family: Sequence[CellInfo]) -> bool:
     """Whether a list, or a list of edges, describes problems of one size: a sweep of K is no family."""
-    values = [facts.environment_parameters[name] for facts in family]
-    return name == "graph" or len({len(value) for value in values}) == 1
+    values = [facts.settings_of("environment")[name] for facts in family]
+    return name.rpartition(".")[2] == "graph" or len({len(value) for value in values}) == 1
 
 
 def _on_a_line(name: str, family: Sequence[CellInfo]) -> bool:
     """Whether lists of numbers change in one direction only, as means do in a sweep of the gap."""
     try:
-        points = np.array([facts.environment_parameters[name] for facts in family], dtype=np.float64)
+        points = np.array([facts.settings_of("environment")[name] for facts in family], dtype=np.float64)
     except (TypeError, ValueError):  # such as edges between named nodes
         return False
     points = np.where(np.isfinite(points), points, -1.0).reshape(len(family), -1)  # a missing edge has infinite noise
@@ -174,7 +186,7 @@ def _labels(families: Sequence[Sequence[CellInfo]], taken: Collection[str]) -> d
             own = _differing(family)
             others = [other[0] for other in families if other[0].environment_name == first.environment_name]
             apart = [name for name in _differing(others) if name not in own]
-            settings = [f"{name}={shown_value(first.environment_parameters.get(name))}" for name in apart]
+            settings = [f"{name}={shown_value(first.settings_of('environment').get(name))}" for name in apart]
             label = as_call(label.partition("(")[0].strip(), settings)
         if label in taken or label in distinct.values():
             label = f"{first.environment} and {len(family) - 1} more"
@@ -187,10 +199,8 @@ def _shared_label(family: Sequence[CellInfo]) -> str:
     differing = _differing(family)
     labels = set()
     for facts in family:
-        title, bracket, inside = facts.environment.partition("(")
-        if bracket and inside.endswith(")"):
-            kept = [part for part in split(inside[:-1]) if part.partition("=")[0] not in differing]
-            labels.add(as_call(title, kept))
+        if facts.environment.endswith(")"):
+            labels.add(drop_settings(facts.environment, differing))
         else:
             labels.add(facts.environment.rstrip("0123456789 ") or facts.environment)  # "random 7" is one of "random"
     return labels.pop() if len(labels) == 1 else family[0].environment_name
@@ -201,7 +211,7 @@ def _average(label: str, family: Sequence[Sequence[CellInfo]]) -> list[CellInfo]
     firsts = [own[0] for own in family]
     differing = _differing(firsts)
     indices = [name for name in differing if _is_index(name, firsts)]
-    draws = grouped(family, lambda own: json.dumps([own[0].environment_parameters.get(name) for name in indices]))
+    draws = grouped(family, lambda own: json.dumps([own[0].settings_of("environment").get(name) for name in indices]))
     if 1 < len(draws) < len(family):  # one draw under several settings is one instance, not several independent ones
         family = [_average(label, settings) for settings in draws.values()]
     by_agent: dict[str, dict[int, CellInfo]] = {}
@@ -220,7 +230,7 @@ def _averaged_cell(label: str, instances: dict[int, CellInfo], differing: Collec
         first,
         cell=f"{first.cell}+{len(cells) - 1}",
         environment=label,
-        environment_parameters={k: v for k, v in first.environment_parameters.items() if k not in differing},
+        environment_parameters={k: v for k, v in first.settings_of("environment").items() if k not in differing},
         declared_as={kind: name for kind, name in first.declared_as.items() if kind == "agent"},
         instances=instances,
         replications=len(cells),

@@ -18,7 +18,7 @@ from __future__ import annotations
 
 import base64
 import warnings
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from os import PathLike, fspath
@@ -32,18 +32,16 @@ from ...errors import BadParameter, BanditsError, NotLogged, RunFolderError, in_
 from ...io.store.run_folder import RunFolder, warn_of_failures
 from ...io.store.run_notes import run_notes
 from ...text.html import html, joined
-from ...text.labels import names_in
 from ...text.tables import TextTable
 from ...text.wording import count
 from . import families, identification, pairs, results_table, summaries
-from .cells import choose, read_facts, unfolded, varied
-from .instances import averaged
+from .cells import read_facts, unfolded, varied
 from .reader import Reader
 from .records import Band, Curve, Records, band_of, with_mean_bounds
-from .relabel import relabelled
 from .results_table import ResultsTable
 from .several_runs import as_one_run
 from .tables import as_html, explain_missing_intervals, leading_tables
+from .views import LogView
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -55,7 +53,7 @@ MOST_ROWS = 20_000_000  # of a log that is read to be shown: a second or two
 MOST_TABLES = 6  # that are shown at a glance
 
 
-class Log(Records):
+class Log(LogView):
     """The regret log of one run, of several runs, or of `simulate`. A notebook shows it as tables and curves.
 
     Get one from `load` or `simulate`, rather than from the constructor.
@@ -114,7 +112,7 @@ class Log(Records):
             return [], ["A large log: summary() has the table, and plot() the curves."]
         try:
             shown = self._averaged(["auto"])
-            tables, notes = leading_tables(shown, speed=False)
+            tables, notes = leading_tables(shown._round_labels(), speed=False)
         except BanditsError as error:
             return [], [str(error)]
         more = []
@@ -129,14 +127,6 @@ class Log(Records):
         from bandits import draw  # by the front door: figures are drawn above, from logs
 
         return draw(self, kind, **choices)
-
-    def select(self, agents: Sequence[str] | None = None, environments: Sequence[str] | None = None) -> Log:
-        """Return the part of the log for some agents or environments, given by label or name.
-
-        Raises:
-            BadParameter: There is no agent or environment with this name.
-        """
-        return Log(choose(self.cells, agents, environments), self._reader, self._whole)
 
     def over(self, *parameters: str) -> Log:
         """Return the log averaged over instances: environments that differ only in these parameters become one.
@@ -171,50 +161,6 @@ class Log(Records):
             warnings.warn(line, stacklevel=2)
         return families
 
-    def _averaged(self, parameters: Sequence[str]) -> Log:
-        """`over`, for callers that show its warning themselves; this very log if there is nothing to average."""
-        cells = averaged(self.cells, parameters)
-        if cells is None:
-            return self
-        family = {instance.environment: facts.environment for facts in cells for instance in unfolded([facts])}
-        whole = [replace(facts, environment=family.get(facts.environment, facts.environment)) for facts in self._whole]
-        return Log(cells, self._reader, whole)
-
-    def _view(
-        self, over: str | Sequence[str], environments: Sequence[str] | None, labels: Mapping[str, str] | None = None
-    ) -> Log:
-        """Average over instances, relabel, and select environments, which may be named as a family or one by one."""
-        parameters = names_in([over] if isinstance(over, str) else over)
-
-        def relabelled_part(log: Log) -> Log:
-            named = log if labels is None else log.relabel(labels)
-            return named if environments is None else named.select(None, environments)
-
-        families = self._averaged(parameters)
-        try:
-            return relabelled_part(families)
-        except BadParameter:
-            if families is self:
-                raise
-            return relabelled_part(self)._averaged(parameters)
-
-    def relabel(self, labels: Mapping[str, str]) -> Log:
-        """Return the log with other labels in its tables and figures, such as ``{"ucb1": "UCB1"}``.
-
-        A key is the label or name of an agent or environment. If it stands for several, as in a sweep, they keep their
-        parameters. The former labels still select. The run folder does not change.
-
-        Raises:
-            BadParameter: Nothing has such a name, or two labels would be the same.
-        """
-        shown = {facts.cell: facts for facts in self.cells}
-        whole = relabelled(list(({facts.cell: facts for facts in self._whole} | shown).values()), labels)
-        return Log([facts for facts in whole if facts.cell in shown], self._reader, whole)
-
-    def _without_bounds(self) -> Log:
-        cells = [replace(facts, bound=None, more_bounds=(), upper_bound=None) for facts in self.cells]
-        return Log(cells, self._reader, self._whole)
-
     def parameters(self) -> pd.DataFrame:
         """Return one row per cell: cell, environment, agent, and every parameter that differs between cells.
 
@@ -223,7 +169,9 @@ class Log(Records):
         import pandas as pd
 
         labels = {name: [getattr(facts, name) for facts in self.cells] for name in ("cell", "environment", "agent")}
-        return pd.DataFrame({**labels, **{n: pd.Series(v, dtype=object) for n, v in varied(self.cells).items()}})
+        return pd.DataFrame(
+            {**labels, **{n: pd.Series(v, dtype=object) for n, v in varied(self.cells, nested=True).items()}}
+        )
 
     def to_pandas(self, *, at: int | None = None, columns: Sequence[str] | None = None) -> pd.DataFrame:
         """Return log rows, with the labels of their agent and environment.
@@ -336,12 +284,13 @@ def load(place: Runs, *, skip_damaged: bool = False) -> Any:
         >>> load(run).summary()["agent"].tolist()
         ['ucb1']
     """
-    opened = _open(place, skip_damaged)
+    opened = load_quietly(place, skip_damaged)
     warn_of_failures(opened.folders, stacklevel=2)
     return opened
 
 
-def _open(place: Runs, skip_damaged: bool) -> Any:
+def load_quietly(place: Runs, skip_damaged: bool) -> Any:
+    """Open a run as `load` does, but do not warn about failed cells."""
     if isinstance(place, Log):
         return place
     folders = [RunFolder.open(path) for path in _paths(place)]
@@ -372,11 +321,11 @@ def load_regret(place: Runs, *, skip_damaged: bool = False) -> Log:
     Raises:
         NotLogged: The run is neural, and has no regret.
     """
-    opened = _open(place, skip_damaged)
+    opened = load_quietly(place, skip_damaged)
     if not isinstance(opened, Log):
         raise NotLogged(
             f"{opened.folders[0].place} is a neural run, which logs metrics but no regret: use 'bandits show', "
-            "'compare', 'export', 'report' or 'plot --kind overview'"
+            "'compare', 'export', 'report' or 'plot'"
         )
     return opened
 

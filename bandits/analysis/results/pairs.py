@@ -190,12 +190,13 @@ def verdicts(log: Records) -> pd.DataFrame | None:
         return None
     everyone = Records(read_facts(log.folder.cells(), log.folder.facts()["timing"], log.folder.place), log._reader)
     pairs, differences = pair_differences(everyone, design["column"], design["looks"][-1])
-    shown = {facts.cell for facts in log.cells}
+    shown = {facts.cell: facts for facts in log.cells}
     judged = judge(differences, design["looks"], design["alpha"], design["margin"])
     rows = []
     for (first, second), verdict in zip(pairs, judged, strict=True):
-        if not {first.cell, second.cell} <= shown:
+        if not {first.cell, second.cell} <= shown.keys():
             continue
+        first, second = shown[first.cell], shown[second.cell]  # with the labels of this log
         gain = verdict.difference
         low, high = verdict.low, verdict.high
         if gain < 0:  # name the better agent first

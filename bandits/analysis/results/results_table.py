@@ -4,23 +4,21 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from ...errors import NotLogged
 from ...text import latex
 from ...text.html import html, joined
-from ...text.labels import tell_apart
+from ...text.labels import round_labels, tell_apart
 from ...text.markdown import markdown_table, markdown_text
 from ...text.tables import TextTable
-from ..statistics.comparison import LARGER_IS_BETTER, SMALLER_IS_BETTER, cost_sign
-from .cells import CellInfo, by_environment, units_of
+from .cells import CellInfo, by_environment, name_clock, name_kind, name_quantities, units_of
 from .families import Rows, arranged
 from .grouping import grouped
-from .pairs import comparisons
-from .records import Records
-from .summaries import summary_rows
+from .summaries import estimate_column
+from .tables import explain_missing_intervals
+from .views import LogView
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -51,22 +49,24 @@ class ResultsTable:
         rows: The results of each row, by its group and its agent. The group is empty if there is only one.
         heading: What the columns are: "environment", or the name of the swept parameter.
         caption: What the numbers and the bold type mean, for the caption in a paper.
+        kinds: What groups and rows are; of a neural run, "metric" and "trial".
     """
 
     columns: list[str]
     rows: dict[tuple[str, str], list[Result]]
     heading: str
     caption: str
+    kinds: tuple[str, str] = ("environment", "agent")
 
     def to_pandas(self) -> pd.DataFrame:
         """Return a row for each agent, and below each head the columns ``mean``, ``half_width`` and ``best``."""
         import pandas as pd
 
-        index = pd.MultiIndex.from_tuples(self.rows, names=["environment", "agent"])
+        index = pd.MultiIndex.from_tuples(self.rows, names=self.kinds)
         columns = pd.MultiIndex.from_product([self.columns, ["mean", "half_width", "best"]], names=[self.heading, None])
         data = [[value for r in row for value in (r.mean, r.half_width, r.best)] for row in self.rows.values()]
         frame = pd.DataFrame(data, index=index, columns=columns)
-        return frame if self._grouped else frame.droplevel("environment")
+        return frame if self._grouped else frame.droplevel(0)
 
     def to_markdown(self) -> str:
         """Return the table as Markdown, with its caption below."""
@@ -91,7 +91,7 @@ class ResultsTable:
 
         decimals = self._decimals
         entries = {key: list(map(_latex_entry, row, decimals)) for key, row in self.rows.items()}
-        head = [label("agent"), *map(label, self._heads)]
+        head = [label(self.kinds[1]), *map(label, self._heads)]
         groups = [
             latex.Group(label(title), [[label(key[1]), *entries[key]] for key in keys])
             for title, keys in grouped(entries, lambda key: key[0]).items()
@@ -126,7 +126,7 @@ class ResultsTable:
     @property
     def _heads(self) -> list[str]:
         """The heads as they are printed: a value stands with the name of its parameter."""
-        if self.heading == "environment":
+        if self.heading == self.kinds[0]:
             return self.columns
         return [f"{self.heading} = {value}" for value in self.columns]
 
@@ -144,11 +144,11 @@ class ResultsTable:
             texts = [" ± ".join(_numbers(*pair)) or "-" for pair in zip(row, decimals, strict=True)]
             entries = [bold(text) if result.best else text for text, result in zip(texts, row, strict=True)]
             body.append([*map(escaped, key[skipped:]), *entries])
-        return [escaped(text) for text in ("environment", "agent", *self._heads)[skipped:]], body
+        return [escaped(text) for text in (*self.kinds, *self._heads)[skipped:]], body
 
 
 def table(
-    log: Records,
+    log: LogView,
     against: str | None = None,
     at: int | None = None,
     *,
@@ -184,11 +184,15 @@ def table(
         >>> log.table().to_pandas()["gap 0.7", "best"].to_dict()
         {'ucb1': True, 'uniform': False}
     """
+    log = log._round_labels()
     column = log.column(column)
-    summary = {row["cell"]: row for row in summary_rows(log, at, level, column=column)}
-    if not any(row["replications"] for row in summary.values()):
+    estimates = {facts.cell: estimate_column(log, facts, column, facts.checkpoint(at), level) for facts in log.cells}
+    sizes = {facts.cell: facts.block * len(estimates[facts.cell][0]) for facts in log.cells}
+    if not any(sizes.values()):
         raise NotLogged(log.why_empty())
-    best = _best_cells(log, {cell: row[column] for cell, row in summary.items()}, column, at, 1 - level)
+    means = {cell: float(interval.mean) for cell, (_, interval) in estimates.items()}
+    best = _best_cells(log, means, column, at, 1 - level)
+
     heads: list[Any]
     if against is None:
         heads, rows, settings = _by_environment(log.cells)
@@ -198,26 +202,37 @@ def table(
     def result(facts: CellInfo | None) -> Result:
         if facts is None:
             return Result()
-        row = summary[facts.cell]
-        return Result(row[column], (row["high"] - row["low"]) / 2, facts.cell in best)
+        interval = estimates[facts.cell][1]
+        return Result(means[facts.cell], float(interval.high - interval.low) / 2, facts.cell in best)
 
     results = {key: [result(row.get(head)) for head in heads] for key, row in rows.items()}
-    shown = [facts for row in rows.values() for facts in row.values()]
-    sizes = [summary[facts.cell]["replications"] for facts in shown]
-    rounds = [facts.checkpoint(at) for facts in shown]
-    caption = [
-        f"Mean {column.replace('_', ' ')} at {'T' if at is None else 't'} = {_span(rounds)}, ± the half-width of its "
-        f"{100 * level:g} % confidence interval over {_span([n for n in sizes if n])} {units_of(shown)}."
-    ]
+    shown = [facts for row in rows.values() for facts in row.values() if sizes[facts.cell]]
+    kinds = name_kind(log.cells, "environment"), name_kind(log.cells, "agent")
+
+    rounds = _span([facts.checkpoint(at) for facts in shown])
+    mean = f"Mean {name_quantities(log.cells, column)} at {name_clock(shown, at)} {rounds}"
+    if not all(math.isnan(entry.half_width) for row in results.values() for entry in row):
+        mean += f", ± the half-width of its {100 * level:g} % confidence interval"
+    caption = [f"{mean} over {_span([sizes[facts.cell] for facts in shown])} {units_of(shown)}{_name_shared(shown)}."]
+    caption += explain_missing_intervals(shown)
     if best:
         paired = all(len({facts.noise for facts in own}) == 1 for own in by_environment(shown).values())
         caption.append(
-            f"Bold: the best on each environment, and those not separated from it ({'paired ' * paired}t tests, Holm's "
+            f"Bold: the best on each {kinds[0]}, and those not separated from it ({'paired ' * paired}t tests, Holm's "
             f"correction, alpha = {1 - level:.3g})."
         )
-    columns = [str(head).removesuffix(".0") if isinstance(head, float) else str(head) for head in heads]
-    heading = "environment" if against is None else label or against.rpartition(".")[2]
-    return ResultsTable(columns, results, heading, " ".join(caption + settings))
+
+    columns = round_labels(str(head).removesuffix(".0") if isinstance(head, float) else str(head) for head in heads)
+    heading = kinds[0] if against is None else label or against.rpartition(".")[2]
+    return ResultsTable(list(columns.values()), results, heading, " ".join(caption + settings), kinds)
+
+
+def _name_shared(cells: Sequence[CellInfo]) -> str:
+    """The end of a sentence on the second sample of crossed intervals; empty if there is none."""
+    crossed = [facts for facts in cells if facts.shares_noise]
+    if any(facts.is_trial for facts in crossed):
+        return ", with items and networks as the samples"
+    return " and the replications that they share" if crossed else ""
 
 
 def _by_environment(cells: Sequence[CellInfo]) -> tuple[list[str], Rows, list[str]]:
@@ -239,29 +254,28 @@ def _by_parameter(cells: Sequence[CellInfo], against: str) -> tuple[list[Any], R
     titles, lines = tell_apart(groups)
     if len(groups) == 1:
         titles = [""]
-        lines = [f"Environment: {groups[0]}."]
+        lines = [f"{name_kind(cells, 'environment').capitalize()}: {groups[0]}."]
     rows = {(titles[groups.index(group)], agent): row for (group, agent), row in rows.items()}
     if missing := [name for name in by_environment(cells) if name not in shown]:
         lines.append(f"Not shown, as {against} does not vary: {', '.join(missing)}.")
     return values, rows, lines
 
 
-def _best_cells(log: Records, means: Mapping[str, float], column: str, at: int | None, alpha: float) -> set[str]:
+def _best_cells(log: LogView, means: Mapping[str, float], column: str, at: int | None, alpha: float) -> set[str]:
     """Keys of the best cell of each environment, and of those that are not separated from it."""
-    pairs = []
-    if column in LARGER_IS_BETTER | SMALLER_IS_BETTER:
-        with suppress(NotLogged):  # no environment has two agents
-            pairs = comparisons(log, at, column=column, alpha=alpha, most=0)
+    signs = {facts.cell: sign for facts in log.cells if (sign := facts.find_cost_sign(column))}
+    pairs = log._compare_with_best(at, column, alpha) if signs else []
     environments = by_environment(log.cells)
     best = set()
     for environment, own in grouped(pairs, lambda pair: pair.environment).items():
         compared = {agent for pair in own for agent in (pair.agent, pair.other)}
         cells = [f for f in environments[environment] if f.agent in compared and math.isfinite(means[f.cell])]
-        if not cells:
+        if not cells or cells[0].cell not in signs:
             continue
-        leader = min(cells, key=lambda facts: cost_sign(column) * means[facts.cell]).agent
-        beaten = {pair.other for pair in own if pair.separated and leader in (pair.agent, pair.other)}
-        best |= {facts.cell for facts in cells if facts.agent not in beaten}
+        leader = min(cells, key=lambda facts: signs[facts.cell] * means[facts.cell]).agent
+        tested = [pair for pair in own if leader in (pair.agent, pair.other) and not math.isnan(pair.p)]
+        beaten = {pair.other for pair in tested if pair.separated}
+        best |= {facts.cell for facts in cells if tested and facts.agent not in beaten}
     return best
 
 

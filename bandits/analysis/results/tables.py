@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 from ...errors import UnknownName
 from ...registry import lookup
 from ...text.html import Html, html, joined
-from ...text.labels import prefixed
+from ...text.labels import prefixed, round_labels
 from ...text.numbers import interval, number
 from ...text.tables import TextTable
 from ...text.wording import count
@@ -117,10 +117,10 @@ def pivot_tables(pivot: pd.DataFrame, what: str) -> list[TextTable]:
     return [
         TextTable(
             f"{environment}   {what}, by {pivot.columns.name}",
-            ["agent", *map(str, pivot.columns)],
+            [pivot.index.names[1], *round_labels(map(str, pivot.columns)).values()],
             [[str(agent), *map(number, row)] for (_, agent), row in zip(rows.index, rows.to_numpy(), strict=True)],
         )
-        for environment, rows in pivot.groupby(level="environment", sort=False)
+        for environment, rows in pivot.groupby(level=0, sort=False)
     ]
 
 
@@ -128,9 +128,7 @@ def summary_notes(summary: Summary, cells: Sequence[CellInfo]) -> list[str]:
     """Return the notes below a summary: on its intervals, its environments, and agents without any regret."""
     line = f"Intervals are for the mean over {units_of(cells)} (Student's t)."
     if any(facts.instances for facts in cells):
-        line += (
-            " An instance counts once, with the mean of its replications. Shared noise is included."
-        )
+        line += " An instance counts once, with the mean of its replications. Shared noise is included."
     if not all(isnan(row["bound"]) for row in _rows(summary)):
         line += " The bound is asymptotic: at finite T, regret can be lower."
         if any(facts.bound_varies for facts in cells):
@@ -162,7 +160,7 @@ def environment_notes(cells: Sequence[CellInfo]) -> list[str]:
 
 def explain_missing_intervals(cells: Sequence[CellInfo]) -> list[str]:
     """Return a line if a mean over instances has no interval, because nothing measures the noise that they share."""
-    for facts in unfolded(facts for facts in cells if facts.shares_noise):
+    for facts in unfolded(facts for facts in cells if facts.instances and facts.shares_noise):
         if facts.replications < 2 * facts.block:
             unit = "block" if facts.block > 1 else "replication"
             remedy = f"Run with --replications {5 * facts.block} or more."

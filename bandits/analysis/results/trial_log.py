@@ -4,6 +4,8 @@
     log.summary()                          # mean of each metric at its last step, with its 95 % interval
     log.compare("psnr")                    # compare variants on the same replications, items and networks
     log.best("psnr", by=["method"])        # for each method, the variant with the best mean
+    log.table().to_latex()                 # variants by metrics, the best in bold
+    log.plot(column="loss")                # learning curves
     log.to_pandas()                        # one row per (trial, replication, step, metric)
     log.tensors("psld", "reconstruction")  # {replication: array} that the run kept
 
@@ -13,24 +15,27 @@ Data is read only when you ask for it.
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
-import pyarrow.compute as pc
 from numpy.typing import NDArray
 
 from ...errors import BadParameter, NotLogged, did_you_mean
 from ...io.store.run_folder import RunFolder, why_empty
+from ...text.labels import round_labels
 from .cells import seconds_each
 from .grouping import grouped
+from .results_table import ResultsTable, table
 from .trials import summaries as trial_summaries
+from .trials.metric_log import MetricLog, choose_metrics
 from .trials.records import TrialRecords
 from .trials.variants import LISTS, TrialFacts, inside
 
 if TYPE_CHECKING:
     import pandas as pd
+    from matplotlib.figure import Figure
 
 
 __all__ = ["NeuralLog", "TrialFacts", "open_log"]
@@ -71,7 +76,8 @@ class NeuralLog(TrialRecords):
                 short[facts.cell] = facts.trial if facts.titled else alone
         if len(self.trials) < 2 or len(set(short.values())) < len(self.trials):
             return {facts.cell: facts.trial for facts in self.trials}, []
-        return short, shared
+        rounded = round_labels(short.values())
+        return {cell: rounded[label] for cell, label in short.items()}, shared
 
     def to_pandas(self, metric: str | None = None) -> pd.DataFrame:
         """Log rows of all trials, of one metric or of all: columns cell, trial, replication, step, metric, value."""
@@ -79,9 +85,7 @@ class NeuralLog(TrialRecords):
 
         frames = []
         for facts in self.trials:
-            rows = self.rows(facts)
-            if metric is not None:
-                rows = rows.filter(pc.equal(rows["metric"], metric))
+            rows = self.rows(facts) if metric is None else self._filter_rows(facts, metric)
             frame = rows.to_pandas()
             frame.insert(0, "trial", facts.trial)
             frame.insert(0, "cell", facts.cell)
@@ -102,6 +106,38 @@ class NeuralLog(TrialRecords):
                 raise BadParameter(f"this run has no trial '{name}'.{did_you_mean(name, known)}")
         chosen = [f for f in self.cells if f.kind != "trial" or {f.trial, f.trial_name} & set(trials)]
         return replace(self, cells=chosen)
+
+    def relabel(self, labels: Mapping[str, str]) -> NeuralLog:
+        """Return the log with other labels of trials and metrics in its tables and figures, as `Log.relabel` does."""
+        return replace(self, titles=self.titles | self._view_all().find_titles(labels))
+
+    def _view_all(self) -> MetricLog:
+        return MetricLog(self, trial_summaries.list_metrics(self, *self.variants()))
+
+    def table(
+        self,
+        against: str | None = None,
+        at: int | None = None,
+        *,
+        column: str | None = None,
+        level: float = 0.95,
+        label: str | None = None,
+    ) -> ResultsTable:
+        """Return the table for a paper, as `Log.table` does: variants by metrics and tasks, or by a swept parameter.
+
+        ``column`` lists metrics with commas; by default they are the ``headline``, or else those with a direction.
+        ``at`` is a step; by default each replication's last. Controls are never bold.
+        """
+        results = table(MetricLog(self, choose_metrics(self, column), at), against, at, level=level, label=label)
+        if any(facts.control for facts in self.trials):
+            return replace(results, caption=f"{results.caption} Controls are not ranked.")
+        return results
+
+    def plot(self, **choices: Any) -> Figure:
+        """Draw learning curves, or final values ``against`` a parameter. `bandits.draw` describes the options."""
+        from bandits import draw  # by the front door: figures are drawn above, from logs
+
+        return draw(self, **choices)
 
     def tensors(self, trial: str, name: str) -> dict[int, NDArray[np.float64]]:
         """Return a tensor that the run saved, by replication.
@@ -149,8 +185,8 @@ class NeuralLog(TrialRecords):
         return {r["name"]: r["file"] for r in saved if r.get("file") is not None and r["replication"] == replication}
 
     def _saved(self, facts: TrialFacts) -> Iterator[dict[str, Any]]:
-        for table in self._folder_of(facts).tensors(facts.cell):
-            yield from table.to_pylist()
+        for saved in self._folder_of(facts).tensors(facts.cell):
+            yield from saved.to_pylist()
 
     def _trial_named(self, trial: str) -> TrialFacts:
         named = [facts for facts in self.trials if trial in (facts.trial, facts.cell)]

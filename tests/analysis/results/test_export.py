@@ -102,4 +102,6 @@ def test_latex_letters():
     assert latex_text("σ λ Δ ≤ 3") == r"$\sigma$ $\lambda$ $\Delta$ $\leq$ 3"
     assert latex_text("Größe, Łódź") == "Größe, Łódź"
     assert latex_text("\\") == r"\textbackslash{}"
-    assert latex_text("KL\u2011UCB² \u201c½\u201d, 5％") == r"KL-UCB2 ``1/2'', 5\%"
+    assert latex_text("KL\u2011UCB² \u201c½\u201d, 5％") == r"KL-UCB\textsuperscript{2} ``1/2'', 5\%"
+    assert latex_text("\u03c3² √t") == r"$\sigma$\textsuperscript{2} $\surd$t"
+    assert latex_text("\u2113₁ \u00b5\u0302") == r"$\ell$\textsubscript{1} $\hat{\mbox{$\mu$}}$"

@@ -7,8 +7,8 @@ import numpy as np
 import pytest
 from scipy import stats
 
-from bandits.analysis.statistics.crossed import Margins
 from bandits import Experiment, agent, environment, load, simulate
+from bandits.analysis.statistics.crossed import Margins
 from bandits.analysis.statistics.intervals import linearised_ratio, mean_interval
 from bandits.errors import BadParameter, NotLogged
 from bandits.runs import start
@@ -121,7 +121,7 @@ def test_one_draw_under_several_settings_is_one_instance():
 
 @pytest.mark.parametrize("method", ["t", "normal", "bootstrap"])
 def test_copies_of_one_instance_add_no_evidence(method):
-    fixed = [environment("gaussian_side_observations", graph="random", means=[0, 0.3, 0.6], draw=k) for k in range(5)]
+    fixed = graphs(range(5), n_arms=None, means=[0, 0.3, 0.6])
     log = simulate(fixed, AGENTS, horizon=60, replications=8)  # neither agent looks at the graph
     family, one = log.over("draw"), log.select(environments=["draw=0"])
     for read in (lambda log: log.summary(method=method), lambda log: log.slope(), lambda log: log.compare()):

@@ -8,7 +8,7 @@ import pytest
 from bandits.cli.tables import print_metrics
 from bandits.neural.experiment import NeuralExperiment
 from bandits.registry import entries
-from bandits.text.labels import split, tell_apart, wrapped
+from bandits.text.labels import format_values, round_labels, split, tell_apart, wrapped
 
 EXPERIMENTS = [
     entry.target
@@ -92,3 +92,22 @@ def test_of_many_metrics_the_most_telling_of_each_task_is_printed_and_the_others
     titles = [line for line in capsys.readouterr().out.splitlines() if "operator=" in line or "Other" in line]
     assert [title.split("   ")[0] for title in titles[:3]] == [f"psnr, operator={task}" for task in "abc"]
     assert titles[3].endswith(": ssim, agreement, calls")
+
+
+@pytest.mark.parametrize(
+    ("values", "texts"),
+    [
+        ([0.1 + 0.2, 10**-0.5, 10**-4.5, 10**3.5, 0.12345], ["0.3", "0.316", "3.16e-05", "3162", "0.12345"]),
+        ([1 / 3, 1 / 3 + 1e-5], ["0.33333", "0.33334"]),
+        ([0.3, 0.1 + 0.2, 1 / 3], ["0.3", "0.30000000000000004", "0.333"]),
+        ([1 - 10**-3.5], ["0.999684"]),
+        ([[0.5] * 5 + [k] for k in (1, 2)], [f"[0.5, 0.5, 0.5, 0.5, 0.5, {k}]" for k in (1, 2)]),
+    ],
+)
+def test_values_have_the_digits_that_tell_them_apart(values, texts):
+    assert format_values(values) == texts
+
+
+def test_only_the_values_in_a_label_are_rounded():
+    label = "arXiv 2305.14314(of=b(sd=0.30000000000000004), data=1.2345678.csv)"
+    assert round_labels([label])[label] == "arXiv 2305.14314(of=b(sd=0.3), data=1.2345678.csv)"

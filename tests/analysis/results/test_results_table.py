@@ -95,3 +95,11 @@ def test_export_writes_the_table_by_the_ending_of_the_file(study, tmp_path, band
         out = tmp_path / f"table{ending}"
         assert bandits("export", str(study), "--table", "paper", "--label", "ucb1=UCB", "--out", str(out)).code == 0
         assert sign in out.read_text()
+
+
+def test_people_see_rounded_values_and_programs_exact_ones():
+    noises = [environment("gaussian", means=[0, 1], sd=sd) for sd in (0.1, 0.1 + 0.2)]
+    log = simulate(noises, [agent("ucb1", c=10**-0.5)], horizon=10, replications=2)
+    for text in (repr(log), repr(log.table()), log.table("sd").to_markdown()):
+        assert "ucb1(c=0.316)" in text and "0.30000" not in text
+    assert log.summary()["agent"][0] == "ucb1(c=0.31622776601683794)"

@@ -11,9 +11,11 @@ import numpy as np
 
 from ....errors import BadParameter, NotLogged
 from ....numerics.arrays import FloatArray
-from ...results.families import Families, Point, families, shown_value
-from ...results.log import Log
+from ....text.labels import format_values
+from ...results.cells import name_quantities
+from ...results.families import Families, Point, families
 from ...results.tables import environment_notes
+from ...results.views import LogView
 from ...statistics.crossed import Margins
 from ..bands import at_round, check_band, draw_level, explained, ratios, sample
 from ..heights import limit_height
@@ -30,7 +32,7 @@ DECADES = 1.5  # a logarithmic axis from this span on
 
 
 def draw_against(
-    opened: Log,
+    opened: LogView,
     parameter: str,
     *,
     ratio: bool = False,
@@ -88,12 +90,13 @@ def draw_against(
         curves.setdefault(point.curve, order.index(point.facts.agent))
     bounds = [bound_name(b, k, "T") for p in points for k, b in enumerate(all_bounds(p.facts, column))]
     bounds += [upper_name(p.curve) for p in points if column == "regret" and p.facts.upper_bound is not None]
-    when = moment((p.facts for p in points), at) or " at the horizon"
-    what = y_label = column.replace("_", " ")
+    cells = [point.facts for point in points if len(values[point.facts.cell])]
+    of_trials = cells[0].is_trial
+    when = moment(cells, at) or (" at the last step" if of_trials else " at the horizon")
+    what = name_quantities(cells, column)
     if ratio:
         bounds = [ONE]
         what += " over the asymptotic lower bound"
-        y_label = "regret / bound"
     grid = Grid.of(panels, [*curves, *bounds])
     drawn = {}
     for name, panel in grid.panels.items():
@@ -108,12 +111,12 @@ def draw_against(
     log_x, log_y = log_axes(log, auto)
     for name, panel in grid.panels.items():
         drawn[name].scale(log_x, log_y)
-        panel.set_ylabel(f"{y_label}{when}")
-        panel.set_xlabel(f"{sweep.parameter} of {sweep.owner or f'the {sweep.kind}'}")
-        if len(panels) > 1 or sweep.kind == "agent" or name != sweep.owner:
+        quantity = name_quantities((point.facts for point in points if point.panel == name), column)
+        panel.set_ylabel(plain_text(("regret / bound" if ratio else quantity) + when))
+        panel.set_xlabel(sweep.parameter if of_trials else f"{sweep.parameter} of {sweep.owner or f'the {sweep.kind}'}")
+        if name != quantity and (len(panels) > 1 or sweep.kind == "agent" or name != sweep.owner):
             grid.head(name)
     title = f"{what}{when} against {sweep.parameter}"
-    cells = [point.facts for point in points]
     title = explained(title, band, max(len(values[facts.cell]) * facts.block for facts in cells), "bars", cells)
     return grid.finish(title, environment_notes(cells), missing)
 
@@ -225,7 +228,7 @@ class _Panel:
         values = self.sweep.values
         if not self.sweep.numeric:
             panel.set_xlim(-0.4, len(values) - 0.6)
-            panel.set_xticks(range(len(values)), [plain_text(shown_value(value)) for value in values])
+            panel.set_xticks(range(len(values)), [plain_text(text) for text in format_values(values)])
             return
         at = np.array(values, dtype=np.float64)
         if log_x and (at <= 0).any():
@@ -234,7 +237,7 @@ class _Panel:
             panel.set_xscale("log")
         positions = np.log(at) if log_x else at
         if np.diff(positions).min() >= 0.09 * (positions[-1] - positions[0]):
-            panel.set_xticks(at, [f"{value:,g}" for value in at])
+            panel.set_xticks(at, [f"{float(text):,.12g}" for text in format_values(values)])
             panel.set_xticks([], minor=True)
 
 

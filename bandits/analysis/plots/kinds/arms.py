@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from ....errors import BadParameter, NotLogged
 from ...results.cells import by_environment
-from ...results.log import Log
+from ...results.views import LogView
 from ..bands import draw_bands, explained, over_time
 from ..panels import Grid, axis_name, log_axes, need_replications, time_axis
 
@@ -16,14 +16,14 @@ if TYPE_CHECKING:
 MOST_ARMS = 32  # more curves in a panel cannot be told apart
 
 
-def arms_of(opened: Log, column: str) -> dict[str, int]:
+def arms_of(opened: LogView, column: str) -> dict[str, int]:
     """The number of arms of each cell whose agent logs a column for each arm, by its key."""
     if column in ("regret", "reward"):
         return {}
     return {facts.cell: n_arms for facts in opened.cells if (n_arms := opened.quantities(facts).get(column))}
 
 
-def draw_arms(opened: Log, column: str, log: str, band: str) -> Figure:
+def draw_arms(opened: LogView, column: str, log: str, band: str) -> Figure:
     """Draw the mean of a column over the rounds: a panel for each cell that has it, and a curve for each arm."""
     log_t, log_y = log_axes(log, "")
     n_arms = arms_of(opened, column)

@@ -8,13 +8,15 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from ....errors import BadParameter
-from ...results.cells import CellInfo, by_environment
-from ...results.log import Band, Log
+from ...results.cells import CellInfo, by_environment, name_quantities
+from ...results.log import Band
 from ...results.tables import environment_notes
+from ...results.views import LogView
 from ..bands import check_band, draw_bands, explained, over_time
 from ..heights import limit_height
 from ..panels import Grid, axis_name, log_axes, need_replications, time_axis
 from ..theory import all_bounds, bound_line, bound_name, constants, stationary, upper_line, upper_name
+from ..trials.axes import keep_within_share
 from .against import draw_against
 from .arms import arms_of, draw_arms
 
@@ -23,7 +25,7 @@ if TYPE_CHECKING:
 
 
 def draw_regret(
-    opened: Log,
+    opened: LogView,
     *,
     agents: Sequence[str] | None = None,
     environments: Sequence[str] | None = None,
@@ -71,8 +73,9 @@ def draw_regret(
         panel = grid.panels[environment]
         panel.set_ylabel(axis_name(column, here[0], by_agent=by_agent))
         _draw_panel(panel, here, bands, labels, log, column)
-        grid.head(environment, constants(all_bounds(here[0], column)))
-    what = column.replace("_", " ")
+        if not here[0].is_trial or environment != here[0].name_quantity(column):
+            grid.head(environment, constants(all_bounds(here[0], column)))
+    what = name_quantities(cells, column)
     if column == "optimal":
         what = "share of optimal actions"
     return grid.finish(explained(what, band, replications, cells=cells), environment_notes(cells))
@@ -104,8 +107,12 @@ def _draw_panel(
         panel.yaxis.set_major_formatter(lambda share, _: f"{100 * share:g}")
     grows_like_log = column == "regret" and stationary(cells[0].bound)
     log_t, log_y = log_axes(log, "x" if grows_like_log else "")
-    time_axis(panel, max((facts.checkpoints for facts in cells), key=lambda rounds: rounds[-1]), log_t)
-    if log_y and any(middle[-1] > 0 for middle in shown.values()):
+    rounds = np.unique(np.concatenate([bands[facts.cell].t for facts in cells]))
+    time_axis(panel, rounds[rounds > 0] if log_t else rounds, log_t)
+    if log_y and any((middle > 0).any() for middle in shown.values()):
         panel.set_yscale("log", nonpositive="mask")
     elif shown and column == "regret":
         limit_height(panel, shown, theory, upper=upper)
+    if cells[0].is_trial:
+        panel.set_xlabel("step")
+        keep_within_share(panel, (value for middle in shown.values() for value in middle))

@@ -11,6 +11,7 @@ from numpy.typing import NDArray
 from ....errors import NotLogged
 from ...results.trial_log import NeuralLog
 from ...results.trials.claims import by_task, representatives
+from ...results.trials.images import Kept, find_white_levels, standardise_images
 from ...results.trials.variants import Variant
 from ..style import wrapped
 
@@ -18,7 +19,6 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
 
-Kept = Mapping[int, NDArray[np.float64]]  # a tensor of each replication
 Row = tuple[str, Sequence[int], Mapping[str, Kept]]  # task, replications, and the columns of the task
 
 LAST = "truth"  # a tensor of this name stands in the last column
@@ -36,8 +36,7 @@ def draw_pictures(opened: NeuralLog, inside: Any = None, *, each: int | None = N
 
     What all variants of a task have alike, such as the measurement, has one column before the others; the truth stands
     last. Of several variants of a method the best is drawn. If the columns are few, they repeat for more replications.
-    (1, H, W) and (3, H, W) are images of values in [-1, 1], enlarged without smoothing; others are series, (L,) or
-    (L, C).
+    Images are enlarged without smoothing; other tensors are series, (L,) or (L, C).
 
     Args:
         opened: Log of the run.
@@ -110,8 +109,10 @@ def kept_by_task(opened: NeuralLog) -> dict[str, dict[str, Kept]]:
 
     A column that repeats the first in every task, as a control repeats the measurement, is merged with it.
     """
+    white = find_white_levels(map(opened.kept, opened.trials))
     tasks = {
-        variants[0].task: _columns(opened, representatives(opened, variants)) for variants in by_task(opened.variants())
+        variants[0].task: _columns(opened, representatives(opened, variants), white)
+        for variants in by_task(opened.variants())
     }
     grids = list(tasks.values())
     if not grids or not grids[0]:
@@ -126,9 +127,9 @@ def kept_by_task(opened: NeuralLog) -> dict[str, dict[str, Kept]]:
     return {task: {titles.get(n, n): kept for n, kept in grid.items() if n not in same} for task, grid in tasks.items()}
 
 
-def _columns(opened: NeuralLog, methods: Mapping[str, Variant]) -> dict[str, Kept]:
+def _columns(opened: NeuralLog, methods: Mapping[str, Variant], white: Mapping[str, float]) -> dict[str, Kept]:
     """Return a task's columns: the tensors that all methods share, those of each method, and the ground truth."""
-    kept = {method: opened.kept(variant.first) for method, variant in methods.items()}
+    kept = {method: standardise_images(opened.kept(variant.first), white) for method, variant in methods.items()}
     names = list(dict.fromkeys(name for tensors in kept.values() for name in tensors))
     shared = {
         name: tensors

@@ -64,7 +64,8 @@ def representatives(log: TrialRecords, variants: Sequence[Variant]) -> dict[str,
 
 def method_of(variant: Variant) -> str:
     """The parameter ``method`` of a variant, or its label where it has none."""
-    return str(variant.first.parameters.get("method") or variant.label)
+    method = variant.first.parameters.get("method")
+    return variant.label.partition("(")[0] if method and variant.relabelled else str(method or variant.label)
 
 
 def _short_names(variant: Variant, other: Variant) -> tuple[str, str]:
@@ -74,8 +75,8 @@ def _short_names(variant: Variant, other: Variant) -> tuple[str, str]:
         inside({name: value for name, value in x.own.items() if value != y.own.get(name)}) for x, y in ((a, b), (b, a))
     ]
     methods = [str(facts.parameters.get("method") or "") for facts in (a, b)]
-    titles = [x.label.removesuffix(f", {x.task.rpartition('=')[2]}") for x in (variant, other)]  # "ddrm, box"
-    candidates = [titles] if a.titled or b.titled else [methods, [a.trial_name, b.trial_name], own]
+    titled = a.titled or b.titled or variant.relabelled or other.relabelled
+    candidates = [[variant.title, other.title]] if titled else [methods, [a.trial_name, b.trial_name], own]
     for first, second in candidates:
         if first and second and first != second:
             return first, second

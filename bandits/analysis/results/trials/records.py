@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Any
 
@@ -27,6 +27,7 @@ class TrialRecords:
         folders: Where the runs lie.
         skip_damaged: Go on without damaged files.
         damaged: Damaged files that were skipped so far.
+        titles: Labels from `NeuralLog.relabel`, by the key of a variant or the label of a metric.
     """
 
     cells: list[TrialFacts]
@@ -35,6 +36,7 @@ class TrialRecords:
     damaged: list[str] = field(default_factory=list)
     _read: dict[tuple[str, str], pa.Table] = field(default_factory=dict, repr=False)  # by run and cell
     _stopped: set[tuple[str, str]] = field(default_factory=set, repr=False)  # of those that were read
+    titles: dict[str, str] = field(default_factory=dict, repr=False)
 
     @property
     def folder(self) -> RunFolder | None:
@@ -101,8 +103,7 @@ class TrialRecords:
         Raises:
             NotLogged: The trial has no such metric, or not at that step.
         """
-        rows = self.rows(facts)
-        mine = rows.filter(pc.equal(rows["metric"], metric))
+        mine = self._filter_rows(facts, metric)
         if not mine.num_rows:
             known = self.metrics(facts)
             raise NotLogged(f"{facts.trial} has no metric '{metric}'.{did_you_mean(metric, known)} It has: {known}")
@@ -136,7 +137,27 @@ class TrialRecords:
                 return True
             return at is not None and pc.max(self.rows(facts)["step"]).as_py() >= at
 
-        return variants_of([facts for facts in self.trials if counts(facts)])
+        variants = variants_of([facts for facts in self.trials if counts(facts)])
+        return [replace(v, label=self.titles[v.key], relabelled=True) if v.key in self.titles else v for v in variants]
+
+    def list_steps(self, variant: Variant, metric: str) -> IntArray:
+        """Return the steps at which any replication of a variant has logged a metric, increasing."""
+        steps = [self._filter_rows(facts, metric)["step"].to_numpy() for facts in variant.trials]
+        return np.unique(np.concatenate(steps)).astype(np.int64)
+
+    def read_curves(self, variant: Variant, metric: str, steps: IntArray) -> FloatArray:
+        """Return a metric of each replication at some steps, (N, S): linear between its own steps, and NaN outside."""
+        curves = []
+        for facts in variant.trials:
+            rows = self._filter_rows(facts, metric).to_pandas().sort_values("step")
+            curves += [
+                np.interp(steps, own["step"], own["value"], np.nan, np.nan) for _, own in rows.groupby("replication")
+            ]
+        return np.array(curves)
+
+    def _filter_rows(self, facts: TrialFacts, metric: str) -> pa.Table:
+        rows = self.rows(facts)
+        return rows.filter(pc.equal(rows["metric"], metric))
 
     def variant_values(self, variant: Variant, metric: str, at: int | None = None) -> Values:
         """A metric of a variant at a step, by default its last; trials of it that have not logged it are left out.

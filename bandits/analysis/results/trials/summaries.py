@@ -56,9 +56,9 @@ def summary(
     lacking = None
     variants = log.variants(at)
     counts = _counts(log, variants)
-    _check_metric(metric, _metrics(log, *variants))
+    check_metric(metric, list_metrics(log, *variants))
     for variant in variants:
-        for name in _metrics(log, variant):
+        for name in list_metrics(log, variant):
             if metric not in (None, name):
                 continue
             try:
@@ -131,10 +131,10 @@ def comparisons(
 ) -> list[Comparison]:
     """Return the comparisons of `compare` as objects."""
     variants = log.variants(at)
-    logged = [_metrics_at(log, variant, at) or _metrics(log, variant) for variant in variants]
+    logged = [_metrics_at(log, variant, at) or list_metrics(log, variant) for variant in variants]
     counts = _counts(log, variants)
     every = [*ranked(log, variants), *sorted(counts)]
-    _check_metric(metric, every)
+    check_metric(metric, every)
     if metric in counts:
         raise BadParameter(f"'{metric}' measures work, so it is not compared: 'bandits show' prints it")
     chosen = references(variants, against)
@@ -145,13 +145,13 @@ def comparisons(
             here = [i for i, variant in enumerate(variants) if variant.first.asked == asked and compared in logged[i]]
             reference = next((variants[i].label for i in here if i in chosen), None)
             if len(here) > 1 and not (chosen and reference is None):
-                pairs += _family(log, [variants[i] for i in here], compared, at, reference, alpha, level)
+                pairs += compare_variants(log, [variants[i] for i in here], compared, at, reference, alpha, level)
     if not pairs:
         raise NotLogged("nothing to compare: no metric was logged by two trials of one task")
     return pairs
 
 
-def _family(
+def compare_variants(
     log: TrialRecords,
     variants: Sequence[Variant],
     metric: str,
@@ -160,7 +160,7 @@ def _family(
     alpha: float,
     level: float,
 ) -> list[Comparison]:
-    """The variants of one task by one metric."""
+    """Compare the variants of one task by one metric."""
     values = [log.variant_values(variant, metric, at) for variant in variants]
     better = direction(metric, variants)
     last = max(logged.step for logged in values)
@@ -203,7 +203,7 @@ def best(log: TrialRecords, metric: str, by: Sequence[str] = (), at: int | None 
         BadParameter: No trial has such a parameter, or nobody says which way is better.
     """
     variants = log.variants(at)
-    _check_metric(metric, _metrics(log, *variants))
+    check_metric(metric, list_metrics(log, *variants))
     better = direction(metric, variants)
     if better is None:
         raise BadParameter(
@@ -233,7 +233,7 @@ def ranked(log: TrialRecords, variants: Sequence[Variant]) -> list[str]:
         name for variant in variants for name in (*variant.first.larger_is_better, *variant.first.smaller_is_better)
     ]
     order = {name: i for i, name in enumerate(dict.fromkeys((*_sought(log), *headline, *_WELL_KNOWN, *judged)))}
-    logged = set(_metrics(log, *variants))
+    logged = set(list_metrics(log, *variants))
     return sorted(logged - _counts(log, variants), key=lambda name: (order.get(name, len(order)), name))
 
 
@@ -273,7 +273,8 @@ def _counts(log: TrialRecords, variants: Sequence[Variant]) -> set[str]:
     return {name for variant in variants for name in variant.first.counts} - set(_sought(log))
 
 
-def _metrics(log: TrialRecords, *variants: Variant) -> list[str]:
+def list_metrics(log: TrialRecords, *variants: Variant) -> list[str]:
+    """Return the metrics that any of the variants has logged."""
     return sorted({metric for variant in variants for facts in variant.trials for metric in log.metrics(facts)})
 
 
@@ -283,6 +284,7 @@ def _metrics_at(log: TrialRecords, variant: Variant, at: int | None) -> set[str]
     return {metric for rows in tables for metric in rows.filter(pc.equal(rows["step"], at))["metric"].to_pylist()}
 
 
-def _check_metric(metric: str | None, every: Sequence[str]) -> None:
+def check_metric(metric: str | None, every: Sequence[str]) -> None:
+    """Refuse a metric that is not among those logged."""
     if metric is not None and metric not in every:
         raise NotLogged(f"no trial has the metric '{metric}'.{did_you_mean(metric, every)} There are: {list(every)}")

@@ -17,6 +17,7 @@ import numpy as np
 
 from ....errors import BadParameter, did_you_mean
 from ....numerics.arrays import FloatArray, IntArray
+from ....text.labels import as_call
 from ...statistics.comparison import Sample
 from ...statistics.crossed import crossed_mean
 from ...statistics.intervals import Method, mean_interval
@@ -163,11 +164,23 @@ class Variant:
         trials: Its trials, one for each network.
         label: What tells it from other variants; unique in a run.
         task: What is asked, where that differs in the run: "operator=box".
+        relabelled: Whether `NeuralLog.relabel` has given the label.
     """
 
     trials: tuple[TrialFacts, ...]
     label: str
     task: str = ""
+    relabelled: bool = False
+
+    @property
+    def key(self) -> str:
+        """A key that no other variant of any run has."""
+        return f"{self.first.run} {self.first.cell}"
+
+    @property
+    def title(self) -> str:
+        """The label without the task at its end, as in "ddrm, box"."""
+        return self.label.removesuffix(f", {self.task.rpartition('=')[2]}")
 
     @property
     def first(self) -> TrialFacts:
@@ -215,6 +228,22 @@ def _labels(heads: Sequence[TrialFacts]) -> list[tuple[str, str]]:
     if len(set(labels)) == len(labels):
         return labels
     return [(f"{facts.trial} of {facts.run}", task) for facts, (_, task) in zip(heads, labels, strict=True)]
+
+
+def name_variants(variants: Sequence[Variant]) -> dict[str, str]:
+    """Name variants as agents are, by key: a title, or the method with the parameters in which its variants differ."""
+    names = {}
+    for method, alike in grouped(
+        variants, lambda one: str(one.first.own.get("method") or one.first.trial_name)
+    ).items():
+        vary = _differing([variant.first for variant in alike]) - {"method"}
+        for variant in alike:
+            own = inside({name: value for name, value in variant.first.own.items() if name in vary})
+            titled = variant.relabelled or variant.first.titled
+            names[variant.key] = variant.title if titled else as_call(method, [own] if own else [])
+    if len({(names[variant.key], variant.task) for variant in variants}) < len(variants):
+        return {variant.key: variant.label for variant in variants}
+    return names
 
 
 def _differing(alike: Sequence[TrialFacts]) -> set[str]:

@@ -1,0 +1,36 @@
+"""Images that trials have kept, in one layout and range, whichever of the usual ones the trial had."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+
+import numpy as np
+
+from ....numerics.arrays import FloatArray
+
+Kept = Mapping[int, FloatArray]  # a tensor of each replication
+
+
+def find_white_levels(trials: Iterable[Mapping[str, Kept]]) -> dict[str, float]:
+    """Return the value of white, 1 or 255, for each name whose images have black at 0: none has a negative value."""
+    fitting: dict[str, set[float]] = {}
+    for name, kept in (item for tensors in trials for item in tensors.items()):
+        levels = fitting.setdefault(name, {1.0, 255.0})
+        for values in (tensor[np.isfinite(tensor)] for tensor in kept.values()):
+            if (values != values.clip(0, 1)).any():
+                levels.discard(1.0)
+            if (values != values.clip(0, 255).round()).any():
+                levels.discard(255.0)
+    return {name: min(levels) for name, levels in fitting.items() if levels}
+
+
+def standardise_images(tensors: Mapping[str, Kept], white: Mapping[str, float]) -> dict[str, Kept]:
+    """Return a trial's tensors with each image as (1, H, W) or (3, H, W) in [-1, 1]."""
+
+    def standardise(name: str, tensor: FloatArray) -> FloatArray:
+        if tensor.ndim != 3 or not {tensor.shape[0], tensor.shape[2]} & {1, 3}:
+            return tensor
+        image = tensor if tensor.shape[0] in (1, 3) else np.moveaxis(tensor, 2, 0)
+        return 2 * image / white[name] - 1 if name in white else image
+
+    return {name: {r: standardise(name, tensor) for r, tensor in kept.items()} for name, kept in tensors.items()}

@@ -1,0 +1,197 @@
+"""Metrics of trials as a `LogView`, so that trials have the paper table and the figures of simulations.
+
+A variant takes the place of an agent, a metric on a task that of an environment, and steps that of rounds.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import ClassVar
+
+import numpy as np
+
+from ....errors import NotLogged
+from ....numerics.arrays import FloatArray, IntArray
+from ....text.labels import as_call, names_in
+from ...statistics.comparison import Comparison
+from ...statistics.crossed import Margins
+from ...statistics.intervals import Interval, Method
+from ..cells import CellInfo, by_environment
+from ..reader import Reader
+from ..views import LogView
+from .claims import by_task
+from .records import TrialRecords
+from .summaries import check_metric, compare_variants, direction, list_metrics, ranked
+from .variants import Values, Variant, name_variants, parameter
+
+
+@dataclass(frozen=True, kw_only=True)
+class MetricCell(CellInfo):
+    """One metric of one variant. ``environment_name`` is the metric, and ``better`` its `direction`."""
+
+    is_trial: ClassVar[bool] = True
+    variant: Variant
+    better: str | None
+
+    @property
+    def shares_noise(self) -> bool:
+        """Whether replications share items or networks."""
+        return self.variant.first.crossed
+
+    def list_names(self, kind: str) -> set[str]:
+        """Return the names that select the metric or the variant, also its label in `NeuralLog.summary`."""
+        return super().list_names(kind) | ({self.variant.label} if kind == "agent" else set())
+
+    def list_targets(self, kind: str, path: str) -> set[str]:
+        """Return the ways to name a parameter, also one of the task."""
+        return {path, f"trial.{path}", f"{self.agent_name}.{path}"}
+
+    def find_cost_sign(self, column: str) -> float | None:
+        """Return -1 if more is better, 1 if less is, and None if the trial does not say."""
+        return {"larger": -1.0, "smaller": 1.0}.get(self.better or "")
+
+    def name_quantity(self, column: str) -> str:
+        """Return the label of the metric, without the task."""
+        title, _, task = self.environment.partition("(")
+        return title if self.variant.task and task else self.environment
+
+
+@dataclass(frozen=True, kw_only=True)
+class _CrossedValues(Margins):
+    """Values that share items or networks, with the interval of `NeuralLog.summary` at each step."""
+
+    design: Values
+
+    def estimate_mean(self, level: float = 0.95, method: Method = "t") -> Interval:
+        steps = self.values.reshape(len(self), -1).T
+        rows = [replace(self.design, values=values).summary(level, method) for values in steps]
+        mean, low, high = (
+            np.reshape([row[end] for row in rows], self.values.shape[1:]) for end in ("mean", "low", "high")
+        )
+        return Interval(mean, low, high, level, method, len(self))
+
+
+class MetricLog(LogView):
+    """Some metrics of a neural run. Each cell has one quantity, whichever column is asked for.
+
+    Args:
+        trials: What was logged.
+        metrics: Their names.
+        at: The step of tables and of figures against a parameter; by default each replication's last.
+
+    Raises:
+        NotLogged: No trial has one of the metrics, or none has it at that step.
+    """
+
+    def __init__(self, trials: TrialRecords, metrics: Sequence[str], at: int | None = None) -> None:
+        self._trials = trials
+        self._at = at
+        variants = trials.variants(at)
+        names = name_variants(variants)
+        self._cells: dict[str, MetricCell] = {}
+        for metric in metrics:
+            check_metric(metric, list_metrics(trials, *variants))
+            for task in (task for task in by_task(variants) if metric in list_metrics(trials, *task)):
+                cells = [self._describe(one, names[one.key], metric, direction(metric, task)) for one in task]
+                self._cells |= {cell.cell: cell for cell in cells}
+
+        super().__init__(list(self._cells.values()), Reader(trials.folders))
+        if not any(map(self._find_values, self.cells)):
+            raise NotLogged(self.why_empty() if at is None else f"nothing was logged at step {at}")
+
+    def _describe(self, variant: Variant, name: str, metric: str, better: str | None) -> MetricCell:
+        first = variant.first
+        steps = self._trials.list_steps(variant, metric)
+        if self._at is not None or not steps.size:
+            steps = np.array([self._at or 0])
+        label = as_call(metric, [variant.task] if variant.task else [])
+        task = {name: first.parameters.get(name) for name in first.task}
+        return MetricCell(
+            cell=f"{variant.key} {metric}",
+            environment=self._trials.titles.get(label, label),
+            agent=name,
+            environment_name=metric,
+            agent_name=first.trial_name,
+            horizon=int(steps[-1]),
+            checkpoints=steps,
+            replications=first.replications,
+            bound=None,
+            seed=first.seed,
+            environment_parameters=task and task | {"trial": first.trial_name},
+            agent_parameters={k: v for k, v in parameter(variant).items() if k not in (*task, *first.pooled)},
+            declared_as={"agent": first.trial, "environment": label},
+            metric="value",
+            variant=variant,
+            better=better,
+        )
+
+    def find_titles(self, labels: Mapping[str, str]) -> dict[str, str]:
+        """Return what `relabel` changes, as ``titles`` of the trials."""
+        titles = {}
+        before = self._round_labels()
+        for old, new in zip(before.cells, before.relabel(labels).cells, strict=True):
+            if new.agent != old.agent or new.agent in labels.values():
+                titles[self._cells[old.cell].variant.key] = new.agent
+            if new.environment != old.environment:
+                titles[old.declared_as["environment"]] = new.environment
+        return titles
+
+    def _find_values(self, facts: CellInfo) -> Values | None:
+        try:
+            return self._trials.variant_values(self._cells[facts.cell].variant, facts.environment_name, self._at)
+        except NotLogged:
+            return None
+
+    def _read(self, facts: CellInfo, column: str, at: int | None) -> tuple[IntArray, FloatArray]:
+        if (found := self._find_values(facts)) is None:
+            return np.zeros(0, dtype=np.int64), np.zeros((0, 1) if at is None else 0)
+        if at is not None:
+            return found.replications, found.values
+        variant = self._cells[facts.cell].variant
+        return found.replications, self._trials.read_curves(variant, facts.environment_name, facts.checkpoints)
+
+    def margins(
+        self, facts: CellInfo, column: str, at: int | None = None, units: Sequence[int] | IntArray | None = None
+    ) -> Margins:
+        """Return the values of all replications, with the items and networks that they share."""
+        values = self._read(facts, column, at)[1]
+        if facts.shares_noise and (design := self._find_values(facts)):
+            return _CrossedValues(values, noise=values[:0], design=design)
+        return Margins(values)
+
+    def _compare_with_best(self, at: int | None, column: str, alpha: float) -> list[Comparison]:
+        """Compare the variants of each metric and task, but for controls and those that have diverged."""
+        pairs = []
+        for environment, cells in by_environment(self.cells).items():
+            finite = [
+                facts for facts in cells if (found := self._find_values(facts)) and np.isfinite(found.values).all()
+            ]
+            variants = [replace(self._cells[facts.cell].variant, label=facts.agent) for facts in finite]
+            if rivals := [variant for variant in variants if not variant.first.control]:
+                own = compare_variants(self._trials, rivals, cells[0].environment_name, at, None, alpha, 1 - alpha)
+                pairs += [replace(pair, environment=environment) for pair in own]
+        return pairs
+
+
+def choose_metrics(trials: TrialRecords, asked: str | None, *, curves: bool = False) -> list[str]:
+    """Return the metrics that a user lists with commas; else the headline, else those with a direction, else all.
+
+    Raises:
+        NotLogged: They are for ``curves``, but each was logged at one step.
+    """
+    variants = trials.variants()
+    metrics = names_in([asked], list_metrics(trials, *variants)) if asked else ranked(trials, variants)
+    if curves and metrics and not asked:
+        metrics = list_curves(trials)
+    headline = [metric for metric in metrics if any(metric in one.first.headline for one in variants)]
+    return metrics if asked else headline or [metric for metric in metrics if direction(metric, variants)] or metrics
+
+
+def list_curves(trials: TrialRecords) -> list[str]:
+    """Return the metrics that were logged at several steps, the most important first; `NotLogged` if there is none."""
+    variants = trials.variants()
+    metrics = dict.fromkeys([*ranked(trials, variants), *list_metrics(trials, *variants)])
+    if curves := [metric for metric in metrics if any(trials.list_steps(one, metric).size > 1 for one in variants)]:
+        return curves
+    raise NotLogged("every metric was logged at one step only, so there is no curve: use --against or --kind overview")

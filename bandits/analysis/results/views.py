@@ -1,0 +1,104 @@
+"""Views of a log: selected, averaged and relabelled."""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from typing import Self
+
+from ...errors import BadParameter, NotLogged
+from ...text.labels import names_in
+from ..statistics.comparison import Comparison
+from .cells import CellInfo, choose, unfolded
+from .instances import averaged
+from .pairs import comparisons
+from .records import Records
+from .relabel import relabelled, round_cell_labels
+
+
+class LogView(Records):
+    """The records that paper tables and curves are made of: those of agents, or those of trials."""
+
+    def select(self, agents: Sequence[str] | None = None, environments: Sequence[str] | None = None) -> Self:
+        """Return the part of the log for some agents or environments, given by label or name.
+
+        Raises:
+            BadParameter: There is no agent or environment with this name.
+        """
+        return self._with_cells(choose(self.cells, agents, environments), self._whole)
+
+    def _with_cells(self, cells: list[CellInfo], whole: list[CellInfo]) -> Self:
+        part = copy.copy(self)
+        part.cells = cells
+        part._whole = whole
+        return part
+
+    def _averaged(self, parameters: Sequence[str]) -> Self:
+        """`Log.over`, for callers that show its warning themselves; this very log if there is nothing to average."""
+        cells = averaged(self.cells, parameters)
+        if cells is None:
+            return self
+        family = {instance.environment: facts.environment for facts in cells for instance in unfolded([facts])}
+        whole = [replace(facts, environment=family.get(facts.environment, facts.environment)) for facts in self._whole]
+        return self._with_cells(cells, whole)
+
+    def _view(
+        self,
+        over: str | Sequence[str],
+        environments: Sequence[str] | None,
+        labels: Mapping[str, str] | None = None,
+        *,
+        exact: bool = False,
+    ) -> Self:
+        """Average over instances, relabel, and select environments, which may be named as a family or one by one.
+
+        Values in labels are rounded, unless they are to stay ``exact`` for other programs.
+        """
+        parameters = names_in([over] if isinstance(over, str) else over)
+
+        def relabelled_part(log: Self) -> Self:
+            log = log if exact else log._round_labels()
+            named = log if labels is None else log.relabel(labels)
+            return named if environments is None else named.select(None, environments)
+
+        families = self._averaged(parameters)
+        try:
+            return relabelled_part(families)
+        except BadParameter:
+            if families is self:
+                raise
+            return relabelled_part(self)._averaged(parameters)
+
+    def relabel(self, labels: Mapping[str, str]) -> Self:
+        """Return the log with other labels in its tables and figures, such as ``{"ucb1": "UCB1"}``.
+
+        A key is the label or name of an agent or environment. If it stands for several, as in a sweep, they keep their
+        parameters. The former labels still select. The run folder does not change.
+
+        Raises:
+            BadParameter: Nothing has such a name, or two labels would be the same.
+        """
+        return self._rename(lambda cells: relabelled(cells, labels))
+
+    def _round_labels(self) -> Self:
+        """Return the log with labels for people, in which computed values have few digits."""
+        return self._rename(round_cell_labels)
+
+    def _rename(self, rename: Callable[[list[CellInfo]], list[CellInfo]]) -> Self:
+        known = {facts.cell: facts for facts in (*self._whole, *self.cells)}
+        renamed = dict(zip(known, rename(list(known.values())), strict=True))
+        if all(renamed[cell] is known[cell] for cell in known):
+            return self
+        return self._with_cells([renamed[facts.cell] for facts in self.cells], list(renamed.values()))
+
+    def _compare_with_best(self, at: int | None, column: str, alpha: float) -> list[Comparison]:
+        """Return the comparisons that decide the bold type of `Log.table`."""
+        with suppress(NotLogged):  # no environment has two agents
+            return comparisons(self, at, column=column, alpha=alpha, most=0)
+        return []
+
+    def _without_bounds(self) -> Self:
+        cells = [replace(facts, bound=None, more_bounds=(), upper_bound=None) for facts in self.cells]
+        return self._with_cells(cells, self._whole)

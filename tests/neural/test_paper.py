@@ -1,0 +1,120 @@
+"""Trials have the paper table and the figures of simulations, with the numbers of their own summary."""
+
+import json
+
+import numpy as np
+import pytest
+
+from bandits import NeuralExperiment, load, trial
+from bandits.analysis.results.trials.images import find_white_levels, standardise_images
+from bandits.errors import BadParameter, NotLogged
+from bandits.io.plugins import load_plugin
+from bandits.runs import start
+from bandits.scheduler.settings import Settings
+
+TRIALS = """
+import numpy as np
+from bandits import register_trial
+
+@register_trial("adapt")
+class Adapt:
+    at_once = 1
+    smaller_is_better = ("loss",)
+    larger_is_better = ("score",)
+
+    def __init__(self, *, rank: int = 2, lr: float = 0.1):
+        self.rank, self.lr = rank, lr
+
+    def run(self, batch):
+        noise = np.random.default_rng([batch.seed32, self.rank]).normal() / 100
+        for step in range(1, 4 + self.rank // 8 + batch.replications[0] % 2):  # they end at different steps
+            batch.log(step, "loss", self.lr + 1 / self.rank / step + noise if self.lr < 1 else np.nan)
+        batch.log(1, "score", -self.rank + noise)
+
+@register_trial("mend")
+class Mend:
+    task = ("blur",)
+    pooled = ("net",)
+    items = 4
+
+    def __init__(self, *, method: str = "a", blur: int = 1, net: int = 0):
+        self.method, self.blur, self.net = method, blur, net
+
+    @property
+    def control(self):
+        return self.method == "oracle"
+
+    def run(self, batch):
+        noise = np.random.default_rng([self.net, len(self.method)]).normal(size=batch.size) / 10
+        for step in (1, 2):
+            batch.log(step, "psnr", step * len(self.method) - self.blur + self.net + noise)
+"""
+
+
+@pytest.fixture(scope="module")
+def logs(shared):
+    with shared() as here:
+        load_plugin(here.plugin(TRIALS, "paper_trials.py"))
+        sweep = [trial("adapt", rank=rank, lr=lr) for lr in (1.0, 0.1 + 0.2) for rank in (2, 8)]
+        tasks = [
+            trial("mend", method=m, blur=b, net=n) for m in ("a", "bbb", "oracle") for b in (1, 2) for n in range(3)
+        ]
+        studies = [NeuralExperiment(name=own[0].name, trials=own, replications=6) for own in (sweep, tasks)]
+        return {one.name: load(start(one, here.path / one.name, Settings(backend="serial"))) for one in studies}
+
+
+def test_the_table_has_final_values_and_each_metric_its_own_best(logs):
+    table = logs["adapt"].table().to_pandas()
+    summary = logs["adapt"].summary(metric="loss")
+    np.testing.assert_allclose(table["loss", "mean"], summary["mean"])
+    np.testing.assert_allclose(table["loss", "half_width"], summary["high"] - summary["mean"])
+    assert table.index[table["loss", "best"]].tolist() == ["adapt(rank=8, lr=0.3)"]
+    assert table["score", "best"].tolist() == [True, False, True, False]
+
+
+@pytest.mark.parametrize("name", ["rank", "adapt.rank", "trial.rank"])
+def test_a_swept_parameter_gives_the_columns(logs, name):
+    table = logs["adapt"].table(name, at=3, column="loss").to_pandas()
+    means = logs["adapt"].summary(3, metric="loss")["mean"]
+    assert table.loc["adapt(lr=0.3)", [("2", "mean"), ("8", "mean")]].tolist() == means[2:].tolist()
+
+
+def test_shared_items_and_networks_count_in_tables_and_bands(logs):
+    row = logs["mend"].summary().iloc[0]
+    table = logs["mend"].table("mend.blur").to_pandas()
+    assert table.loc["a", ("1", "half_width")] == pytest.approx((row.high - row.low) / 2)
+    assert table["1", "best"].to_dict() == {"a": False, "bbb": True, "oracle": False}
+    x, y = logs["mend"].plot().axes[0].collections[0].get_paths()[0].vertices.T
+    assert [y[x == 2].min(), y[x == 2].max()] == pytest.approx([row.low, row.high])
+
+
+def test_a_curve_ends_with_its_shortest_replication(logs):
+    (panel,) = logs["adapt"].plot(agents=["adapt(rank=2, lr=0.3)"], labels={"loss": "Loss (nats)"}).axes
+    assert (panel.get_xlabel(), panel.get_ylabel()) == ("step", "Loss (nats)")
+    np.testing.assert_allclose(panel.lines[0].get_ydata()[2:], [logs["adapt"].summary(3)["mean"][2], np.nan])
+
+
+def test_commands_take_labels_and_parameters(logs, bandits):
+    run = logs["adapt"].folder.place
+    labels = ["--label", "adapt=LoRA", "--label", "rank=r", "--label", "loss=NLL"]
+    text = bandits("export", run, "--against", "rank", "--format", "markdown", *labels).out
+    assert "| metric | trial | r = 2 | r = 8 |" in text and "| NLL | LoRA(lr=0.3) |" in text
+    rows = json.loads(bandits("show", run, "--against", "rank", "--column", "score", "--json").out)
+    assert rows[0]["8"] == pytest.approx(-8, abs=0.1)
+
+
+@pytest.mark.parametrize(
+    ("options", "said"), [({"against": "rnak"}, "vary: rank, lr"), ({"column": "los"}, "'loss'"), ({"at": 9}, "step 9")]
+)
+def test_a_wrong_option_gets_one_line(logs, options, said):
+    with pytest.raises((BadParameter, NotLogged), match=said):
+        logs["adapt"].table(**options)
+
+
+def test_images_of_diffusers_are_read_as_images():
+    pil = np.random.default_rng(0).integers(256, size=(8, 6, 3)).astype(float)
+    own = pil.transpose(2, 0, 1) / 127.5 - 1
+    kept = {"pil": {0: pil}, "np": {0: pil / 255}, "pt": {0: (own + 1) / 2}, "own": {0: own}}
+    for image in standardise_images(kept, find_white_levels([kept])).values():
+        np.testing.assert_allclose(image[0], own, atol=1e-12)
+    assert "own" not in find_white_levels([{"own": {0: np.zeros_like(own)}}, kept])
