@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 from numpy.typing import NDArray
 
+from ..analysis.results.trials.images import find_white_levels, standardise_images
 from ..analysis.statistics.intervals import mean_interval
 from ..errors import NotLogged, UsageError
 from ..numerics.arrays import FloatArray
@@ -70,8 +71,9 @@ def judge_pictures(log: NeuralLog, judge: str) -> pd.DataFrame:
     else:
         compare = _kid(_features_of(judge))
     rows = []
+    white = find_white_levels(map(log.kept, log.trials))
     for facts in log.trials:
-        tensors = log.kept(facts)
+        tensors = standardise_images(log.kept(facts), white)
         made, real = (next((tensors[name] for name in names if name in tensors), {}) for names in (MADE, REAL))
         both = sorted(made.keys() & real.keys())
         if len(both) < FEWEST or made[both[0]].ndim != 3:
