@@ -64,7 +64,7 @@ def test_a_sweep_trains_only_what_is_new_or_stale_and_keeps_replaced_weights(ban
     assert [read_weights(f"{run}/fit(rank=2)/1") for run in ("run", "run/replaced/2")] == [b"5", b"1"]
     assert before.to_pandas().equals(rows)
     pairs = bandits("compare", "run", "run/replaced/2", "--agents", "fit(rank=2)", "--column", "loss", "--json")
-    assert [abs(pair["difference"]) for pair in pairs.json["pairs"]] == [pytest.approx(2)]
+    assert [abs(pair["gain"]) for pair in pairs.json["pairs"]] == [pytest.approx(2)]
 
     Path("data.txt").write_text("1")
     assert list_trained([1, 2, 4], 3) == set()

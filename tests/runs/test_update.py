@@ -377,7 +377,7 @@ def test_an_agent_is_paired_with_its_replaced_results(bandits, study):
     bandits("run", study, "--out", "out", *QUIET)
     for runs in (["out", "out/replaced/1"], ["out/replaced/1", "out"]):
         [pair] = bandits("compare", *runs, "--agents", "mine", "--json").json["pairs"]
-        assert (pair["agent"], pair["other"], abs(pair["difference"])) == ("mine (replaced/1)", "mine", 10)
+        assert (pair["agent"], pair["other"], abs(pair["gain"])) == ("mine (replaced/1)", "mine", 10)
     assert bandits("report", "out", "out/replaced/1", "--out", "both.html").code == 0
 
 
