@@ -3,6 +3,7 @@
     policy.safetensors             a file
     results/training               the only such file of a run
     results/training/wide/2        that of the trial "wide" in replication 2
+    results/search/best            that of the winner of a search; front/2 for a trial of its Pareto front
     results/training@3fa1c2d4e5f6  the same, as long as its content has this digest
 
 After the run folder come, in any order, as many of the trial (its label, name or key), the replication and the file's
@@ -97,12 +98,13 @@ def _read_file(place: str) -> bytes:
 
 def _read_from_run(run: RunFolder, parts: Sequence[str]) -> bytes:
     """Return the one file of a run that the parts of a path select."""
+    wanted = _resolve_winner(run, parts)
     saved = []
     selected = []
     found = b""
     for file, content in _saved_files(run):
         saved.append(file)
-        if file.matches(parts):
+        if file.matches(wanted):
             selected.append(file)
             found = content
     if len(selected) == 1:
@@ -112,6 +114,18 @@ def _read_from_run(run: RunFolder, parts: Sequence[str]) -> bytes:
     if not selected:
         raise BadParameter(f"{run.place} holds no weights of '{'/'.join(parts)}'. It has {_examples(run, saved)}")
     raise BadParameter(f"{run.place} holds {len(selected)} files of weights. Which one? {_examples(run, selected)}")
+
+
+def _resolve_winner(run: RunFolder, parts: Sequence[str]) -> Sequence[str]:
+    """Replace ``best`` or ``front/N`` by the key of that trial of a search, and by default its first replication."""
+    tuned = run.facts().get("tuned", {})
+    winners: dict[tuple[str, ...], str | None] = {("best",): tuned.get("best")}
+    winners |= {("front", str(n)): key for n, key in enumerate(tuned.get("front", ()), 1)}
+    for name, key in winners.items():
+        if key is not None and tuple(parts[: len(name)]) == name:
+            rest = parts[len(name) :]
+            return [key, *rest] if any(map(str.isdecimal, rest)) else [key, "0", *rest]
+    return parts
 
 
 def _saved_files(run: RunFolder) -> Iterator[tuple[_SavedFile, bytes]]:

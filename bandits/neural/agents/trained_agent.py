@@ -27,8 +27,8 @@ class TrainedAgent(TorchAgent):
         problem: The problem to play.
         streams: Random streams of the batch.
         weights: A safetensors file, or the run folder of a trial that wrote one into ``batch.folder()``. If the run
-            has several, add the trial and the replication: ``RUN/TRIAL/0``. The digest of the file is appended when
-            the agent is declared, and is part of its cells' keys.
+            has several, add the trial and the replication: ``RUN/TRIAL/0``, or ``RUN/best`` for the winner of a
+            search. The digest of the file is appended when the agent is declared, and is part of its cells' keys.
 
     Attributes:
         net: The module with these weights, on the device, frozen and in evaluation mode. All replications share it.
