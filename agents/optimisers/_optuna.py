@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import warnings
 from collections import defaultdict, deque
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from functools import cached_property
 from typing import Any, cast
 
 import numpy as np
 
+from bandits.applications.tuning.ranges import Range
 from bandits.protocol import FloatArray
 from bandits.simulation.wrappers.external_optimiser import OptimiserAgent
 
@@ -43,10 +44,12 @@ class Study:
 
     Attributes:
         n_objectives: Number of values of a point; set it before the first `ask`.
+        ranges: In a search, the hyperparameter that each side of the unit cube stands for; set it before, too.
     """
 
     def __init__(self, box: FloatArray, sampler: str, **options: Any) -> None:
         self.n_objectives = 1
+        self.ranges: Sequence[Range] = [Range()] * len(box)
         self._box = box
         self._waiting = defaultdict[bytes, deque[Any]](deque)  # trials by their points, which may repeat
         with _quiet_optuna() as optuna:
@@ -60,9 +63,19 @@ class Study:
     def ask(self) -> FloatArray:
         """Return the next point, (d,)."""
         trial = self._study.ask()
-        point = np.array([trial.suggest_float(f"x{i}", *side) for i, side in enumerate(self._box.tolist())])
+        point = np.array([self._suggest_coordinate(trial, i) for i in range(len(self._box))])
         self._waiting[point.tobytes()].append(trial)
         return point
+
+    def _suggest_coordinate(self, trial: Any, i: int) -> float:
+        """Draw a category, a whole number or a real number, and return its position on side i of the box."""
+        name = f"x{i}"
+        side = self.ranges[i]
+        if side.values:
+            return side.find_share(trial.suggest_categorical(name, range(len(side.values))))
+        if side.whole:
+            return side.find_share(trial.suggest_int(name, int(side.low), int(side.high), log=side.by_powers))
+        return float(trial.suggest_float(name, *self._box[i].tolist()))
 
     def tell(self, point: FloatArray, value: float | list[float]) -> None:
         """Take the value of a point, or one for each objective."""

@@ -9,6 +9,9 @@ References:
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
+from bandits.applications.tuning.ranges import Range
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
@@ -36,6 +39,12 @@ class TPE(OptunaAgent):
         self, problem: Problem, streams: Streams, *, multivariate: bool = True, constant_liar: bool = True
     ) -> None:
         super().__init__(problem, streams, multivariate=multivariate, constant_liar=constant_liar)
+
+    def begin_ranges(self, ranges: Sequence[Range]) -> None:
+        """Tell Optuna which coordinates of a search are categories, and which are whole numbers."""
+        for study in self._optimisers:
+            if isinstance(study, Study):  # a subclass may make another optimiser
+                study.ranges = ranges
 
     @staticmethod
     def make(box: FloatArray, seed: int, multivariate: bool = True, constant_liar: bool = True) -> Study:

@@ -14,7 +14,7 @@ _BETWEEN = re.compile(r"\s*[\[,]\s*")
 
 
 def search_space(sweeps: Iterable[str]) -> tuple[dict[str, Any], dict[str, list[str]]]:
-    """``lr=0.0001..0.1`` and ``v=[3.9,3.10]`` as `search` takes them; and each list's values as typed."""
+    """``lr=0.0001..0.1``, ``rank=1..64:log`` and ``v=[3.9,3.10]`` as `search` takes them; and each list's values as typed."""
     space: dict[str, Any] = {}
     typed: dict[str, list[str]] = {}
     for sweep in sweeps:
@@ -22,7 +22,9 @@ def search_space(sweeps: Iterable[str]) -> tuple[dict[str, Any], dict[str, list[
         if name in space:
             raise BadParameter(f"--sweep gives {name} two ranges: leave out one")
         if isinstance(values, str) and ".." in values:
-            values = tuple(parse_assignment(f"{name}={end}")[1] for end in values.split("..", 1))
+            interval, *scale = values.split(":", 1)
+            ends = [parse_assignment(f"{name}={end}")[1] for end in interval.split("..", 1)]
+            values = (*ends, *scale)
         elif isinstance(values, list):
             typed[name] = _as_typed(sweep.partition("=")[2], len(values))
         space[name] = values

@@ -44,6 +44,9 @@ def values_of(returned: Any, names: Sequence[str]) -> dict[str, float]:
     """
     if len(names) == 1:
         return {names[0]: float(returned)}
+    fields = getattr(returned, "_fields", ())  # of a named tuple: its order counts only where no name contradicts it
+    if set(names) <= set(fields) or any(name in fields and fields.index(name) != i for i, name in enumerate(names)):
+        returned = returned._asdict()
     if isinstance(returned, Mapping) or hasattr(returned, "keys"):  # such as a series of pandas
         keys = list(returned.keys())
         if missing := [name for name in names if name not in keys]:

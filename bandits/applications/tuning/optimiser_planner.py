@@ -18,9 +18,10 @@ from ...numerics.streams import Streams
 from ...protocol import Abilities, Feedback, FloatArray, Problem
 from ...runs.provenance import versions
 from ...simulation.specs import Spec
+from ...version import RELEASES
 from .loop import Costs, WorstCost
 from .objectives import is_finite, refuse_several
-from .ranges import Ranges, grid_of, key_of, settings_at, size_of
+from .ranges import Range, Ranges, grid_of, key_of, settings_at, size_of
 
 PATIENCE = 20  # proposals in a row that bring nothing new, after which an optimiser starts anew
 DRAWS = 100  # random settings that are looked at for an untried one, before the grid is gone through
@@ -36,6 +37,14 @@ class SupportsObjectives(Protocol):
     @abstractmethod
     def update_objectives(self, costs: FloatArray) -> None:
         """Learn the costs (n, B) of ``point``, in place of `Agent.update`."""
+
+
+class SupportsRanges(Protocol):
+    """An optimiser that tells categories and whole numbers from real ones. Its points stay in the unit cube."""
+
+    @abstractmethod
+    def begin_ranges(self, ranges: Sequence[Range]) -> None:
+        """Take the range of each coordinate, before the first point is chosen."""
 
 
 @dataclass(frozen=True)
@@ -61,6 +70,7 @@ class OptimiserPlanner:
         at_once: Number of proposals that may wait for their costs.
         n_objectives: Number of costs of an evaluation. If one is not finite, it has failed in all.
         noisy: Whether a setting is evaluated whenever it is proposed.
+        begun_with: The versions of packages with which a stored search began. It goes on as they would.
         stored_by_0_2: For a search that version 0.2.0 began, which evaluated repeated settings and never started anew:
             whether the stored try with a given number, from 0, has given settings.
 
@@ -79,9 +89,11 @@ class OptimiserPlanner:
         *,
         n_objectives: int = 1,
         noisy: bool = False,
+        begun_with: Mapping[str, str],
         stored_by_0_2: Callable[[int, Mapping[str, Any]], bool] | None = None,
     ) -> None:
-        self._spec = spec
+        self._spec = _as_begun(spec, begun_with)
+        self._is_typed = not began_before_0_6(begun_with)
         self._ranges = ranges
         self._seed = seed
         self._tries = tries
@@ -174,6 +186,8 @@ class OptimiserPlanner:
         problem = Problem(n_arms=1, box=np.tile([0.0, 1.0], (len(self._ranges), 1)))
         self._streams = Streams(self._seed, 1, self._n_starts)
         self._agent = self._spec.build(problem, self._streams.for_agent())
+        if self._is_typed and supports(self._agent, SupportsRanges):
+            self._agent.begin_ranges(list(self._ranges.values()))
         if len(self._worst) > 1:
             if supports(self._agent, SupportsObjectives):
                 self._agent.begin_objectives(len(self._worst))
@@ -213,7 +227,12 @@ def _update(agent: Any, t: int, point: FloatArray, cost: Costs) -> None:
         agent.update_objectives(np.array(cost)[:, None])
 
 
-def as_begun(spec: Spec, begun_with: Mapping[str, str]) -> Spec:
+def began_before_0_6(begun_with: Mapping[str, str]) -> bool:
+    """Whether a search began with a release whose optimisers took every range for an interval of real numbers."""
+    return begun_with.get("bandits", "0.2.0") in RELEASES[: RELEASES.index("0.6.0")]
+
+
+def _as_begun(spec: Spec, begun_with: Mapping[str, str]) -> Spec:
     """Return the optimiser with which a stored search goes on, given the versions of packages that it began with.
 
     Up to 0.3.0, ``tpe`` took the defaults of the installed Optuna, and those of Optuna 4 differ from its own.

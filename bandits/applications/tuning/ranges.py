@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import islice, product
 from numbers import Integral, Real
 from typing import Any
@@ -12,6 +12,7 @@ from typing import Any
 from ...errors import BadParameter
 
 WIDE = 100.0  # an interval that covers this factor is searched by powers of ten
+SCALES = ("log", "linear")
 DIGITS = 6  # significant digits of a real value
 
 
@@ -24,17 +25,21 @@ class Range:
         high: Highest number.
         whole: Whether only whole numbers count.
         values: The values, if they are no interval.
+        scale: "log" or "linear"; None for a logarithmic scale if the interval covers a factor of 100.
     """
 
     low: float = 0.0
     high: float = 0.0
     whole: bool = False
     values: tuple[Any, ...] = ()
+    scale: str | None = None
 
     @property
     def by_powers(self) -> bool:
         """Whether it is searched on a logarithmic scale."""
-        return not self.values and self.low > 0 and self.high >= WIDE * self.low
+        if self.scale is not None:
+            return self.scale == "log"
+        return self.low > 0 and not self.values and round(self.high / self.low, 9) >= WIDE
 
     def at(self, share: float) -> Any:
         """The value at a share of the range."""
@@ -49,6 +54,13 @@ class Range:
         narrow = max(abs(self.low), abs(self.high)) / (self.high - self.low)
         digits = max(DIGITS, 3 + math.ceil(math.log10(narrow)))  # at least 100 values, however narrow the interval
         return min(max(float(f"{value:.{digits}g}"), self.low), self.high)
+
+    def find_share(self, number: int) -> float:
+        """Return a share at which `at` gives this whole number, or the value of the list that has this index."""
+        if self.values:
+            return (number + 0.5) / len(self.values)
+        low, high = self.low - 0.5, self.high + 0.5
+        return math.log(number / low, high / low) if self.by_powers else (number - low) / (high - low)
 
     @property
     def size(self) -> float:
@@ -75,7 +87,7 @@ Ranges = Mapping[str, Range]
 
 
 def ranges_of(settings: Mapping[str, Any]) -> dict[str, Range]:
-    """Ranges from ``{"lr": (1e-4, 0.1), "depth": (2, 8), "optimiser": ["adam", "sgd"]}``.
+    """Ranges from ``{"lr": (1e-4, 0.1), "rank": (1, 64, "log"), "optimiser": ["adam", "sgd"]}``.
 
     Raises:
         BadParameter: One is neither an interval nor a list of values.
@@ -83,6 +95,12 @@ def ranges_of(settings: Mapping[str, Any]) -> dict[str, Range]:
     if not settings:
         raise BadParameter("the search space is empty: give a range for each hyperparameter, such as lr=0.0001..0.1")
     return {name: _range(name, values) for name, values in settings.items()}
+
+
+def with_former_scales(ranges: Ranges) -> dict[str, Range]:
+    """Return the ranges as versions up to 0.5.0 took them: by a rounding error, 3e-6..3e-4 was linear."""
+    narrow = [name for name, values in ranges.items() if values.scale is None and values.high < WIDE * values.low]
+    return {**ranges, **{name: replace(ranges[name], scale="linear") for name in narrow}}
 
 
 def size_of(ranges: Ranges) -> float:
@@ -114,6 +132,13 @@ def key_of(ranges: Ranges, settings: Mapping[str, Any]) -> Hashable:
 def _range(name: str, values: Any) -> Range:
     if isinstance(values, list) and len(values) > 1:
         return Range(values=tuple(values))
+    if isinstance(values, tuple) and len(values) == 3 and isinstance(scale := values[2], str):
+        interval = _range(name, values[:2])
+        if scale not in SCALES:
+            raise BadParameter(f"the scale of {name} must be log or linear, got '{scale}'")
+        if scale == "log" and interval.low <= 0:
+            raise BadParameter(f"a log scale needs numbers above 0, but {name} begins at {interval.low:g}: raise that")
+        return replace(interval, scale=scale)
     if isinstance(values, tuple) and len(values) == 2 and all(map(_is_number, values)) and values[0] < values[1]:
         return Range(float(values[0]), float(values[1]), whole=all(isinstance(end, Integral) for end in values))
     raise BadParameter(

@@ -25,9 +25,9 @@ from .folder import COLUMNS, VALUE, SearchFolder, is_of_first_format
 from .items import ITEM, ItemPlanner, described, listed
 from .loop import as_numbers, ask_and_tell, sign_of
 from .objectives import Goals, checked_goals, refuse_several
-from .optimiser_planner import OptimiserPlanner, as_begun
+from .optimiser_planner import OptimiserPlanner, began_before_0_6
 from .pareto_result import ParetoResult, pareto_front
-from .ranges import Ranges, ranges_of
+from .ranges import Ranges, ranges_of, with_former_scales
 from .result import Evaluation, SearchResult, Try, summarised
 
 FIRST = 5  # tries that may all fail before the search gives up
@@ -95,7 +95,8 @@ def search(
         function: The objective. It takes the hyperparameters by name, and returns a number. If it takes ``seed``, each
             evaluation gets a different one; if not, an optimiser evaluates no settings twice.
         settings: The search space: for each hyperparameter an interval ``(low, high)``, of integers if both are, or a
-            list of values. An interval that covers a factor of 100 is searched on a logarithmic scale.
+            list of values. An interval that covers a factor of 100 is searched on a logarithmic scale;
+            ``(low, high, "log")`` and ``(low, high, "linear")`` choose the scale.
         tries: Largest number of evaluations. One that raises an error or returns NaN counts as the worst.
         goal: "min" to minimise, "max" to maximise. For a multi-objective search, the direction of each metric, such as
             ``{"accuracy": "max", "size": "min"}``: the function then returns a dict with these keys, or a tuple in
@@ -139,6 +140,8 @@ def search(
     ranges = ranges_of(settings)
     seeded = "seed" not in settings and _takes(function, "seed")
     folder = SearchFolder(out)
+    if began_before_0_6(folder.begun_with):
+        ranges = with_former_scales(ranges)
     columns = {name: str(values) for name, values in ranges.items()}
     declared = {"settings": columns, "by": spec.label, "goal": goal, "seed": seed}
     if len(goals) > 1:
@@ -158,9 +161,16 @@ def search(
         stored_by_0_2 = folder.holds if is_of_first_format(out) else None
         if stored_by_0_2 is None:
             spec = _with_wide_steps(spec, ranges)
-        spec = as_begun(spec, folder.begun_with)
         planner = OptimiserPlanner(
-            spec, ranges, seed, tries, at_once, n_objectives=len(goals), noisy=seeded, stored_by_0_2=stored_by_0_2
+            spec,
+            ranges,
+            seed,
+            tries,
+            at_once,
+            n_objectives=len(goals),
+            noisy=seeded,
+            begun_with=folder.begun_with,
+            stored_by_0_2=stored_by_0_2,
         )
 
     if not test_set:

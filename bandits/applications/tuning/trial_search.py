@@ -27,7 +27,6 @@ from ...simulation.values import read_call
 from .asha import Asha, AshaOptions, Leg, WholeTrials
 from .loop import FAILED, Costs, as_numbers, ask_and_tell
 from .objectives import Goals, costs_of, is_finite
-from .optimiser_planner import as_begun
 from .search_record import SearchRecord
 from .trial_space import Candidate, TrialSpace, as_stored
 
@@ -77,8 +76,8 @@ def search_trials(
         progress.say(f"this search runs at most {width} trials at once, as it did at its start")
     if settings.backend == "auto" and settings.ray_address is None and settings.worker_count > 1:
         settings = replace(settings, backend="pool")  # the work is not known in advance
-    sampler = as_begun(sampler, record.facts.get("versions") or versions())
-    trials = TrialSpace(experiment, space, sampler, n_trials, width, progress.say, len(goals))
+    begun_with = record.facts.get("versions") or versions()
+    trials = TrialSpace(experiment, space, sampler, n_trials, width, progress.say, len(goals), begun_with)
     trials.exists(0)  # the run is declared with its first trial
     first = experiment.replace(trials=[trials.candidates[0].cell.trial], against=(), about=())
     search = _Search(trials, goals, options, record, settings, progress, batch)

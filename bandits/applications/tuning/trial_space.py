@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from ...errors import BadParameter, UsageError
@@ -13,8 +13,8 @@ from ...simulation.specs import Spec, written
 from ...simulation.sweeps import rows_of, versions
 from ...text.wording import one_line
 from .loop import FAILED, Costs
-from .optimiser_planner import OptimiserPlanner, Proposal
-from .ranges import Range, ranges_of
+from .optimiser_planner import OptimiserPlanner, Proposal, began_before_0_6
+from .ranges import Range, ranges_of, with_former_scales
 
 HOPELESS = 200  # settings in a row that give no new trial, after which a space counts as exhausted
 _TRIAL = "trial"  # the choice among an experiment's trials; the name of any other range has a dot
@@ -23,13 +23,13 @@ _TRIAL = "trial"  # the choice among an experiment's trials; the name of any oth
 def as_stored(space: Mapping[str, Any]) -> dict[str, Any]:
     """A search space as plain data, in which an interval is not taken for a list."""
     intervals = {name: one for name, one in space.items() if isinstance(one, tuple)}
-    ends = {name: dict(zip(("low", "high"), one, strict=False)) for name, one in intervals.items()}
+    ends = {name: dict(zip(("low", "high", "scale"), one, strict=False)) for name, one in intervals.items()}
     return dict(written({**space, **ends}))
 
 
 def from_stored(space: Mapping[str, Any]) -> dict[str, Any]:
     """Read back what `as_stored` wrote."""
-    return {name: (one["low"], one["high"]) if isinstance(one, dict) else one for name, one in space.items()}
+    return {name: tuple(one.values()) if isinstance(one, dict) else one for name, one in space.items()}
 
 
 @dataclass(frozen=True)
@@ -58,6 +58,7 @@ class TrialSpace:
         width: Number of proposals that may be open at once.
         say: Gets a line for the first settings that the trial refuses.
         n_objectives: Number of costs of a trial.
+        begun_with: The versions of packages with which the search began.
 
     Attributes:
         candidates: The trials that were proposed, in order.
@@ -76,10 +77,13 @@ class TrialSpace:
         width: int,
         say: Callable[[str], None],
         n_objectives: int,
+        begun_with: Mapping[str, str],
     ) -> None:
         self._experiment = experiment.replace(against=(), about=())
         self._say = say
         self._ranges = {target: self._range(target, values) for target, values in space.items()}
+        if began_before_0_6(begun_with):
+            self._ranges = with_former_scales(self._ranges)
         for target, values in self._ranges.items():
             self._experiment = self._experiment.sweep(target, [values.grid[0]])  # which makes equal trials one
         if len(self._experiment.trials) > 1:
@@ -89,7 +93,7 @@ class TrialSpace:
                 "there is only one trial to choose from: vary a hyperparameter with --sweep NAME.PARAM=LOW..HIGH"
             )
         self._optimiser = OptimiserPlanner(
-            sampler, self._ranges, experiment.seed, n_trials, width, n_objectives=n_objectives
+            sampler, self._ranges, experiment.seed, n_trials, width, n_objectives=n_objectives, begun_with=begun_with
         )
         self.n_trials = n_trials
         self.candidates: list[Candidate] = []
@@ -103,9 +107,9 @@ class TrialSpace:
             specs = self._experiment.sweep(target, [int(value) if found.whole else value]).trials
             given = [spec.parameters.get(target.partition(".")[2]) for spec in specs]
         if not found.values and all(type(value) is int for value in given):
-            return Range(found.low, found.high, whole=True)
+            return replace(found, whole=True)
         is_real = found.whole and any(isinstance(value, float) for value in given)
-        return Range(found.low, found.high) if is_real else found
+        return replace(found, whole=False) if is_real else found
 
     def exists(self, trial: int) -> bool:
         """Whether there is a trial with this number, which is at most the next; it is proposed if need be.
