@@ -25,7 +25,9 @@ FULL_RATES = [0.0002, 0.0006, 0.002]
 SHOWN = 4  # samples on a side of the picture
 
 
-@register_trial("memcontrol", source="after Dutt et al. (2025); the model, data and metrics are this project's own")
+@register_trial(
+    "memcontrol", version=2, source="after Dutt et al. (2025); the model, data and metrics are this project's own"
+)
 class MemControl:
     """MemControl: a multi-objective search for the blocks of a diffusion model to fine-tune, against memorisation.
 
@@ -56,6 +58,11 @@ class MemControl:
     headline: ClassVar = ("copies", "frechet")
     smaller_is_better: ClassVar = ("copies", "frechet")
     counts: ClassVar = ("total_steps", "chosen_steps", "chosen_blocks")
+
+    @staticmethod
+    def differs_between_versions(parameters: Mapping[str, Any]) -> bool:
+        """Whether TPE searches, which in version 1 took categories for real numbers."""
+        return parameters["by"] == "tpe" and parameters["method"] not in ("random_masks", "lora", "full")
 
     def __init__(
         self,
