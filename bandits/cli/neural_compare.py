@@ -32,7 +32,7 @@ def print_search(opened: NeuralLog, most: int | None = None) -> None:
         if len(rows) < len(trials):
             say(f"'bandits show' lists all {len(trials):,} trials.")
         if trials[0].is_best:
-            say(selection_note(trials[0]))
+            say(opened.search.get("note") or selection_note(trials[0]))
 
 
 def _print_front(opened: NeuralLog, most: int | None) -> None:
@@ -49,7 +49,7 @@ def _print_front(opened: NeuralLog, most: int | None) -> None:
     if len(shown) < len(trials):
         say(f"'bandits show' lists all {len(trials):,} trials.")
     if front:
-        say(front_note(front))
+        say(opened.search.get("note") or front_note(front))
 
 
 def note_on_stopped(opened: NeuralLog, at: int | None) -> str:

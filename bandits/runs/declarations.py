@@ -96,6 +96,11 @@ def read_declaration(data: Mapping[str, Any]) -> Declaration:
             f"this run pools the seeds {data['seed']}, and no single seed plays it: resume, verify or repeat the runs "
             "that it was merged from"
         )
+    if "objective" in data:
+        raise RunFolderError(
+            f"this run is a search over {data['objective']}, which is never run from a folder: to continue it, repeat "
+            "its command with the same --out"
+        )
     if data.get("kind") == "neural":
         from ..neural.experiment import NeuralExperiment
 

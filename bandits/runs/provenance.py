@@ -15,6 +15,7 @@ import subprocess
 import sys
 from collections.abc import Mapping
 from contextlib import suppress
+from datetime import UTC, datetime
 from functools import cache
 from importlib import metadata
 from pathlib import Path
@@ -24,6 +25,7 @@ from ..io.plugins.files import plugins
 from ..io.plugins.sources import engine_digest
 from ..io.plugins.trust import signature
 from ..io.plugins.user_code import definitions
+from ..io.store.run_json import SCHEMA_VERSION
 from ..version import __version__
 
 UNKNOWN = "unknown"  # the state of code that lies in no file
@@ -61,6 +63,25 @@ def plays_on(facts: Mapping[str, Any]) -> bool:
     """Whether it is sure that all of a run was played by the code that is loaded now."""
     states = code_states(facts)
     return len(states) == 1 and states != [UNKNOWN]
+
+
+def describe_start(declaration: Mapping[str, Any], stream_version: int) -> dict[str, Any]:
+    """Return the entries that the run.json of every new run has."""
+    return {
+        "schema": SCHEMA_VERSION,
+        "sealed": True,
+        "streams": stream_version,
+        "status": "running",
+        "experiment": declaration,
+        "left_out": [],
+        "failures": [],
+        "timing": {},
+        "started": datetime.now(UTC).isoformat(timespec="seconds"),
+        "plugins": [],
+        "versions": versions(),
+        "commit": commit(),
+        "machine": machine(),
+    }
 
 
 def plugin_facts() -> list[dict[str, Any]]:

@@ -19,7 +19,6 @@ from typing import Any
 from ..errors import BanditsError, FailureWarning, RunFolderError, StoreError
 from ..io.store.parts import missing_ranges
 from ..io.store.run_folder import RunFolder, warn_of_failures
-from ..io.store.run_json import SCHEMA_VERSION
 from ..scheduler.declaration import Declaration
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell
@@ -34,7 +33,7 @@ from .code_record import PresentCode
 from .continuity import changed, continued, lacking
 from .costs import check_room
 from .declarations import Planned, planned, read_declaration, reopen
-from .provenance import code_states, commit, engine_states, machine, plugin_facts, versions
+from .provenance import code_states, commit, describe_start, engine_states, plugin_facts
 from .restart import is_restart
 
 _log = logging.getLogger(__name__)
@@ -162,24 +161,13 @@ def new_facts(
         place: The run folder, or one beside it.
         copied: The user's files of which the folder has copies already, as in the entry ``sources``.
     """
-    return {
-        "schema": SCHEMA_VERSION,
-        "sealed": True,
-        "streams": experiment.stream_version,
-        "status": "running",
-        "experiment": experiment.as_json(),
+    return describe_start(experiment.as_json(), experiment.stream_version) | {
         "left_out": [asdict(pair) for pair in plan.left_out],
-        "failures": [],
-        "timing": {},
-        "started": _utc(),
         "plugins": plugin_facts(),
         "sources": code.described(place, copied),
         "user_code": code.entries(plan.cells),
         "code": code_states(),
         "engine": engine_states(),
-        "versions": versions(),
-        "commit": commit(),
-        "machine": machine(),
     }
 
 

@@ -62,6 +62,8 @@ def visible_gpus() -> list[str]:
     """The GPUs that this process may use, as ``CUDA_VISIBLE_DEVICES`` names them."""
     named = [name.strip() for name in os.environ.get("CUDA_VISIBLE_DEVICES", "").split(",") if name.strip()]
     count = gpu_count()
+    if not count:  # the script of a search needs no torch
+        return [name for name in named if name.isdecimal() or name.startswith(("GPU-", "MIG-"))]
     if len(named) >= count:
         return named[:count]
     return [str(i) for i in range(count)]

@@ -67,6 +67,8 @@ def commands(facts: Mapping[str, Any], path: str) -> list[tuple[str, str]]:
         what = f"This run pools the seeds {seeds}. Play the declaration below with each of them, and then"
         return [*steps, (what, "bandits merge RUNS --out FOLDER")]
     tuned = facts.get("tuned")
+    if tuned and "objective" in tuned:
+        return [*steps, ("Repeat the search, with the arguments in the declaration below, over", tuned["objective"])]
     pins = [f"--release {release}" for release in list_releases(facts)]
     if not tuned and len(pins) <= 1 and (command := _by_name(facts["experiment"])):
         steps.append(("The same numbers again", " ".join([command, *pins])))

@@ -41,7 +41,7 @@ def front_top(opened: NeuralLog, facts: Mapping[str, Any], size: str, figures: S
     numbered = [(first, rest) for first, *rest in rows]
     parts = []
     if front:
-        lines = [front_note(front)]
+        lines = [opened.search.get("note") or front_note(front)]
         if facts.get("front_files"):
             lines.insert(0, f"The files of trial 1 are in {shlex.quote(f'{front[0].facts.run}/front/1')}, and so on.")
         parts += [table(heads, numbered[: len(front)]), *notes(lines)]
@@ -60,4 +60,5 @@ def _best(opened: NeuralLog, best: Ranked) -> Html:
         lines.append(("files", shlex.quote(f"{facts.run}/best")))
     if rest := ", ".join(f"{name}={value}" for name, value in facts.parameters.items() if name not in best.settings):
         lines.append(("other parameters", rest))
-    return section("Best trial", joined([facts_table(lines), *notes([selection_note(best)])]))
+    note = opened.search.get("note") or selection_note(best)
+    return section("Best trial", joined([facts_table(lines), *notes([note])]))

@@ -60,6 +60,8 @@ def _why_no_run(location: str) -> str:
     path = Path(location)
     if path.joinpath("tuning", "run.json").is_file():
         return f"its tuning has not ended. Repeat the command that began it; {path / 'tuning'} has the results so far"
+    if path.joinpath("search.json").is_file():
+        return "an earlier release wrote this search. Repeat its command with the same --out, which converts the folder"
     if "://" in location or (path.is_dir() and not any(path.glob("*/run.json"))):
         return "it has no run.json"
     if path.is_dir():

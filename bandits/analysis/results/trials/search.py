@@ -80,8 +80,10 @@ def ranking(log: TrialRecords) -> list[Ranked]:
 
 
 def failed_cells(log: TrialRecords) -> set[str]:
-    """Keys of the cells that have failed."""
-    return {failure["cell"] for folder in log.folders for failure in folder.facts()["failures"]}
+    """Keys of the cells that have failed; in a search over a function or a command, with every try."""
+    tried = log.search.get("failed", ())
+    lost = {facts.cell for facts in log.trials if facts.cell in tried and not log.metrics(facts)}
+    return lost | {failure["cell"] for folder in log.folders for failure in folder.facts()["failures"]}
 
 
 def varied_parameters(log: TrialRecords) -> list[str]:
@@ -133,6 +135,8 @@ def winner_lines(log: TrialRecords, trials: list[Ranked]) -> list[str]:
             spent += f" They took {count(steps, 'step')}, {share:.0f} % of running each to step {last:,}."
     else:
         spent = f"{count(len(trials), 'trial')}, {count(sum(trial.replications for trial in trials), 'replication')}."
+    if failed := sum(log.search.get("failed", {}).values()):
+        spent += f" Means leave out {count(failed, 'failed replication')}: see tries.csv."
     if not (trials and trials[0].is_best):
         if "best" in log.search:
             return ["The winner is not selected.", spent]
