@@ -14,7 +14,7 @@ _BETWEEN = re.compile(r"\s*[\[,]\s*")
 
 
 def search_space(sweeps: Iterable[str]) -> tuple[dict[str, Any], dict[str, list[str]]]:
-    """``lr=0.0001..0.1``, ``rank=1..64:log`` and ``v=[3.9,3.10]`` as `search` takes them; and each list's values as typed."""
+    """``rank=1..64:log`` and ``v=[3.9,3.10]`` as `search` takes them; and each list's values as typed."""
     space: dict[str, Any] = {}
     typed: dict[str, list[str]] = {}
     for sweep in sweeps:

@@ -5,12 +5,12 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Sequence
 from contextlib import nullcontext
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from typing import TYPE_CHECKING, Annotated, Any, cast
 
 from typer import Argument, Option
 
-from ..errors import BadParameter, BanditsError, did_you_mean
+from ..errors import BackendLost, BadParameter, BanditsError, did_you_mean
 from ..text.labels import names_in
 from ..text.terminal import print_json, remark, say
 from .options import Batch, Display, Execution, NewRun, Plugins, TrialChanges, path
@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from ..analysis.statistics.direction import Goal
     from ..applications.tuning.pareto_result import ParetoResult
     from ..applications.tuning.result import Evaluation, SearchResult, Try
+    from ..scheduler.settings import Settings
     from ..simulation.specs import Spec
 
 
@@ -84,7 +85,8 @@ def tune(
 
     A command has placeholders for its hyperparameters, such as {lr}, and {seed} if it takes a seed. The objective is
     the last number that it prints, or the one after --metric; of a function, what it returns. --workers sets the
-    number of parallel evaluations, and --task-timeout the time limit of each.
+    number of parallel evaluations, and --task-timeout the time limit of each. With --gpus-per-job, each sees its own
+    GPUs in CUDA_VISIBLE_DEVICES. A range takes a scale, as in rank=1..64:log or lr=0.001..1:linear.
 
     Example: bandits tune 'python train.py --lr {lr}' --sweep lr=0.0001..0.1 --goal min --budget 60
 
@@ -99,14 +101,10 @@ def tune(
     player = _agent(by) if by else None
     if "{" in target or ".py:" in target:  # a command, or a function in a file
         flags = {
-            "backend": execution.backend != "auto",
-            "ray-address": execution.ray_address,
             "device": execution.device != "auto",
-            "gpus-per-job": execution.gpus_per_job,
             "determinism": execution.determinism != "auto",
             "tf32": execution.tf32,
             "batch": batch,
-            "report": display.report,
             "keep": changes.keep,
         }
         for flag, given in flags.items():
@@ -174,7 +172,7 @@ def _search(
 ) -> None:
     """Search the settings of a command or a function, and print what came out."""
     from ..applications.tuning.command import Command
-    from ..applications.tuning.folder import is_of_first_format
+    from ..applications.tuning.former_folder import is_of_first_format
     from ..applications.tuning.items import lines_in
     from ..applications.tuning.pareto_result import ParetoResult
     from ..applications.tuning.process import as_typed
@@ -183,12 +181,11 @@ def _search(
     from ..scheduler.processes import terminate_as_interrupt
     from .search_space import search_space
 
-    timeout = execution.settings().task_timeout
-    at_once = execution.workers or 1
+    settings = execution.settings()
     several = metrics if len(metrics) > 1 else []
     metric = next(iter(metrics), None)
     function: Callable[..., Any]
-    function = Command(target, several or metric, timeout) if "{" in target else _function(target, timeout, several)
+    function = Command(target, several or metric, settings.task_timeout) if "{" in target else _function(target)
     for name in ("set_", "agents", "smoke", "full", "model", "images", "text"):
         if getattr(changes, name):
             raise BadParameter(
@@ -211,6 +208,13 @@ def _search(
     seed = changes.seed or 0
     lines = None if items is None else lines_in(items)
     out = out or time.strftime("results/tune-%Y%m%dT%H%M%SZ", time.gmtime())
+    at_once = settings.workers or _choose_width(settings, by, out)
+
+    is_placed = settings.backend in ("pool", "ray") or settings.ray_address or settings.gpus_per_job
+    if isinstance(function, Command):  # it has a process and a time limit of its own
+        scheduled = replace(settings, task_timeout=None) if is_placed else None
+    else:
+        scheduled = settings if is_placed or settings.task_timeout or at_once > 1 else None
 
     def tell(number: int, attempt: Try | Evaluation) -> None:
         outcome = attempt.outcome if isinstance(attempt, Evaluation) else attempt.error or f"{attempt.value:.6g}"
@@ -218,7 +222,7 @@ def _search(
             remark(f"{number:>4}  {attempt.label}  {outcome}")
 
     # A function in a thread cannot be stopped, so there a termination signal ends the process at once.
-    in_processes = isinstance(function, Command) or timeout
+    in_processes = isinstance(function, Command) or scheduled
     try:
         with terminate_as_interrupt() if in_processes else nullcontext():
             result: SearchResult | ParetoResult = search(
@@ -232,9 +236,12 @@ def _search(
                 seed=seed,
                 out=out,
                 tell=tell,
+                execution=scheduled,
             )
-    except KeyboardInterrupt:
-        raise BanditsError(f"interrupted. To continue, repeat the command with {as_typed(['--out', out])}") from None
+    except (KeyboardInterrupt, BackendLost) as error:
+        cause = str(error) or "interrupted"
+        raise BanditsError(f"{cause}. To continue, repeat the command with {as_typed(['--out', out])}") from None
+
     if not isinstance(result, ParetoResult):
         if display.as_json:
             _print_json(result, out, function, parsed)
@@ -244,6 +251,24 @@ def _search(
         _print_front_json(result, out, function, parsed)
     else:
         _print_front(result, out)
+    if display.report:
+        from ..analysis.report import write_report
+
+        (remark if display.as_json else say)(f"report  {write_report(out)}")
+
+
+def _choose_width(settings: Settings, by: Spec | None, out: str) -> int:
+    """Return the number of parallel tries without --workers: as the search began, or one for each share of a GPU."""
+    from ..applications.tuning.folder import read_stored_width
+    from ..applications.tuning.trial_search import WIDTH
+    from ..registry import lookup
+    from ..scheduler.gpus import slots_of
+
+    if stored := read_stored_width(out):
+        return stored
+    if by is not None and by.name != "asha" and lookup("agent", by.name).abilities.needs_each_value:
+        return 1
+    return WIDTH if settings.ray_address else max(1, len(slots_of(settings.gpus_per_job or 0)))
 
 
 def _known_goal(metric: str) -> Goal:
@@ -287,16 +312,15 @@ def _print_front_json(result: ParetoResult, out: str, function: Any, parsed: dic
     print_json({"goal": result.goal, "front": front, "tries": len(result.tries), "run": out})
 
 
-def _function(target: str, timeout: float | None, metrics: list[str]) -> Any:
-    """The function that ``train.py:loss`` names; with a time limit, in a process of its own."""
-    from ..applications.tuning.isolated_function import IsolatedFunction
+def _function(target: str) -> Any:
+    """The function that ``train.py:loss`` names."""
     from ..io.plugins.files import load_plugin
 
     file, _, name = target.rpartition(":")
     module = load_plugin(file)
     if not callable(function := getattr(module, name, None)):
         raise BadParameter(f"{file} has no function '{name}'.{did_you_mean(name, vars(module))}")
-    return function if timeout is None else IsolatedFunction(function, file, name, timeout, metrics)
+    return function
 
 
 def _print(result: SearchResult, folder: str) -> None:
@@ -327,5 +351,5 @@ def _print_front(result: ParetoResult, folder: str) -> None:
 
 def _print_folder(tries: Sequence[Try | Evaluation], folder: str) -> None:
     if failed := sum(bool(attempt.error) for attempt in tries):
-        say(f"{failed:,} of {len(tries):,} tries failed: see the column error of tries.csv")
-    say(f"run     {folder}/tries.csv")
+        say(f"{failed:,} of {len(tries):,} tries failed: see the column error of {folder}/tries.csv")
+    say(f"run     {folder}")

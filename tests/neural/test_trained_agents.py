@@ -27,6 +27,7 @@ from bandits import (
     step_through,
     trial,
 )
+from bandits.applications.tuning.trials import tune
 from bandits.errors import BadParameter, PlayError, UnsupportedProblem
 from bandits.io.store import weights
 from bandits.neural.agents import TrainedAgent
@@ -59,7 +60,7 @@ class Favourite:
         self.shift = shift
 
     def run(self, batch):
-        batch.log(1, "loss", 0.0)
+        batch.log(1, "loss", abs(self.shift - 1.0))
         save_model(favouring((self.shift + batch.replications[0]) % 3), batch.folder() / "net.safetensors")
         (batch.folder() / "notes.txt").write_text("no weights")
 
@@ -77,6 +78,13 @@ def train(*trials, replications=1, out="run"):
 
 def arms_played(reference) -> set[int]:
     return {now.action for now in step_through(TABLE, agent("trained_linear", weights=reference), horizon=3)}
+
+
+def test_best_names_the_winner_of_a_search():
+    study = NeuralExperiment(name="training", trials=[trial("favourite", shift=n) for n in range(3)], replications=1)
+    tune(study, "loss", 12, out="run", settings=HERE)
+    assert weights.read_weights("run/best") == Path("run/best/net.safetensors").read_bytes()
+    assert weights.read_weights("run/best/1") == weights.read_weights("run/favourite(shift=1)/1")
 
 
 def test_the_only_weights_of_a_run_need_no_further_name():

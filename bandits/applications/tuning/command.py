@@ -28,13 +28,17 @@ class Command:
             With a list of names, a call returns the value of each.
         timeout: Seconds after which it is ended, with its children; None for no limit.
         stop: Set it to end the calls that are running.
+        units: The unit of each metric's first value, such as ``ms``.
     """
 
     text: str
     metric: str | list[str] | None = None
     timeout: float | None = None
     stop: Event = field(default_factory=Event, init=False, repr=False, compare=False)
-    _units: dict[str | None, str] = field(default_factory=dict, init=False, repr=False, compare=False)
+    units: dict[str, str] = field(default_factory=dict, init=False, repr=False, compare=False)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return type(self), (self.text, self.metric, self.timeout)
 
     @property
     def settings(self) -> set[str]:
@@ -74,10 +78,8 @@ class Command:
     def _read(self, printed: str, metric: str | None) -> float:
         """Read a metric, which must keep the unit of its first value."""
         value, unit = value_in(printed, metric)
-        if math.isfinite(value) and unit != (first := self._units.setdefault(metric, unit)):
-            raise RuntimeError(
-                f"it printed {value:g}{unit}, but an earlier value had the unit '{first}': print one unit"
-            )
+        if error := compare_unit(self.units, metric or "", value, unit):
+            raise RuntimeError(error)
         return value
 
     def value_in(self, printed: str) -> float | dict[str, float]:
@@ -85,3 +87,10 @@ class Command:
         if isinstance(self.metric, list):
             return {name: value_in(printed, name)[0] for name in self.metric}
         return value_in(printed, self.metric)[0]
+
+
+def compare_unit(units: dict[str, str], metric: str, value: float, unit: str) -> str:
+    """Note the unit of a metric's first finite value. Return an error for a value with another unit, else nothing."""
+    if math.isfinite(value) and unit != (first := units.setdefault(metric, unit)):
+        return f"it printed {value:g}{unit}, but an earlier value had the unit '{first}': print one unit"
+    return ""

@@ -1,22 +1,18 @@
-"""Evaluation of a search's settings by its function, in threads, unless the folder has their values."""
+"""Evaluation of a search's settings by its objective, unless the folder has their values."""
 
 from __future__ import annotations
 
 import math
-import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from itertools import count
-from threading import Event
 from typing import Any
 
-from ...errors import in_one_line
+from .calls import Caller, Outcome
+from .command import compare_unit
 from .folder import SearchFolder
 from .items import ITEM
 from .loop import Costs, sign_of
-from .objectives import Goals, costs_of, values_of
+from .objectives import Goals, costs_of
 from .result import Evaluation
 
 AGAIN = 2**31  # seeds from here on are for trying the winners again
@@ -27,89 +23,80 @@ class Evaluator:
     """Evaluates settings, and keeps the tries.
 
     Attributes:
-        function: The objective.
+        make_calls: Calls the objective.
         goals: The directions of its values, by name.
         seed: Seed of the search.
         seeded: Whether the objective takes a seed.
         test_set: The items; empty in a search without.
         patience: If so many tries fail before any works, the search ends.
-        folder: Has the stored tries, and gets the new ones.
-        pool: Threads for the evaluations.
-        callback: Gets each new try and its number, from 1.
+        folder: Has the stored tries, and gets each new one as it ends; None stores nothing.
+        callback: Gets each new try and its number, from 1, in order.
         tries: All tries so far.
     """
 
-    function: Callable[..., Any]
+    make_calls: Caller
     goals: Goals
     seed: int
     seeded: bool
     test_set: Sequence[Any]
     patience: int
-    folder: SearchFolder
-    pool: ThreadPoolExecutor
+    folder: SearchFolder | None
     callback: Callable[[int, Evaluation], None]
     tries: list[Evaluation] = field(default_factory=list)
+    _units: dict[str, str] = field(default_factory=dict)
 
     def costs(self, batch: Sequence[dict[str, Any]]) -> list[Costs]:
         """Return the costs of a batch of settings; none if the search gives up."""
-        begun = len(self.tries)
-        rows = [self.folder.take(number, settings) for number, settings in enumerate(batch, begun)]
-        new = [settings for settings, row in zip(batch, rows, strict=True) if row is None]
-        evaluated = self.pool.map(self._evaluate, new, count(self.seed + begun + len(batch) - len(new)))
-        for settings, row in zip(batch, rows, strict=True):
-            if row is not None:
-                values = dict(zip(self.goals, row.values, strict=True))
-                self.tries.append(self._checked(Evaluation(dict(settings), values, row.seconds, row.error)))
-                continue
-            attempt = next(evaluated)
-            self.tries.append(attempt)
-            self.folder.write(*attempt.settings.values(), *attempt.values.values(), attempt.seconds, attempt.error)
-            self.callback(len(self.tries), attempt)
+        asked = dict(enumerate(batch, len(self.tries)))
+        outcomes = {}
+        if self.folder:
+            slots = {n: self.folder.reserve_slot(n, settings.values()) for n, settings in asked.items()}
+            outcomes = {n: self._checked(found) for n in asked if (found := self.folder.find_outcome(slots[n]))}
+
+        calls = {n: self._make_arguments(asked[n], self.seed + n) for n in asked if n not in outcomes}
+        ending = self.make_calls(calls)
+        for number, settings in asked.items():
+            while number not in outcomes:
+                ended, outcome = next(ending)
+                outcomes[ended] = self._checked(outcome)
+                if self.folder:
+                    self.folder.store_outcome(slots[ended], outcomes[ended])
+            self.tries.append(self._as_evaluation(settings, outcomes[number]))
+            if number in calls:
+                self.callback(number + 1, self.tries[-1])
+
         if len(self.tries) >= self.patience and all(attempt.error for attempt in self.tries):
             return []
-        return [costs_of(attempt.values.values(), self.goals) for attempt in self.tries[begun:]]
+        return [costs_of(self.tries[number].values.values(), self.goals) for number in asked]
 
-    def with_new_seeds(self, settings: dict[str, Any], n: int) -> Iterator[Evaluation]:
-        """Start n evaluations of settings, with seeds that the search has not used."""
-        return self.pool.map(self._evaluate, [settings] * n, count(AGAIN + self.seed))
+    def try_new_seeds(self, winners: Sequence[dict[str, Any]], n: int) -> list[list[Evaluation]]:
+        """Evaluate each of some settings n times, with seeds that the search has not used."""
+        calls = [self._make_arguments(settings, AGAIN + self.seed + j) for settings in winners for j in range(n)]
+        outcomes = dict(self.make_calls(dict(enumerate(calls))))
+        return [
+            [self._as_evaluation(settings, self._checked(outcomes[i * n + j])) for j in range(n)]
+            for i, settings in enumerate(winners)
+        ]
 
-    def _evaluate(self, settings: Mapping[str, Any], seed: int) -> Evaluation:
+    def _make_arguments(self, settings: Mapping[str, Any], seed: int) -> dict[str, Any]:
         arguments = dict(settings)
         if self.test_set:
             arguments[ITEM] = self.test_set[settings[ITEM]]
             seed = self.seed + settings[ITEM]  # common random numbers: all settings meet an item with the same seed
         if self.seeded:
             arguments["seed"] = seed
-        begun = time.monotonic()
-        error = ""
-        try:
-            values = values_of(self.function(**arguments), list(self.goals))
-        except Exception as raised:
-            values = dict.fromkeys(self.goals, math.nan)
-            error = in_one_line(raised)
-        return self._checked(Evaluation(dict(settings), values, round(time.monotonic() - begun, 3), error))
+        return arguments
 
-    def _checked(self, attempt: Evaluation) -> Evaluation:
-        """Mark NaN as a failure, and also an infinity that would beat everything."""
-        for name, value in attempt.values.items():
-            if not sign_of(self.goals[name]) * value > -math.inf:
-                reason = f"{name} is {value}" if len(self.goals) > 1 else str(value)
-                return replace(attempt, values=dict.fromkeys(self.goals, math.nan), error=attempt.error or reason)
-        return attempt
+    def _checked(self, outcome: Outcome) -> Outcome:
+        """Mark as failures: NaN, an infinity that would beat everything, and another unit than the first try's."""
+        for (name, goal), value in zip(self.goals.items(), outcome.values, strict=False):
+            if not sign_of(goal) * value > -math.inf:
+                return replace(outcome, values=[], error=f"{name} is {value}" if len(self.goals) > 1 else str(value))
+        for (name, unit), value in zip(outcome.units.items(), outcome.values, strict=False):
+            if error := compare_unit(self._units, name, value, unit):
+                return replace(outcome, values=[], error=error)
+        return outcome
 
-
-@contextmanager
-def threads(n: int, function: Callable[..., Any]) -> Iterator[ThreadPoolExecutor]:
-    """Threads for the evaluations. If the search is interrupted, an objective with an event ``stop`` is told so."""
-    stop = getattr(function, "stop", None)
-    if not isinstance(stop, Event):
-        stop = Event()
-    stop.clear()
-    pool = ThreadPoolExecutor(n)
-    try:
-        yield pool
-    except BaseException:
-        stop.set()
-        raise
-    finally:
-        pool.shutdown(cancel_futures=True)
+    def _as_evaluation(self, settings: Mapping[str, Any], outcome: Outcome) -> Evaluation:
+        values = dict(zip(self.goals, outcome.values or [math.nan] * len(self.goals), strict=True))
+        return Evaluation(dict(settings), values, outcome.seconds, outcome.error)

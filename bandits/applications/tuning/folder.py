@@ -1,197 +1,268 @@
-"""The folder of a search: its declaration in search.json, and every evaluation in tries.csv."""
+"""The run folder of a search over a function or a command: each setting is a trial, and each try a replication.
+
+A try is stored once its log part is written. run.json, cells.parquet and tries.csv are derived from the parts.
+"""
 
 from __future__ import annotations
 
 import csv
-import hashlib
-import inspect
 import io
 import json
+import math
+import time
 import warnings
-from collections import defaultdict, deque
-from collections.abc import Callable, Collection, Mapping
-from contextlib import suppress
-from functools import partial
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from dataclasses import asdict
 from pathlib import Path
 from typing import Any, NamedTuple
 
+import pyarrow as pa
+
 from ...errors import RunFolderError
-from ...runs.provenance import versions
+from ...io.store.parts import encode, facts_of, identity, part_name
+from ...io.store.run_folder import SCHEMA, RunFolder
+from ...neural import NOISE_VERSION
+from ...neural.trials.cell_table import describe
+from ...runs.provenance import describe_start, versions
+from ...scheduler.run_jobs import total_timing
+from ...simulation.specs import key_of
 from ...text.csv_cells import csv_cell
-from .command import Command
-from .process import as_typed
+from .calls import Outcome
+from .former_folder import read_former_declaration, read_former_tries
+from .objectives import Goals
 
 TRIES = "tries.csv"
 VALUE = "value"  # the column of a single objective; several have their names
 COLUMNS = ("seconds", "error")  # of a try, after its settings and values
-FORMAT = 2  # a folder without one was begun by version 0.2.0
-LARGEST_SCRIPT = 2**20  # bytes; a larger file that a command names is not compared
+REFRESH_S = 2.0  # the least time between two writes of the derived files
 
 
-class StoredTry(NamedTuple):
-    """A line of tries.csv, with its settings as text."""
+class Slot(NamedTuple):
+    """The place of a try: its number in the search, from 0; its settings and item as text; its trial's replication."""
 
-    cells: list[str]
-    values: list[float]
-    seconds: float
-    error: str
-
-
-def is_of_first_format(out: str | Path | None) -> bool:
-    """Whether version 0.2.0 began a search there. It goes on with that version's values and starting points."""
-    stored = None if out is None else _declaration_in(Path(out))
-    return stored is not None and "format" not in stored
+    number: int
+    texts: list[str]
+    cell: str
+    replication: int
 
 
 class SearchFolder:
-    """The stored tries of a search. Nothing is read or written before `open`, and nothing at all without a folder.
+    """The stored tries of a search. Nothing is written before it is `opened`.
 
     Args:
-        out: The folder, or None.
+        out: A new folder, or one with a search.
+        names: The hyperparameters.
+        goals: The metrics, as the log names them, with their directions.
 
     Attributes:
         begun_with: Versions of the packages with which the search began, as far as they are known.
     """
 
-    def __init__(self, out: str | Path | None) -> None:
-        self._folder = None if out is None else Path(out)
-        self._stored = None if self._folder is None else _declaration_in(self._folder)
-        self.begun_with: Mapping[str, str] = versions() if self._stored is None else self._stored.get("versions", {})
-        self._rows: list[StoredTry] = []
-        self._by_cells = defaultdict[tuple[object, ...], deque[StoredTry]](deque)
+    def __init__(self, out: str | Path, names: Sequence[str], goals: Goals) -> None:
+        self._folder = RunFolder(out)
+        self._names = names
+        self._goals = goals
+        self._facts = self._folder.facts() if self._folder.is_run() else {}
+        self._former = None if self._facts else read_former_declaration(out)
+        stored = self._facts or self._former
+        self.begun_with: Mapping[str, str] = stored.get("versions", {}) if stored else versions()
+        self._tries: dict[tuple[str, int], tuple[Slot, Outcome]] = {}  # by cell and replication
+        self._texts: dict[int, list[str]] = {}  # by number; not on items, whose order changes with the budget
+        self._counts = Counter[str]()  # of the slots of each cell
+        self._budget = 0
+        self._refreshed = time.monotonic()
 
-    def open(
-        self, declared: Mapping[str, Any], function: Callable[..., Any], metrics: Collection[str], *, any_order: bool
-    ) -> None:
-        """Create the folder, or read the tries that it has.
+    @contextmanager
+    def opened(self, declared: Mapping[str, Any], player: Mapping[str, Any], budget: int) -> Iterator[None]:
+        """Create the folder, or read its tries, and lock it. The folder of an earlier release becomes a run folder.
 
         Args:
-            declared: Arguments of the search, which must stay the same when it is resumed.
-            function: The objective.
-            metrics: The columns of its values.
-            any_order: Whether a stored try is found by its settings, wherever it stands. Else they must come in order.
+            declared: Arguments of the search, which must stay the same when it goes on.
+            player: Its agent, as plain data.
+            budget: Its number of tries.
 
         Raises:
             RunFolderError: The folder holds something else, or cannot be written.
         """
-        folder = self._folder
-        if folder is None:
-            return
-        objective, code = _described(function)
-        declared = {**declared, **objective}
-        stored = self._stored
-        try:
-            if stored is None:
-                folder.mkdir(parents=True, exist_ok=True)
-                if any(folder.iterdir()):
-                    raise RunFolderError(f"{folder} is not empty, and holds no search: choose a new folder")
-                self.write(*declared["settings"], *metrics, *COLUMNS)
-                stored = {"format": FORMAT, "versions": versions()}
-            else:
-                _compare(folder, stored, declared, code)
-                self._rows = _read_tries(folder / TRIES, len(declared["settings"]), len(metrics))
-            if (whole := declared | {"code": code} | stored) != stored:
-                (folder / "search.json").write_text(json.dumps(whole, indent=1), encoding="utf-8")
-        except OSError as error:
-            raise RunFolderError(f"cannot use {error.filename}: {error.strerror}. Choose another folder") from error
-        if any_order:
-            for row in self._rows:
-                self._by_cells[tuple(row.cells)].append(row)
-            self._rows = []
+        self._check_same_search(declared)
+        is_new = not (self._facts or self._former)
+        self._facts = self._facts or self._make_facts(declared, player)
+        if is_new:
+            self._folder = RunFolder.create(self._folder.place, "tune", self._facts, self._describe_cells())
+
+        with self._folder.locked():
+            self._read_tries()
+            self._budget = budget
+            self._refresh()
+            try:
+                yield
+                self._facts["status"] = "complete"
+            finally:
+                if self._facts["status"] == "running":
+                    self._facts["status"] = "interrupted"
+                self._refresh()
 
     def holds(self, number: int, settings: Mapping[str, Any]) -> bool:
         """Whether the try with this number, from 0, is stored and has these settings."""
-        if number >= len(self._rows):
-            return False
-        pairs = zip(self._rows[number].cells, map(str, settings.values()), strict=True)
-        return all(cell in (text, csv_cell(text)) for cell, text in pairs)
+        return self._texts.get(number) == _as_texts(settings.values())
 
-    def take(self, number: int, settings: Mapping[str, Any]) -> StoredTry | None:
-        """Return the stored try with this number and these settings; None if the search has not come so far.
+    def reserve_slot(self, number: int, settings: Iterable[object]) -> Slot:
+        """Return the place of the next try, from the values of its settings."""
+        texts = _as_texts(settings)
+        cell = self._make_key(texts)
+        self._counts[cell] += 1
+        return Slot(number, texts, cell, self._counts[cell] - 1)
+
+    def find_outcome(self, slot: Slot) -> Outcome | None:
+        """Return the stored outcome of a try; None if the search has not come so far.
 
         Raises:
             RunFolderError: The stored try has other settings.
         """
-        if found := self._by_cells.get(tuple(csv_cell(str(value)) for value in settings.values())):
-            return found.popleft()
-        if self._folder is None or number >= len(self._rows):
-            return None
-        if self.holds(number, settings):
-            return self._rows[number]
+        stored, outcome = self._tries.get((slot.cell, slot.replication), (slot, None))
+        if stored.texts == slot.texts == self._texts.get(slot.number, slot.texts):
+            return outcome
         then = [f"{name} {was}" for name, was in self.begun_with.items() if versions().get(name, was) != was]
         remedy = f"It began with {', '.join(then)}: install that, or choose" if then else "Choose"
         raise RunFolderError(
-            f"cannot resume from {self._folder / TRIES}: the optimiser proposes different points from those stored. "
+            f"cannot resume {self._folder.place}: the optimiser proposes different points from those stored. "
             f"{remedy} a new folder"
         )
 
-    def write(self, *cells: Any) -> None:
-        """Add a line."""
-        if self._folder is not None:
-            with (self._folder / TRIES).open("a", encoding="utf-8", newline="") as stream:
-                csv.writer(stream).writerow(csv_cell(str(cell)) for cell in cells)
+    def store_outcome(self, slot: Slot, outcome: Outcome) -> None:
+        """Store a new try, which may beat the winners that were named."""
+        tuned = self._facts["tuned"]
+        for entry in ("best", "front", "note"):
+            tuned.pop(entry, None)
+        tuned["budget"] = max(tuned["budget"], self._budget)
+        was_running = self._facts["status"] == "running"
+        self._facts["status"] = "running"
+
+        self._write_part(slot, outcome)
+        if not was_running or time.monotonic() - self._refreshed > REFRESH_S:
+            self._refresh()
+
+    def name_winners(self, winners: Sequence[Mapping[str, Any]], note: str) -> None:
+        """Record the best settings, or the front, and a note on their bias, unless the folder had a larger budget."""
+        tuned = self._facts["tuned"]
+        keys = [self._make_key(_as_texts(settings.values())) for settings in winners]
+        if keys and self._budget >= max(tuned["budget"], len(self._texts)):
+            tuned.update({"front": keys} if len(self._goals) > 1 else {"best": keys[0]}, note=note, budget=self._budget)
+
+    def _check_same_search(self, declared: Mapping[str, Any]) -> None:
+        place = self._folder.place
+        stored = self._former or self._facts.get("experiment", {})
+        if "settings" not in stored and not self._folder.is_free():
+            raise RunFolderError(f"{place} is not empty, and holds no such search: choose a new folder")
+        for name, now in declared.items():
+            if (then := stored.get(name, now)) != now:
+                raise RunFolderError(
+                    f"{place} holds another search, with {name} {then!r} instead of {now!r}: choose a new folder"
+                )
+
+    def _make_facts(self, declared: Mapping[str, Any], player: Mapping[str, Any]) -> dict[str, Any]:
+        """Return the entries of run.json before the first try."""
+        tuned = {"metric": ", ".join(self._goals), "player": player, "budget": 0, "objective": declared["objective"]}
+        if len(self._goals) > 1:
+            tuned["objectives"] = [list(pair) for pair in self._goals.items()]
+        experiment = {"kind": "neural", "name": "tune", "trials": [], "replications": 1, **declared}
+        return describe_start(experiment, NOISE_VERSION) | {"tuned": tuned, "versions": self.begun_with}
+
+    def _read_tries(self) -> None:
+        """Read the stored tries. If none has worked, all run again: the fault was not in their settings."""
+        if self._former:
+            file = self._folder.path / TRIES
+            lines = read_former_tries(file, len(self._former["settings"]), len(self._goals))
+            for number, (texts, outcome) in enumerate(lines):
+                self._write_part(self.reserve_slot(number, texts), outcome)
+            self._counts.clear()
+
+        for cell in self._folder.logged_cells():
+            for part, why in self._folder.unfit(cell):
+                warnings.warn(f"{part.path} {why}: set aside as {self._folder.set_aside(part)}", stacklevel=2)
+            for part in self._folder.unopened_parts(cell):
+                rows = self._folder.read_part(part)
+                facts = facts_of(rows)
+                slot = Slot(facts["number"], facts["settings"], cell, part.first)
+                self._tries[cell, part.first] = slot, Outcome(rows["value"].to_pylist(), **facts["outcome"])
+
+        if all(outcome.error for _, outcome in self._tries.values()):
+            for cell, replication in self._tries:
+                self._folder.remove(part_name("log", cell, replication, 1))
+            self._tries = {}
+        self._texts = {
+            slot.number: slot.texts for slot, _ in self._tries.values() if not slot.texts[len(self._names) :]
+        }
+
+    def _make_key(self, texts: Sequence[str]) -> str:
+        experiment = self._facts["experiment"]
+        settings = dict(zip(self._names, texts, strict=False))
+        return key_of({"objective": experiment["objective"], "settings": settings, "seed": experiment["seed"]})
+
+    def _write_part(self, slot: Slot, outcome: Outcome) -> None:
+        """Write a log row for each metric of a try; none if it has failed."""
+        rest = asdict(outcome)
+        values = zip(self._goals, rest.pop("values"), strict=False)
+        rows = [{"replication": slot.replication, "step": 1, "metric": name, "value": value} for name, value in values]
+        facts = {"number": slot.number, "settings": slot.texts, "outcome": rest}
+        data = encode(pa.Table.from_pylist(rows, SCHEMA), facts | identity(slot.cell, slot.replication, 1))
+        self._folder.write_part(slot.cell, slot.replication, 1, data)
+        self._tries[slot.cell, slot.replication] = slot, outcome
+
+    def _refresh(self) -> None:
+        """Write the derived files; tries.csv last, for until run.json is there it may be an earlier release's store."""
+        tries = sorted(self._tries.values())
+        spent = [(slot.cell, {"seconds": one.seconds, "replications": 1}) for slot, one in tries if not one.error]
+        self._facts["timing"] = total_timing(spent)
+        self._facts["tuned"]["failed"] = Counter(slot.cell for slot, outcome in tries if outcome.error)
+        self._folder.write_cells(self._describe_cells())
+        self._folder.write_facts(self._facts)
+
+        metrics = list(self._goals) if len(self._goals) > 1 else [VALUE]
+        lines = [[*self._facts["experiment"]["settings"], *metrics, *COLUMNS]]
+        for slot, outcome in tries:
+            lines.append([*slot.texts, *(outcome.values or [math.nan] * len(metrics)), outcome.seconds, outcome.error])
+        text = io.StringIO()
+        csv.writer(text).writerows(map(_as_texts, lines))
+        self._folder.write(TRIES, text.getvalue().encode())
+        self._refreshed = time.monotonic()
+
+    def _describe_cells(self) -> pa.Table:
+        """Return the content of cells.parquet."""
+        rows = []
+        for slot in {slot.cell: slot for slot, _ in sorted(self._tries.values())}.values():
+            settings = dict(zip(self._names, map(_read_setting, slot.texts), strict=False))
+            row = {
+                "cell": slot.cell,
+                "kind": "trial",
+                "trial": ", ".join(f"{name}={value}" for name, value in settings.items()),
+                "trial_name": "tune",
+                "parameters": json.dumps(settings),
+                "replications": slot.replication + 1,
+                "seed": str(self._facts["experiment"]["seed"]),
+                "larger_is_better": [name for name, goal in self._goals.items() if goal == "max"],
+                "smaller_is_better": [name for name, goal in self._goals.items() if goal == "min"],
+            }
+            rows.append(row)
+        return pa.Table.from_pylist(rows, describe([])[1])
 
 
-def _read_tries(file: Path, n_settings: int, n_values: int) -> list[StoredTry]:
-    """Read tries.csv. A last line that a killed search left unfinished is cut off, and tried again."""
-    content = file.read_bytes()
-    whole = content[: content.rfind(b"\n") + 1]
-    tries = []
-    try:
-        _, *rows = filter(None, csv.reader(io.StringIO(whole.decode("utf-8"), newline="")))
-        for row in rows:
-            seconds, error = row[n_settings + n_values :]
-            values = [float(cell) for cell in row[n_settings : n_settings + n_values]]
-            tries.append(StoredTry(row[:n_settings], values, float(seconds), error))
-    except (ValueError, csv.Error) as error:
-        raise RunFolderError(f"{file} is damaged at try {len(tries) + 1}: choose a new folder") from error
-    if whole != content:
-        with file.open("r+b") as stream:
-            stream.truncate(len(whole))
-    return tries
+def read_stored_width(out: str | Path) -> int | None:
+    """Return the number of parallel tries with which the search in a folder began; None if there is no search."""
+    folder = RunFolder(out)
+    declared = folder.facts()["experiment"] if folder.is_run() else read_former_declaration(out)
+    return (declared or {}).get("at_once")
 
 
-def _declaration_in(folder: Path) -> dict[str, Any] | None:
-    file = folder / "search.json"
-    try:
-        return dict(json.loads(file.read_text(encoding="utf-8"))) if file.is_file() else None
-    except (OSError, ValueError, TypeError) as error:
-        raise RunFolderError(f"cannot read {file}: {error}. Choose a new folder") from error
+def _as_texts(values: Iterable[object]) -> list[str]:
+    return [str(csv_cell(str(value))) for value in values]
 
 
-def _compare(folder: Path, stored: Mapping[str, Any], declared: Mapping[str, Any], code: Mapping[str, str]) -> None:
-    """Refuse another search. Edited code gets a warning only: the edit may be a comment, or the file an output."""
-    for name, now in declared.items():
-        if (then := stored.get(name, now)) != now:
-            raise RunFolderError(
-                f"{folder} holds another search, with {name} {then!r} instead of {now!r}: choose a new folder"
-            )
-    if changed := [name for name, then in stored.get("code", {}).items() if code.get(name, then) != then]:
-        warnings.warn(
-            f"{changed[0]} has changed since the search in {folder} began. If that changes values, old and new ones "
-            "are mixed: choose a new folder",
-            stacklevel=4,
-        )
-
-
-def _described(function: Callable[..., Any]) -> tuple[dict[str, Any], dict[str, str]]:
-    """Return the name of an objective, and hashes of its code: a function's source, or a command's files."""
-    sources: dict[str, bytes] = {}
-    fixed: list[str] = []
-    if isinstance(function, Command):
-        for word in function.words():
-            with suppress(OSError, ValueError):
-                if Path(word).is_file() and Path(word).stat().st_size <= LARGEST_SCRIPT:
-                    sources[word] = Path(word).read_bytes()
-        objective = {"objective": as_typed(function.words()), "metric": function.metric}
-    else:
-        while isinstance(function := inspect.unwrap(function), partial):
-            given = [*(("", v) for v in function.args), *((f"{k}=", v) for k, v in function.keywords.items())]
-            fixed += [f"{key}{value!r}" for key, value in given if isinstance(value, str | int | float)]
-            function = function.func
-        name = getattr(function, "__name__", type(function).__name__)
-        with suppress(OSError, TypeError):
-            if name != "<lambda>":  # its source is the whole line, with the budget in it
-                sources[f"{name}()"] = inspect.getsource(function).encode()
-        objective = {"objective": f"{name}({', '.join(fixed)})"}
-    return objective, {name: hashlib.sha256(source).hexdigest() for name, source in sources.items()}
+def _read_setting(text: str) -> object:
+    """Return the number that has exactly this text, or else the text."""
+    with suppress(ValueError):
+        if isinstance(number := json.loads(text), int | float) and str(number) == text:
+            return number
+    return text[1:] if csv_cell(text[1:]) == text else text

@@ -66,8 +66,16 @@ class ParetoResult:
         if self.again:
             words += " Report the values with new seeds (95 % intervals): those of the search are biased by selection."
         else:
-            words += " If values have an error, the front looks too good: measure your choice once on held-out data."
+            words += f" {self.describe_bias()}"
         return f"{words}\n\n{self._front_table().to_string(index=False)}"
+
+    def describe_bias(self) -> str:
+        """Return a line on the selection bias of the front, with its values on new seeds if there are some."""
+        if not self.again:
+            return "If values have an error, the front looks too good: measure your choice once on held-out data."
+        values = [", ".join(f"{name} {_estimate(own, name)}" for name in self.goal) for own in self.again]
+        numbered = "; ".join(f"({n}) {text}" for n, text in enumerate(values, 1))
+        return f"The front is biased by selection. Report its values with new seeds (95 % intervals): {numbered}."
 
     def _front_table(self) -> pd.DataFrame:
         import pandas as pd

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import os
 import shlex
 import subprocess
 import sys
@@ -21,6 +22,7 @@ n=0
 while [ $((n += 1)) -le 20 ]; do kill -0 -$0 || exit; sleep 0.1; done
 kill -KILL -$0
 """
+_WATCH = "(while kill -0 $0; do sleep 0.5; done; kill -KILL -$0) &"  # ends a process group once its leader is gone
 
 
 def words_of(command: str) -> list[str]:
@@ -68,6 +70,15 @@ def output_of(words: Sequence[str], timeout: float | None, stop: Event) -> str:
         last = (errors.strip() or printed.strip() or "it printed nothing").splitlines()[-1]
         raise RuntimeError(f"exit status {run.returncode}: {last}")
     return printed
+
+
+def end_children_with_worker() -> None:
+    """Let the processes that this worker starts end with it, however it ends; except on Windows."""
+    if sys.platform != "win32":
+        if os.getpgrp() != os.getpid():
+            os.setsid()
+        silent = subprocess.DEVNULL
+        subprocess.run(["/bin/sh", "-c", _WATCH, str(os.getpid())], stdout=silent, stderr=silent, check=False)
 
 
 @contextmanager

@@ -1,7 +1,7 @@
 """Hyperparameter search: optimise a black-box function, with sequential or parallel evaluations.
 
-A folder keeps every evaluation in ``tries.csv``. The same search there resumes where it ended, also with a larger
-budget: the optimiser proposes its points again, and is given the stored values, so nothing runs twice.
+A run folder keeps every evaluation. The same search there resumes where it ended, also with a larger budget: the
+optimiser proposes its points again, and is given the stored values, so nothing runs twice.
 
 With ``items``, the search is fixed-budget best-arm identification: which setting has the best mean over a test set.
 With several objectives, its result is a Pareto front.
@@ -12,21 +12,31 @@ from __future__ import annotations
 import inspect
 import math
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import ExitStack
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any, Literal, overload
 
 from ...analysis.statistics.direction import Goal, described_goals, metric_goal
 from ...errors import BadParameter
 from ...registry import lookup
+from ...runs.provenance import versions
+from ...scheduler.processes import stop_workers_here
+from ...scheduler.settings import Settings
 from ...simulation.specs import Spec, agent
 from .bandit_planner import BanditPlanner
-from .evaluator import Evaluator, threads
-from .folder import COLUMNS, VALUE, SearchFolder, is_of_first_format
+from .calls import call_in_threads, call_on_scheduler
+from .command import Command
+from .evaluator import Evaluator
+from .folder import COLUMNS, VALUE, SearchFolder
+from .former_folder import is_of_first_format
 from .items import ITEM, ItemPlanner, described, listed
 from .loop import as_numbers, ask_and_tell, sign_of
 from .objectives import Goals, checked_goals, refuse_several
 from .optimiser_planner import OptimiserPlanner, began_before_0_6
 from .pareto_result import ParetoResult, pareto_front
+from .process import as_typed
 from .ranges import Ranges, ranges_of, with_former_scales
 from .result import Evaluation, SearchResult, Try, summarised
 
@@ -55,6 +65,7 @@ def search(
     seed: int = ...,
     out: str | Path | None = ...,
     tell: Callable[[int, Try], None] = ...,
+    execution: Settings | None = ...,
 ) -> SearchResult: ...
 
 
@@ -72,6 +83,7 @@ def search(
     seed: int = ...,
     out: str | Path | None = ...,
     tell: Callable[[int, Evaluation], None] = ...,
+    execution: Settings | None = ...,
 ) -> ParetoResult: ...
 
 
@@ -88,6 +100,7 @@ def search(
     seed: int = 0,
     out: str | Path | None = None,
     tell: Callable[[int, Any], None] = lambda number, attempt: None,
+    execution: Settings | None = None,
 ) -> SearchResult | ParetoResult:
     """Tune hyperparameters: minimise or maximise a black-box function within a budget of evaluations.
 
@@ -108,13 +121,15 @@ def search(
         items: A test set, as a list or the rows of a data frame, to find the best of a few settings, such as prompts or
             models. The function also takes ``item``, and returns its score. All settings meet the same items, none
             twice, and with the same ``seed`` if it takes one. Poor settings are dropped early.
-        at_once: Number of parallel evaluations, in threads.
+        at_once: Number of parallel evaluations.
         repeats: How often the winner is evaluated again with new seeds, if the function takes one; not on items.
             Each setting of a front gets as many, or fewer if they would take more than ``tries`` in all.
         seed: Seed of the search.
-        out: Folder for the evaluations; the same search resumes from there.
+        out: Run folder for the evaluations; the same search resumes from there.
         tell: Callback, called with the number of each new evaluation, from 1, and its `Try`; with several objectives,
             its `Evaluation`.
+        execution: Backend, GPUs and time limit with which the scheduler runs the evaluations, such as
+            ``Settings(gpus_per_job=0.5)``. By default they run in threads of this process.
 
     Returns:
         A `SearchResult`, with the settings of the best mean in ``best``, and all evaluations in ``tries``. With several
@@ -139,11 +154,18 @@ def search(
     spec = _agent(by or ("tpe" if items is None else "correlated_halving"))
     ranges = ranges_of(settings)
     seeded = "seed" not in settings and _takes(function, "seed")
-    folder = SearchFolder(out)
-    if began_before_0_6(folder.begun_with):
+    if execution is not None:
+        stop_workers_here()
+
+    objective = _describe_objective(function)
+    is_named = isinstance(objective.get("metric"), str) and len(goals) == 1
+    logged = {objective["metric"]: goals[VALUE]} if is_named else goals
+    folder = None if out is None else SearchFolder(out, list(ranges), logged)
+    begun_with = folder.begun_with if folder else versions()
+    if began_before_0_6(begun_with):
         ranges = with_former_scales(ranges)
     columns = {name: str(values) for name, values in ranges.items()}
-    declared = {"settings": columns, "by": spec.label, "goal": goal, "seed": seed}
+    declared = {"settings": columns, "by": spec.label, "goal": goal, "seed": seed, **objective}
     if len(goals) > 1:
         _check_several(spec, has_items=items is not None)
         declared["goal"] = described_goals(goals)  # as text, for their order is that of the columns
@@ -158,7 +180,7 @@ def search(
     elif not lookup("agent", spec.name).abilities.chooses_points:
         planner = BanditPlanner(spec, ranges, seed, tries, at_once)
     else:
-        stored_by_0_2 = folder.holds if is_of_first_format(out) else None
+        stored_by_0_2 = folder.holds if folder and is_of_first_format(out) else None
         if stored_by_0_2 is None:
             spec = _with_wide_steps(spec, ranges)
         planner = OptimiserPlanner(
@@ -169,7 +191,7 @@ def search(
             at_once,
             n_objectives=len(goals),
             noisy=seeded,
-            begun_with=folder.begun_with,
+            begun_with=begun_with,
             stored_by_0_2=stored_by_0_2,
         )
 
@@ -177,22 +199,49 @@ def search(
         declared["at_once"] = at_once
     elif out is not None:
         columns[ITEM] = described(test_set)
-    folder.open(declared, function, goals, any_order=bool(test_set))
 
     def callback(number: int, attempt: Evaluation) -> None:
         tell(number, attempt if len(goals) > 1 else attempt.as_try())
 
-    with threads(at_once, function) as pool:
-        evaluator = Evaluator(function, goals, seed, seeded, test_set, patience, folder, pool, callback)
+    with ExitStack() as stack:
+        if execution is None:
+            make_calls = stack.enter_context(call_in_threads(function, list(goals), at_once))
+        else:
+            execution = replace(execution, workers=execution.workers or at_once)
+            make_calls = stack.enter_context(call_on_scheduler(function, list(goals), execution))
+        if folder:
+            stack.enter_context(folder.opened(declared, spec.as_json(), tries))
+
+        evaluator = Evaluator(make_calls, goals, seed, seeded, test_set, patience, folder, callback)
         if isinstance(planner, OptimiserPlanner):
             ask_and_tell(planner, evaluator.costs)
         else:
             ask_and_tell(planner, lambda batch: as_numbers(evaluator.costs(batch)))
+
+        result: SearchResult | ParetoResult
         if isinstance(planner, ItemPlanner):
-            return planner.result([attempt.as_try() for attempt in evaluator.tries], goals[VALUE])
-        if len(goals) > 1:
-            return _find_front(evaluator, ranges, repeats, exhausted=planner.exhausted)
-        return _find_winner(evaluator, ranges, repeats, exhausted=planner.exhausted)
+            result = planner.result([attempt.as_try() for attempt in evaluator.tries], goals[VALUE])
+        elif len(goals) > 1:
+            result = _find_front(evaluator, ranges, repeats, exhausted=planner.exhausted)
+        else:
+            result = _find_winner(evaluator, ranges, repeats, exhausted=planner.exhausted)
+        if folder:
+            winners = result.front if isinstance(result, ParetoResult) else result.ranking[:1]
+            note = result.describe_bias() if isinstance(result, ParetoResult) else " ".join(str(result).splitlines())
+            folder.name_winners([winner.settings for winner in winners], note)
+        return result
+
+
+def _describe_objective(function: Callable[..., Any]) -> dict[str, Any]:
+    """Return the entries by which a folder knows its objective: a command and its metric, or a function's name."""
+    if isinstance(function, Command):
+        return {"objective": as_typed(function.words()), "metric": function.metric}
+    fixed: list[str] = []
+    while isinstance(function := inspect.unwrap(function), partial):
+        given = [*(("", v) for v in function.args), *((f"{k}=", v) for k, v in function.keywords.items())]
+        fixed += [f"{key}{value!r}" for key, value in given if isinstance(value, str | int | float)]
+        function = function.func
+    return {"objective": f"{getattr(function, '__name__', type(function).__name__)}({', '.join(fixed)})"}
 
 
 def _find_winner(evaluator: Evaluator, ranges: Ranges, repeats: int, *, exhausted: bool) -> SearchResult:
@@ -203,7 +252,7 @@ def _find_winner(evaluator: Evaluator, ranges: Ranges, repeats: int, *, exhauste
     best = ranking[0] if ranking else None
     again = []
     if best and evaluator.seeded:
-        again = [attempt.values[VALUE] for attempt in evaluator.with_new_seeds(best.settings, repeats)]
+        again = [attempt.values[VALUE] for attempt in evaluator.try_new_seeds([best.settings], repeats)[0]]
     worked = [value for value in again if math.isfinite(value)]
     return SearchResult(tries, best, worked, goal, ranking, len(again) - len(worked), exhausted)
 
@@ -211,11 +260,11 @@ def _find_winner(evaluator: Evaluator, ranges: Ranges, repeats: int, *, exhauste
 def _find_front(evaluator: Evaluator, ranges: Ranges, repeats: int, *, exhausted: bool) -> ParetoResult:
     """Select the Pareto front, and evaluate it with new seeds, which at most doubles the cost of the search."""
     front = pareto_front(evaluator.tries, ranges, evaluator.goals)
-    started = []
+    again = []
     if front and evaluator.seeded and repeats > 0:
         each = min(repeats, len(evaluator.tries) // len(front))
-        started = [evaluator.with_new_seeds(member.settings, each) for member in front]
-    return ParetoResult(evaluator.tries, front, dict(evaluator.goals), [list(own) for own in started], exhausted)
+        again = evaluator.try_new_seeds([member.settings for member in front], each)
+    return ParetoResult(evaluator.tries, front, dict(evaluator.goals), again, exhausted)
 
 
 def _check_names(settings: Mapping[str, Any], goals: Goals, *, has_items: bool) -> None:

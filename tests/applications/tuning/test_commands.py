@@ -162,7 +162,7 @@ def test_a_time_limit_ends_a_command_and_its_children(bandits, tmp_path):
     assert has_ended(tmp_path / "t.sh.pid")
 
 
-@pytest.mark.parametrize(("seconds", "limit", "said"), [(0, 60, "with 2."), (60, 0.2, "time limit of 0.2 s")])
+@pytest.mark.parametrize(("seconds", "limit", "said"), [(0, 60, "with 2."), (60, 0.2, "no result after 0.2 s")])
 def test_a_function_has_a_time_limit_too(bandits, tmp_path, seconds, limit, said):
     (file := tmp_path / "train.py").write_text(f"import time\ndef loss(x):\n    time.sleep({seconds})\n    return 2\n")
     how = ("--sweep", "x=1..9", *RANDOM, "--budget", 1, "--task-timeout", limit, "--out", tmp_path / "run")
@@ -171,10 +171,20 @@ def test_a_function_has_a_time_limit_too(bandits, tmp_path, seconds, limit, said
 
 @pytest.mark.slow
 @posix
+def test_a_time_limit_ends_the_children_of_a_function(bandits, plugin, tmp_path):
+    file = plugin(f"import os\ndef loss(x):\n    os.system('sleep 30 & echo $! > {tmp_path}/pid; wait')\n")
+    how = ("--sweep", "x=1..9", *RANDOM, "--budget", 1, "--task-timeout", 2, "--out", tmp_path / "run")
+    assert "no result after 2 s" in bandits("tune", f"{file}:loss", *how).out
+    assert has_ended(tmp_path / "pid")
+
+
+@pytest.mark.slow
+@posix
+@pytest.mark.parametrize("backend", ["auto", "pool"])
 @pytest.mark.parametrize("name", ["SIGTERM", "SIGKILL"])
-def test_children_end_with_the_search(tmp_path, name):
+def test_children_end_with_the_search(tmp_path, name, backend):
     (script := tmp_path / "t.sh").write_text('sleep 30 & echo $! > "$0.new"; mv "$0.new" "$0.pid"; wait')
-    how = ("--sweep", "x=1..9", *RANDOM, "--budget", "3", "--out", str(tmp_path / "run"))
+    how = ("--sweep", "x=1..9", *RANDOM, "--budget", "3", "--backend", backend, "--out", str(tmp_path / "run"))
     with subprocess.Popen([sys.executable, "-m", "bandits", "tune", f"sh {script} {{x}}", *how]) as tune:
         while tune.poll() is None and not (tmp_path / "t.sh.pid").exists():
             time.sleep(0.02)

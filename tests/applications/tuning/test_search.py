@@ -5,14 +5,18 @@ from __future__ import annotations
 import json
 import re
 import sys
+import warnings
+from collections import namedtuple
 
 import numpy as np
 import pytest
 
 from bandits import search
 from bandits.applications.tuning.command import Command
+from bandits.applications.tuning.objectives import values_of
 from bandits.applications.tuning.ranges import ranges_of
 from bandits.applications.tuning.search import luck
+from bandits.cli.search_space import search_space
 from bandits.errors import BadParameter, RunFolderError
 
 
@@ -36,6 +40,42 @@ def test_settings_are_what_was_asked_for():
 def test_what_is_no_range_is_refused(settings):
     with pytest.raises(BadParameter, match=r"lr .*interval.*list"):
         ranges_of({"lr": settings})
+
+
+@pytest.mark.parametrize(
+    ("text", "middle"), [("3e-6..3e-4", 3e-5), ("0.001..1:linear", 0.5005), ("1.0..9:log", 3), ("1..64:log", 6)]
+)
+def test_the_middle_of_a_range_follows_its_scale(text, middle):
+    assert ranges_of(search_space([f"x={text}"])[0])["x"].at(0.5) == pytest.approx(middle)
+
+
+@pytest.mark.parametrize(("values", "why"), [((0, 1, "log"), "above 0"), ((1, 2, "ln"), "log or linear, got 'ln'")])
+def test_a_scale_is_checked(values, why):
+    with pytest.raises(BadParameter, match=why):
+        ranges_of({"x": values})
+
+
+def test_tpe_proposes_what_optuna_proposes_for_typed_ranges(monkeypatch):
+    optuna = pytest.importorskip("optuna")
+    monkeypatch.setattr("bandits.simulation.wrappers.external_optimiser.seeds_of", lambda streams: [7])
+    found = search(valley, {"x": (1, 9000), "n": (-500, 500), "kind": ["better", "worse"]}, tries=14)
+
+    def objective(trial):
+        x = trial.suggest_int("x0", 1, 9000, log=True)
+        return valley(x, trial.suggest_int("x1", -500, 500), trial.suggest_categorical("x2", ["better", "worse"]))
+
+    with warnings.catch_warnings(action="ignore"):  # experimental in Optuna 4
+        study = optuna.create_study(sampler=optuna.samplers.TPESampler(seed=7, multivariate=True, constant_liar=True))
+    study.optimize(objective, n_trials=14)
+    assert [one.value for one in found.tries] == [trial.value for trial in study.trials]
+
+
+def test_a_named_tuple_is_read_by_name():
+    scores = namedtuple("Scores", "size loss")(8, 1)
+    assert values_of(scores, ["loss", "size"]) == {"loss": 1, "size": 8}
+    assert values_of(scores, ["bytes", "loss"]) == {"bytes": 8, "loss": 1}
+    with pytest.raises(ValueError, match="no 'bytes'"):
+        values_of(scores, ["loss", "bytes"])
 
 
 @pytest.mark.parametrize(("goal", "sign"), [("min", 1), ("max", -1)])
@@ -72,7 +112,7 @@ def test_a_search_goes_on_with_a_larger_budget(tmp_path):
 def test_a_search_with_none_among_its_values_goes_on(tmp_path):
     how = {"settings": {"depth": [None, 3]}, "by": "random_search", "out": tmp_path}
     first = search(lambda depth: depth or 0, tries=8, **how)
-    assert search(lambda depth: 1 / 0, tries=8, **how).tries == first.tries
+    assert search(lambda depth: depth or 0, tries=8, tell=lambda *new: 1 / 0, **how).tries == first.tries
 
 
 @pytest.mark.parametrize("name", ["value", "seconds", "error"])

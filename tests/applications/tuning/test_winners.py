@@ -10,11 +10,12 @@ from functools import partial
 import numpy as np
 import pytest
 
-from bandits import agent, external_optimiser, search
+from bandits import agent, external_optimiser, load, search
 from bandits.applications.tuning.command import Command
 from bandits.applications.tuning.ranges import ranges_of
 from bandits.applications.tuning.ranking import ranked
 from bandits.errors import BadParameter, RunFolderError
+from bandits.io.store.run_folder import RunFolder
 
 RATES = {"a": 0.5, "b": 0.5, "c": 0.9, "d": 0.5, "e": 0.5}
 GRID = {"depth": (2, 8), "width": (4, 16)}
@@ -30,6 +31,15 @@ depth,width,value,seconds,error
 
 def score(prompt, seed):
     return float(np.random.default_rng(seed).random() < RATES[prompt])
+
+
+def as_earlier_release(run, former, **changes):
+    """Copy a search into the two files of version 0.5.0."""
+    about = RunFolder.open(run).facts()["experiment"] | {"format": 2, "versions": {"bandits": "0.5.0"}}
+    former.mkdir()
+    (former / "search.json").write_text(json.dumps(about | changes))
+    (former / "tries.csv").write_bytes((run / "tries.csv").read_bytes())
+    return former
 
 
 def bowl(depth, width):
@@ -116,18 +126,22 @@ def test_formulas_are_guarded_and_the_search_goes_on(tmp_path):
     first = search(lambda v: -1.0, **how)
     lines = (tmp_path / "tries.csv").read_bytes().decode().split("\r\n")[1:-1]
     assert {tuple(line.split(",")[:2]) for line in lines} == {(v, "-1.0") for v in ("'=1+1", "'-O2", "-3", r"a\nb")}
+    how["out"] = as_earlier_release(tmp_path, tmp_path / "former")
     assert search(lambda v: 1 / 0, **how).tries == first.tries
 
 
 def test_line_ends_and_a_torn_last_line_do_no_harm(tmp_path):
-    how, file = {"tries": 4, "by": "random_search", "out": tmp_path}, tmp_path / "tries.csv"
-    values = [one.value for one in search(bowl, GRID, **how).tries]
+    how = {"tries": 4, "by": "random_search"}
+    values = [one.value for one in search(bowl, GRID, out=tmp_path, **how).tries]
+    file = as_earlier_release(tmp_path, tmp_path / "torn") / "tries.csv"
     file.write_bytes(file.read_bytes().replace(b"\r\n", b"\n")[:-7])
     for _ in range(2):
-        assert [one.value for one in search(bowl, GRID, **how).tries] == values
+        assert [one.value for one in search(bowl, GRID, out=file.parent, **how).tries] == values
+    assert load(file.parent).to_pandas().value.tolist() == values
+    file = as_earlier_release(tmp_path, tmp_path / "damaged") / "tries.csv"
     file.write_text("depth,width,value,seconds,error\n1,2\n")
     with pytest.raises(RunFolderError, match="damaged at try 1"):
-        search(bowl, GRID, **how)
+        search(bowl, GRID, out=file.parent, **how)
 
 
 def test_a_folder_knows_its_function_and_the_versions_of_its_optimiser(tmp_path):
@@ -136,10 +150,9 @@ def test_a_folder_knows_its_function_and_the_versions_of_its_optimiser(tmp_path)
     for other in (partial(bowl, depth=2), lambda width: 0.0):
         with pytest.raises(RunFolderError, match=r"objective 'bowl\(depth=1\)'"):
             search(other, **how)
-    about = json.loads((tmp_path / "search.json").read_text())
-    assert about["versions"]["optuna"] == pytest.importorskip("optuna").__version__
-    (tmp_path / "search.json").write_text(json.dumps(about | {"versions": {"optuna": "4.0.0"}}))
-    (tmp_path / "tries.csv").write_text("width,value,seconds,error\n99,1,1,\n")
+    assert RunFolder.open(tmp_path).facts()["versions"]["optuna"] == pytest.importorskip("optuna").__version__
+    how["out"] = as_earlier_release(tmp_path, tmp_path / "former", versions={"optuna": "4.0.0"})
+    (how["out"] / "tries.csv").write_text("width,value,seconds,error\n99,1,1,\n")
     with pytest.raises(RunFolderError, match=r"began with optuna 4\.0\.0"):
         search(partial(bowl, depth=1), **how)
 
@@ -159,12 +172,28 @@ def test_a_search_that_followed_the_defaults_of_optuna_4_goes_on(tmp_path):
     pytest.importorskip("optuna")
     how = {"settings": {"depth": (2.0, 8.0), "width": (4.0, 16.0)}, "tries": 13, "out": tmp_path}
     first = search(bowl, by=agent("tpe", multivariate=False, constant_liar=False), **how)
-    about = json.loads((tmp_path / "search.json").read_text()) | {"by": "tpe"}
-    (tmp_path / "search.json").write_text(json.dumps(about))
+    how["out"] = as_earlier_release(tmp_path, tmp_path / "later", by="tpe")
     with pytest.raises(RunFolderError, match="proposes different points"):
         search(bowl, **how)
-    (tmp_path / "search.json").write_text(json.dumps(about | {"versions": {"bandits": "0.3.0", "optuna": "4.2.0"}}))
+    then = {"bandits": "0.3.0", "optuna": "4.2.0"}
+    how["out"] = as_earlier_release(tmp_path, tmp_path / "former", by="tpe", versions=then)
     assert search(bowl, **how).tries == first.tries
+
+
+def test_a_search_of_version_0_5_0_keeps_its_scale_and_its_untyped_tpe(tmp_path, monkeypatch):
+    pytest.importorskip("optuna")
+
+    def labels(tries, out=None, scale=()):
+        space = {"lr": (3e-6, 3e-4, *scale), "kind": list("abc")}
+        return [one.label for one in search(lambda lr, kind: lr, space, tries=tries, out=out).tries]
+
+    with monkeypatch.context() as patch:
+        patch.setattr("bandits.agents.optimisers.tpe.TPE.begin_ranges", lambda self, ranges: None)
+        labels(5, tmp_path, ["linear"])
+        then = labels(13, scale=["linear"])
+    former = as_earlier_release(tmp_path, tmp_path / "former")
+    assert labels(8, former) == then[:8]
+    assert labels(13, former) == then != labels(13)
 
 
 def test_asha_says_what_it_needs(tmp_path):

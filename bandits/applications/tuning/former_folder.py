@@ -1,0 +1,43 @@
+"""Read the folder of a search of versions 0.2.0 to 0.5.0: search.json and tries.csv."""
+
+from __future__ import annotations
+
+import csv
+import io
+import json
+from pathlib import Path
+from typing import Any
+
+from ...errors import RunFolderError
+from .calls import Outcome
+
+
+def read_former_declaration(out: str | Path) -> dict[str, Any] | None:
+    """Return the entries of search.json; None if there is no such file."""
+    file = Path(out, "search.json")
+    try:
+        return dict(json.loads(file.read_text(encoding="utf-8"))) if file.is_file() else None
+    except (OSError, ValueError, TypeError) as error:
+        raise RunFolderError(f"cannot read {file}: {error}. Choose a new folder") from error
+
+
+def is_of_first_format(out: str | Path | None) -> bool:
+    """Whether version 0.2.0 began a search there. It goes on with that version's values and starting points."""
+    stored = None if out is None else read_former_declaration(out)
+    return stored is not None and "format" not in stored
+
+
+def read_former_tries(file: Path, n_settings: int, n_values: int) -> list[tuple[list[str], Outcome]]:
+    """Return the settings, as text, and the outcome of each line. A line that a kill left unfinished is left out."""
+    tries = []
+    try:
+        content = file.read_bytes()
+        whole = content[: content.rfind(b"\n") + 1]
+        _, *rows = filter(None, csv.reader(io.StringIO(whole.decode("utf-8"), newline="")))
+        for row in rows:
+            seconds, error = row[n_settings + n_values :]
+            values = [float(cell) for cell in row[n_settings : n_settings + n_values]]
+            tries.append((row[:n_settings], Outcome([] if error else values, float(seconds), error)))
+    except (OSError, ValueError, csv.Error) as error:
+        raise RunFolderError(f"{file} is damaged at try {len(tries) + 1}: choose a new folder") from error
+    return tries
