@@ -12,7 +12,7 @@ import math
 import time
 import warnings
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import asdict
 from pathlib import Path
@@ -31,6 +31,8 @@ from ...simulation.specs import key_of
 from ...text.csv_cells import csv_cell
 from .calls import Outcome
 from .former_folder import read_former_declaration, read_former_tries
+from .input_check import InputCheck
+from .mentions import Mentions
 from .objectives import Goals
 
 TRIES = "tries.csv"
@@ -75,16 +77,19 @@ class SearchFolder:
         self._refreshed = time.monotonic()
 
     @contextmanager
-    def opened(self, declared: Mapping[str, Any], player: Mapping[str, Any], budget: int) -> Iterator[None]:
+    def opened(
+        self, declared: Mapping[str, Any], player: Mapping[str, Any], budget: int, find_mentions: Callable[[], Mentions]
+    ) -> Iterator[None]:
         """Create the folder, or read its tries, and lock it. The folder of an earlier release becomes a run folder.
 
         Args:
             declared: Arguments of the search, which must stay the same when it goes on.
             player: Its agent, as plain data.
             budget: Its number of tries.
+            find_mentions: Returns all that its objective names.
 
         Raises:
-            RunFolderError: The folder holds something else, or cannot be written.
+            RunFolderError: The folder holds something else, cannot be written, or has tries on other data.
         """
         self._check_same_search(declared)
         is_new = not (self._facts or self._former)
@@ -94,6 +99,7 @@ class SearchFolder:
 
         with self._folder.locked():
             self._read_tries()
+            self._inputs = InputCheck(self._folder, find_mentions, has_tries=bool(self._tries))
             self._budget = budget
             self._refresh()
             try:
@@ -103,6 +109,7 @@ class SearchFolder:
                 if self._facts["status"] == "running":
                     self._facts["status"] = "interrupted"
                 self._refresh()
+                self._inputs.close()
 
     def holds(self, number: int, settings: Mapping[str, Any]) -> bool:
         """Whether the try with this number, from 0, is stored and has these settings."""
@@ -140,6 +147,8 @@ class SearchFolder:
         was_running = self._facts["status"] == "running"
         self._facts["status"] = "running"
 
+        if not outcome.error:
+            self._inputs.note_success()
         self._write_part(slot, outcome)
         if not was_running or time.monotonic() - self._refreshed > REFRESH_S:
             self._refresh()

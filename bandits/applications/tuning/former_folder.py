@@ -3,8 +3,13 @@
 from __future__ import annotations
 
 import csv
+import hashlib
+import inspect
 import io
 import json
+import warnings
+from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -25,6 +30,22 @@ def is_of_first_format(out: str | Path | None) -> bool:
     """Whether version 0.2.0 began a search there. It goes on with that version's values and starting points."""
     stored = None if out is None else read_former_declaration(out)
     return stored is not None and "format" not in stored
+
+
+def warn_of_former_edits(out: str | Path, function: Callable[..., Any]) -> None:
+    """Warn if a function's source, or a command's file, has another hash than search.json. It may be an output."""
+    for name, then in (read_former_declaration(out) or {}).get("code", {}).items():
+        with suppress(OSError, TypeError):
+            if name.endswith("()"):
+                source = inspect.getsource(getattr(function, "func", function)).encode()
+            else:
+                source = Path(name).read_bytes() if Path(name).is_file() else b""
+            if hashlib.sha256(source).hexdigest() != then:
+                warnings.warn(
+                    f"{name} has changed since the search in {out} began. If that changes values, old and new ones "
+                    "are mixed: choose a new folder",
+                    stacklevel=3,
+                )
 
 
 def read_former_tries(file: Path, n_settings: int, n_values: int) -> list[tuple[list[str], Outcome]]:

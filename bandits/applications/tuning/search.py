@@ -30,9 +30,10 @@ from .calls import call_in_threads, call_on_scheduler
 from .command import Command
 from .evaluator import Evaluator
 from .folder import COLUMNS, VALUE, SearchFolder
-from .former_folder import is_of_first_format
+from .former_folder import is_of_first_format, warn_of_former_edits
 from .items import ITEM, ItemPlanner, described, listed
 from .loop import as_numbers, ask_and_tell, sign_of
+from .mentions import Mentions
 from .objectives import Goals, checked_goals, refuse_several
 from .optimiser_planner import OptimiserPlanner, began_before_0_6
 from .pareto_result import ParetoResult, pareto_front
@@ -137,7 +138,7 @@ def search(
 
     Raises:
         BadParameter: A range is neither an interval nor a list, or another argument is out of range.
-        RunFolderError: The folder holds another search.
+        RunFolderError: The folder holds another search, or the objective's code or data have changed.
 
     Example:
         >>> from bandits import search
@@ -209,8 +210,11 @@ def search(
         else:
             execution = replace(execution, workers=execution.workers or at_once)
             make_calls = stack.enter_context(call_on_scheduler(function, list(goals), execution))
-        if folder:
-            stack.enter_context(folder.opened(declared, spec.as_json(), tries))
+        if folder and out is not None:
+            listed_values = [value for values in ranges.values() for value in values.values]
+            find_mentions = partial(Mentions, function, listed_values, Path(out))
+            stack.enter_context(folder.opened(declared, spec.as_json(), tries, find_mentions))
+            warn_of_former_edits(out, function)
 
         evaluator = Evaluator(make_calls, goals, seed, seeded, test_set, patience, folder, callback)
         if isinstance(planner, OptimiserPlanner):

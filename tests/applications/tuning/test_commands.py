@@ -20,7 +20,7 @@ from bandits import search
 from bandits.applications.tuning import process
 from bandits.applications.tuning.command import Command
 from bandits.cli.search_space import search_space
-from bandits.errors import BadParameter
+from bandits.errors import BadParameter, RunFolderError
 
 posix = pytest.mark.skipif(sys.platform == "win32", reason="needs sh")
 RANDOM = ("--by", "random_search", "--goal", "min", "--quiet")
@@ -126,7 +126,7 @@ def test_a_command_gets_values_as_typed_and_each_once(bandits, tmp_path):
     assert sorted(Path(f"{script}.seen").read_text().split()) == ["1e3", "3.1", "3.10", "true"]
     assert (found["best"]["settings"], found["best"]["command"]) == ({"v": 1000.0}, f"sh {script} 1e3")
     script.write_text("echo 3")
-    with pytest.warns(UserWarning, match=r"t\.sh has changed"):
+    with pytest.raises(RunFolderError, match=r"t\.sh has changed"):
         search(Command(how[1]), {"v": ["3.1", "3.10", "true", "1e3"]}, tries=4, by="random_search", out=how[-1])
 
 

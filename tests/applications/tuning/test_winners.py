@@ -196,6 +196,13 @@ def test_a_search_of_version_0_5_0_keeps_its_scale_and_its_untyped_tpe(tmp_path,
     assert labels(13, former) == then != labels(13)
 
 
+def test_a_folder_of_an_earlier_release_warns_of_edited_code(tmp_path):
+    search(bowl, GRID, tries=1, by="random_search", out=tmp_path)
+    former = as_earlier_release(tmp_path, tmp_path / "former", code={"bowl()": "another hash"})
+    with pytest.warns(UserWarning, match=r"bowl\(\) has changed"):
+        search(bowl, GRID, tries=2, by="random_search", out=former)
+
+
 def test_asha_says_what_it_needs(tmp_path):
     with pytest.raises(BadParameter, match=r"needs a value at each step.*batch\.log.*--by asha"):
         search(bowl, GRID, tries=9, by="asha", out=tmp_path / "search")

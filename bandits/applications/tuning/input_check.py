@@ -1,0 +1,112 @@
+"""Keep a search from ranking tries on old and new data together: compare its inputs with those of its start."""
+
+from __future__ import annotations
+
+import ast
+import json
+import os
+import warnings
+from collections.abc import Callable
+from itertools import islice
+from pathlib import Path
+
+from ...errors import RunFolderError
+from ...io.plugins.inputs import hash_value, read_stamp, read_state
+from ...io.store.run_folder import RunFolder
+from .mentions import Mentions, list_matches, parse_python
+
+INPUTS = "inputs.json"  # not a part of run.json, so that a user can remove it after a harmless change
+_MOST_FOLDERS = 100  # that are compared of one tree
+
+
+class InputCheck:
+    """The inputs of a search. A file that the first try changes, or an object that any try changes, is an output.
+
+    Args:
+        folder: The run folder, locked.
+        find_mentions: Returns all that the objective names now.
+        has_tries: Whether the folder has tries to go on from.
+
+    Raises:
+        RunFolderError: An input of these tries has changed.
+    """
+
+    def __init__(self, folder: RunFolder, find_mentions: Callable[[], Mentions], *, has_tries: bool) -> None:
+        self._folder = folder
+        self._find_mentions = find_mentions
+        self._stamps: dict[str, object] = {}  # of the paths, until a try has shown which of them it writes
+        mentions = find_mentions()
+        stored = self._read() if has_tries else None
+        self._states: dict[str, dict[str, str | None]] = {
+            "paths": {name: _hash_paths(name) for name in (stored["paths"] if stored else sorted(mentions.paths))},
+            "variables": {name: read_state("variable", name) for name in sorted(mentions.variables)},
+            "objects": mentions.objects,
+        }
+        if stored is None:
+            self._stamps = {name: _list_stamps(name) for name in mentions.paths}
+            self._is_new = True
+            return
+
+        for kind, now in self._states.items():
+            if changed := [name for name, then in stored[kind].items() if now.get(name, then) != then]:
+                raise RunFolderError(
+                    f"{changed[0]} has changed since the search in {folder.place} began, so old and new tries cannot "
+                    f"be ranked together: choose a new folder. If no value changes, remove {folder.place}/{INPUTS}"
+                )
+        self._states = stored
+        self._is_new = False
+
+    def note_success(self) -> None:
+        """Write the record once the first try has worked, without the files that have changed meanwhile."""
+        if self._is_new:
+            self._is_new = False
+            for name, stamps in self._stamps.items():
+                if _list_stamps(name) != stamps:
+                    del self._states["paths"][name]
+            self._write()
+
+    def close(self) -> None:
+        """Leave out the objects that the search has changed, and warn of files that were edited while it ran."""
+        if self._is_new:
+            return
+        self._write()
+        if changed := [name for name, then in self._states["paths"].items() if _hash_paths(name) != then]:
+            warnings.warn(
+                f"{changed[0]} has changed during the search. If the objective reads it, old and new tries are ranked "
+                "together: search again in a new folder",
+                stacklevel=2,
+            )
+
+    def _read(self) -> dict[str, dict[str, str | None]] | None:
+        try:
+            stored = json.loads(self._folder.read(INPUTS))
+            return {kind: dict(stored[kind]) for kind in ("paths", "variables", "objects")}
+        except FileNotFoundError:
+            return None
+        except (ValueError, KeyError, TypeError) as error:
+            raise RunFolderError(f"{self._folder.place}/{INPUTS} is damaged: remove it to go on unchecked") from error
+
+    def _write(self) -> None:
+        now = self._find_mentions().objects
+        self._states["objects"] = {
+            name: then for name, then in self._states["objects"].items() if now.get(name) == then
+        }
+        self._folder.write(INPUTS, json.dumps(self._states, indent=1).encode())
+
+
+def _hash_paths(pattern: str) -> str | None:
+    return hash_value([_describe_path(path) for path in list_matches(pattern)])
+
+
+def _list_stamps(pattern: str) -> list[object]:
+    return [_describe_path(path) if path.is_dir() else read_stamp(path) for path in list_matches(pattern)]
+
+
+def _describe_path(path: Path) -> object:
+    """Return the state of a folder or a file; of Python source, without its comments and layout."""
+    if path.is_dir():
+        folders = sorted(folder for folder, _, _ in islice(os.walk(path), _MOST_FOLDERS) if "__pycache__" not in folder)
+        return [read_state("folder", folder) for folder in folders]
+    if path.suffix == ".py" and (tree := parse_python(path.read_bytes())):
+        return ast.unparse(tree)
+    return read_state("file", str(path))

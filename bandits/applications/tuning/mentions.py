@@ -1,0 +1,185 @@
+"""Static dependencies of a search's objective: the code, data, files and environment variables that it names.
+
+A command is another program, and a function may run in the user's own process, so no worker can trace their reads.
+"""
+
+from __future__ import annotations
+
+import ast
+import glob
+import inspect
+import os
+import re
+import tempfile
+import textwrap
+import warnings
+from collections.abc import Callable, Iterable, Iterator, Sized
+from contextlib import suppress
+from functools import partial
+from numbers import Number
+from pathlib import Path, PurePath
+from types import CellType, CodeType, FunctionType, MethodType, ModuleType
+from typing import Any
+
+from ...io.plugins.fingerprint import fingerprint
+from ...io.plugins.sources import is_installed
+from .command import Command
+
+_SCRIPTS = (".py", ".sh", ".bash", ".R", ".jl", ".yaml", ".yml", ".toml", ".json", ".ini", "")  # may name other files
+_LARGEST_SCRIPT = 2**18  # bytes; a larger file is data
+_BLANK = re.compile(r"(\$?\{[^{}]*\}|\$\w+|%[sd]|\*)+")  # the part of a name that is filled in at run time
+_VARIABLE = re.compile(r"\$?\{?([A-Z][A-Z0-9_]+)(\W|$)")
+# Variables that say where a try runs, or as whom
+_INCIDENTAL = re.compile(r"(CUDA|OMP|SLURM|PBS|MASTER)_.*|.*(KEY|TOKEN)|TMPDIR|(PYTHON)?PATH|HOME|PWD|HOSTNAME")
+
+
+class Mentions:
+    """All that an objective names, directly or through its scripts and functions.
+
+    Args:
+        objective: A function or a command.
+        values: Values of its hyperparameters, which may name files.
+        out: The folder of the search, which is no input.
+
+    Attributes:
+        paths: Glob patterns of existing files and folders.
+        variables: Names of environment variables.
+        objects: Fingerprints of functions and of data in memory, by name.
+    """
+
+    def __init__(self, objective: Callable[..., Any], values: Iterable[object], out: Path) -> None:
+        self.paths: set[str] = set()
+        self.variables: set[str] = set()
+        self.objects: dict[str, str | None] = {}
+        self._out = out.resolve()
+        self._seen: dict[int, object] = {}
+        self._used = {"__call__", "__init__", "__getitem__", "__wrapped__", "forward"}  # attributes that code may read
+        self._attributes: list[tuple[str, str, object]] = []  # owner, name and value; not followed yet
+
+        self._add_texts([str(value) for value in values if isinstance(value, str | PurePath)])
+        if isinstance(objective, Command):
+            self._add_texts([*objective.words(), *_list_words(objective.text)])
+            return
+        self._add_object("objective", objective)
+        while used := [entry for entry in self._attributes if entry[1] in self._used]:
+            self._attributes = [entry for entry in self._attributes if entry[1] not in self._used]
+            for owner, name, value in used:
+                self._add_object(f"{owner}.{name}", value)
+
+    def _add_object(self, name: str, value: object) -> None:
+        """Take the fingerprint of data. Follow other objects by the attributes that the code names."""
+        if isinstance(value, Number | PurePath | Sized | None) and not callable(value) and value is not os.environ:
+            found = fingerprint(value)
+            self.objects.setdefault(name, found.digest)
+            self._add_texts([str(value)] if isinstance(value, str | PurePath) else found.texts)
+            return
+        if id(value) in self._seen:
+            return
+        self._seen[id(value)] = value
+
+        parts: dict[Any, object] = {}
+        home = value.__name__ if isinstance(value, ModuleType) else getattr(value, "__module__", None)
+        is_users = not is_installed(home or "builtins")
+        if isinstance(value, partial):
+            parts = {"func": value.func, **dict(enumerate(value.args)), **value.keywords}
+        elif isinstance(value, MethodType | classmethod | staticmethod):
+            parts = {"func": value.__func__, "self": getattr(value, "__self__", None)}
+        elif isinstance(value, FunctionType) and not is_installed(value.__globals__.get("__name__") or ""):
+            self._add_function(value)
+        elif is_users or type(value).__name__.endswith("Namespace"):
+            classes = (value if isinstance(value, type) else type(value)).__mro__
+            for owner in (value, *(cls for cls in classes if not is_installed(cls.__module__))):
+                self._attributes += [(name, *item) for item in getattr(owner, "__dict__", {}).items()]
+        for key, part in parts.items():
+            self._add_object(f"{name}.{key}", part)
+
+    def _add_function(self, function: FunctionType) -> None:
+        """Take the fingerprint of a function's own code, and follow its globals, closure and defaults."""
+        code = function.__code__
+        bare = FunctionType(code, {"__name__": "__main__"}, closure=tuple(CellType(None) for _ in code.co_freevars))
+        found = fingerprint(bare)
+        self.objects.setdefault(f"{code.co_qualname}()", found.digest)
+        texts = set(found.texts)
+        if code.co_name != "<lambda>":  # its source is the whole line
+            with suppress(OSError):
+                texts.update(_list_python_texts(textwrap.dedent(inspect.getsource(code))))
+        self._add_texts(texts, Path(code.co_filename).parent)
+
+        names = [name for name in _list_names(code) if not name.startswith("__")]
+        self._used.update(names)
+        variables = {name: function.__globals__[name] for name in names if name in function.__globals__}
+        for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
+            with suppress(ValueError):  # it has no value yet
+                variables[name] = cell.cell_contents
+        variables |= {name: each.default for name, each in inspect.signature(function).parameters.items()}
+        for name, value in variables.items():
+            self._add_object(f"{name} of {code.co_name}()", value)
+
+    def _add_texts(self, texts: Iterable[str], beside: Path = Path()) -> None:
+        """Add the variables and paths among some texts. A path may begin here, or beside the file that has it."""
+        for text in texts:
+            if (found := _VARIABLE.match(text)) and not _INCIDENTAL.fullmatch(found[1]):
+                self.variables.add(found[1])
+                text = os.environ.get(found[1], found[1]) + text[found.end(1) :].removeprefix("}")
+            pattern = _BLANK.sub("*", text).removeprefix("*/").replace("[", "[[]")
+            if re.search(r"\w" if "*" not in pattern else r"\w/|\.\w+$", pattern):
+                for folder in {Path(), beside}:
+                    with suppress(OSError, ValueError, RuntimeError):  # it is no path
+                        self._add_path(folder / Path(pattern).expanduser())
+
+    def _add_path(self, pattern: Path) -> None:
+        name = str(pattern.relative_to(Path.cwd()) if pattern.is_relative_to(Path.cwd()) else pattern)
+        if name in self.paths or name.startswith(("/dev", "/proc", "/sys")):
+            return
+        busy = (self._out, Path.cwd(), Path(tempfile.gettempdir()))  # folders around these change all the time
+        matches = [path.resolve() for path in list_matches(name)]
+        if not matches or any(folder.is_relative_to(path) for path in matches for folder in busy):
+            return
+        self.paths.add(name)
+
+        if pattern.suffix in _SCRIPTS and pattern.is_file() and pattern.stat().st_size <= _LARGEST_SCRIPT:
+            text = pattern.read_text(encoding="utf-8-sig")
+            self._add_texts(_list_python_texts(text) if pattern.suffix == ".py" else _list_words(text), pattern.parent)
+
+
+def list_matches(pattern: str) -> list[Path]:
+    """Return the paths that match a glob pattern, sorted."""
+    return sorted(map(Path, glob.glob(pattern)))  # noqa: PTH207 - Path.glob takes no absolute pattern
+
+
+def parse_python(source: str | bytes) -> ast.Module | None:
+    """Return the syntax tree of a source; None if it has none."""
+    with suppress(SyntaxError, ValueError), warnings.catch_warnings(action="ignore"):  # whoever runs it says so
+        return ast.parse(source)
+    return None
+
+
+def _list_words(script: str) -> list[str]:
+    """Return the words of a script in any language, without comments, and the files of ``-m module``."""
+    script = re.sub(r"(?m)^\s*#.*", "", script)
+    modules = re.findall(r"-m ([\w.]+)", script)
+    return [*re.findall(r"[^\s'\"=,;:()<>|\[\]]+", script), *_list_module_files(modules)]
+
+
+def _list_python_texts(source: str) -> Iterator[str]:
+    """Yield the strings of a Python source, with ``*`` for the fields of f-strings, and the files of its imports."""
+    for node in ast.walk(parse_python(source) or ast.Pass()):
+        if isinstance(node, ast.Constant) and isinstance(node.value, str):
+            yield node.value
+        elif isinstance(node, ast.JoinedStr):
+            yield "".join(str(part.value) if isinstance(part, ast.Constant) else "*" for part in node.values)
+        elif isinstance(node, ast.Import | ast.ImportFrom):
+            package = getattr(node, "module", None) or ""
+            yield from _list_module_files([package, *(f"{package}.{each.name}".lstrip(".") for each in node.names)])
+
+
+def _list_module_files(modules: Iterable[str]) -> list[str]:
+    return [name.replace(".", "/") + end for name in modules for end in (".py", "/__init__.py", "/__main__.py")]
+
+
+def _list_names(code: CodeType) -> Iterator[str]:
+    """Yield the names of the globals and attributes that a function reads, also in its inner functions."""
+    yield from code.co_names
+    for constant in code.co_consts:
+        if isinstance(constant, CodeType):
+            yield from _list_names(constant)
