@@ -13,6 +13,7 @@ import os
 import platform
 import subprocess
 import sys
+import uuid
 from collections.abc import Mapping
 from contextlib import suppress
 from datetime import UTC, datetime
@@ -76,6 +77,7 @@ def describe_start(declaration: Mapping[str, Any], stream_version: int) -> dict[
         "left_out": [],
         "failures": [],
         "timing": {},
+        "id": uuid.uuid4().hex,
         "started": datetime.now(UTC).isoformat(timespec="seconds"),
         "plugins": [],
         "versions": versions(),

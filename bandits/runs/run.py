@@ -311,7 +311,7 @@ class RunWriter:
             for part, why in unfit:
                 self.progress.say(f"{part.path} {why}: set aside as {folder.set_aside(part)}, and played again")
             jobs = self.experiment.jobs(cells, self.settings, None)
-            stuck += lacking(folder, changed(folder, facts, jobs, self.progress, apart), replications)
+            stuck += lacking(folder, changed(folder, facts, jobs, self.progress, apart, code), replications)
             apart.end()  # its memory is needed for playing
             cells = [cell for cell in cells if cell.key not in {failure.cell for failure in stuck}]
             if stuck and not any(map(self._lacks, cells)):
