@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -68,6 +68,17 @@ class _Curve:
         return self.mean(wanted)
 
 
+def cover_categories(trials: Iterable[TrialCell]) -> list[TrialCell]:
+    """Return the first trial of each class, and of each value that is no number: each may use other code or data."""
+    first: dict[tuple[str, ...], TrialCell] = {}
+    for cell in trials:
+        first.setdefault((cell.trial.name,), cell)
+        for name, value in cell.trial.declared.items():
+            if type(value) not in (int, float):
+                first.setdefault((cell.trial.name, name, repr(value)), cell)
+    return list({cell.key: cell for cell in first.values()}.values())
+
+
 class SearchRecord:
     """The state of a search in its run folder.
 
@@ -121,7 +132,7 @@ class SearchRecord:
         """Lock the folder, after making it for an experiment with the first trial. Damaged parts are set aside.
 
         Raises:
-            RunFolderError: The code has changed, and gives other values than those of the search.
+            RunFolderError: The data have changed, or edited code gives other values than those of the search.
         """
         goes_on = bool(self.facts)
         if self._out is not None and goes_on:
@@ -142,12 +153,17 @@ class SearchRecord:
                     self._progress.say(f"{part.path} {why}: set aside as {self.folder.set_aside(part)}, and run again")
                     self.values.pop(key, None)
                     self._is_over = False
-            if goes_on and not self._is_over:
-                furthest = sorted(filter(self.steps, self.values), key=lambda key: self.steps(key)[-1])[-1:]
-                jobs = self.experiment.jobs([self.cells[key] for key in furthest], settings, None)
+            if goes_on:
+                jobs = [] if self._is_over else self.experiment.jobs(self._choose_sample(), settings, None)
                 check_sample(self.folder, self.facts, jobs, settings, self._progress)
+            if goes_on and not self._is_over:
                 note_resumed(self.facts)
             yield
+
+    def _choose_sample(self) -> list[TrialCell]:
+        """Return the trials to replay after an edit, the furthest first."""
+        keys = sorted(filter(self.steps, self.values), key=lambda key: self.steps(key)[-1])
+        return cover_categories([cast(TrialCell, self.cells[key]) for key in reversed(keys)])
 
     def declare(self, cell: TrialCell) -> None:
         """Add a trial to the run, with the models that it needs, unless it is there."""

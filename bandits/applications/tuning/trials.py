@@ -30,6 +30,7 @@ from ...simulation.specs import Spec, agent, alike, written
 from .loop import ask_and_tell, sign_of
 from .objectives import Goals, checked_goals, refuse_several
 from .replication_planner import Replication, ReplicationPlanner
+from .search_record import cover_categories
 from .trial_search import proposes_trials, search_trials
 
 
@@ -232,13 +233,14 @@ def _begin(experiment: NeuralExperiment, out: str | Path | None, *how: Any) -> R
 def _check_code(
     path: str, experiment: NeuralExperiment, search: Mapping[str, Any], settings: Settings, progress: Progress
 ) -> None:
-    """If a stored search has more to do, see that the code still gives the values of its first trial."""
+    """See that a stored search has the same data, and if it has more to do, that edited code gives its values."""
     folder = RunFolder.open(path)
     facts = folder.facts()
     stored = facts.get("tuned", {})
-    if stored and not alike(stored, {**search, "best": stored.get("best")}):
-        logged = [cell for cell in experiment.cells() if folder.parts(cell.key)]
-        check_sample(folder, facts, experiment.jobs(logged[:1], settings, None), settings, progress)
+    if stored:
+        is_over = alike(stored, {**search, "best": stored.get("best")})
+        logged = [] if is_over else [cell for cell in experiment.cells() if folder.parts(cell.key)]
+        check_sample(folder, facts, experiment.jobs(cover_categories(logged), settings, None), settings, progress)
 
 
 def _record(path: str, search: Mapping[str, Any]) -> None:

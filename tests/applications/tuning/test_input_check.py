@@ -98,3 +98,40 @@ def test_an_edit_during_a_search_is_named():
         go_on(Command("sh t.sh {x}"), 2, tell=lambda *_: Path("level_0.txt").write_text("5"))
     with pytest.raises(RunFolderError, match=r"level_0\.txt has changed"):
         go_on(Command("sh t.sh {x}"), 3)
+
+
+STUDY = """
+from pathlib import Path
+from bandits import NeuralExperiment, register_trial, trial
+
+AT_IMPORT = {name: Path(name).read_text() for name in "ab"}
+
+@register_trial("reader")
+class Reader:
+    def __init__(self, *, name: str = "a", lr: float = 0.1):
+        self.name, self.lr = name, lr
+
+    def run(self, batch):
+        batch.log(1, "loss", float(READ) + self.lr)
+
+EXPERIMENT = NeuralExperiment(name="reading", trials=[trial("reader")], replications=1)
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("read", ["Path(self.name).read_text()", "AT_IMPORT[self.name]"])
+@pytest.mark.parametrize("how", [("--by", "random_search", "--sweep", "reader.lr=0.1..0.5:log"), ("--by", "ucb1")])
+def test_a_search_over_trials_sees_data_that_only_some_of_them_read(bandits, read, how):
+    pytest.importorskip("torch")
+    Path("study.py").write_text(STUDY.replace("READ", read))
+
+    def tune(budget, a, b):
+        Path("a").write_text(a)
+        Path("b").write_text(b)
+        asked = ("--sweep", "reader.name=[a,b]", "--metric", "loss", "--backend", "serial", "--out", "run")
+        return bandits("tune", "study.py", *asked, *how, "--budget", budget)
+
+    assert tune(6, "1", "1").code == 0
+    assert "changed" in tune(7, "1", "5").err
+    assert "changed" in tune(7, "5", "1").err
+    assert tune(7, "1", "1").code == 0

@@ -23,12 +23,10 @@ PROMPTS = {"prompt": [*SKILL]}
 
 
 class Model:
-    def __init__(self, dies_after=None):
-        self.calls, self.dies_after = [], dies_after
+    def __init__(self):
+        self.calls = []
 
     def __call__(self, prompt, item):
-        if len(self.calls) == self.dies_after:
-            raise KeyboardInterrupt
         self.calls.append((prompt, item))
         return item < SKILL[prompt]
 
@@ -64,9 +62,13 @@ def test_equal_settings_win_equally_often():
 
 @pytest.mark.parametrize("at_once", [1, 7])
 def test_a_killed_search_goes_on_and_a_larger_budget_repeats_nothing(tmp_path, at_once):
+    def interrupt(number, attempt):
+        if number == 50:
+            raise KeyboardInterrupt
+
     whole = best_of(Model())
     with pytest.raises(KeyboardInterrupt):
-        best_of(first := Model(dies_after=50), out=tmp_path)
+        best_of(first := Model(), out=tmp_path, tell=interrupt)
     resumed = best_of(second := Model(), out=tmp_path, at_once=at_once)
     assert (str(resumed), len(second.calls)) == (str(whole), 70)
     larger = best_of(third := Model(), 170, out=tmp_path, at_once=at_once)
