@@ -233,6 +233,11 @@ class Scored(TableRows):
         self._lane = np.arange(streams.size)
         self._pulls: IntArray | None = None  # (K, B), if the agent shares items
         self._halves_unpaired = False
+        self.n_users = len(table.scores)
+
+    def user(self, t: int) -> IntArray:
+        """The user of the round that was observed last, from 0 to ``n_users - 1``, shape (B,). Each row is a user."""
+        return self.row
 
     def _absent_arms(self, t: int) -> BoolArray:
         return np.ascontiguousarray(self._absent[self.row].T)
@@ -260,6 +265,11 @@ class Scored(TableRows):
         regret = np.empty(action.size)
         launch(look_up_scores, self._values, self._best, self.row, action, reward, regret)
         return Feedback(reward, regret)
+
+    def outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
+        """The scores of all arms in the row that was observed last, as means and as rewards; NaN for an absent arm."""
+        scores = np.ascontiguousarray(self._values[self.row].T)
+        return scores, scores
 
     def is_capturable(self) -> bool:
         return self._one_pass is None and self._pulls is None
