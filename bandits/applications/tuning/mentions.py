@@ -6,6 +6,7 @@ A command is another program, and a function may run in the user's own process, 
 from __future__ import annotations
 
 import ast
+import dis
 import glob
 import inspect
 import os
@@ -30,7 +31,9 @@ _LARGEST_SCRIPT = 2**18  # bytes; a larger file is data
 _BLANK = re.compile(r"(\$?\{[^{}]*\}|\$\w+|%[sd]|\*)+")  # the part of a name that is filled in at run time
 _VARIABLE = re.compile(r"\$?\{?([A-Z][A-Z0-9_]+)(\W|$)")
 # Variables that say where a try runs, or as whom
-_INCIDENTAL = re.compile(r"(CUDA|OMP|SLURM|PBS|MASTER)_.*|.*(KEY|TOKEN)|TMPDIR|(PYTHON)?PATH|HOME|PWD|HOSTNAME")
+_INCIDENTAL = re.compile(
+    r"(CUDA|OMP|SLURM|PBS|MASTER)_.*|.*(KEY|TOKEN|SECRET|PASSWORD)|TMPDIR|(PYTHON)?PATH|HOME|PWD|HOSTNAME"
+)
 
 
 class Mentions:
@@ -105,13 +108,14 @@ class Mentions:
                 texts.update(_list_python_texts(textwrap.dedent(inspect.getsource(code))))
         self._add_texts(texts, Path(code.co_filename).parent)
 
-        names = [name for name in _list_names(code) if not name.startswith("__")]
-        self._used.update(names)
+        self._used.update(_list_names(code, ("LOAD_ATTR", "LOAD_METHOD")))
+        names = _list_names(code, ("LOAD_GLOBAL",))
         variables = {name: function.__globals__[name] for name in names if name in function.__globals__}
         for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
             with suppress(ValueError):  # it has no value yet
                 variables[name] = cell.cell_contents
-        variables |= {name: each.default for name, each in inspect.signature(function).parameters.items()}
+        parameters = inspect.signature(function, follow_wrapped=False).parameters
+        variables |= {name: parameter.default for name, parameter in parameters.items()}
         for name, value in variables.items():
             self._add_object(f"{name} of {code.co_name}()", value)
 
@@ -177,9 +181,10 @@ def _list_module_files(modules: Iterable[str]) -> list[str]:
     return [name.replace(".", "/") + end for name in modules for end in (".py", "/__init__.py", "/__main__.py")]
 
 
-def _list_names(code: CodeType) -> Iterator[str]:
-    """Yield the names of the globals and attributes that a function reads, also in its inner functions."""
-    yield from code.co_names
-    for constant in code.co_consts:
-        if isinstance(constant, CodeType):
-            yield from _list_names(constant)
+def _list_names(code: CodeType, operations: tuple[str, ...]) -> Iterator[str]:
+    """Yield the names that a function and its inner functions load by these operations, except Python's own."""
+    for instruction in dis.get_instructions(code):
+        if isinstance(instruction.argval, CodeType):
+            yield from _list_names(instruction.argval, operations)
+        elif instruction.opname in operations and not instruction.argval.startswith("__"):
+            yield instruction.argval

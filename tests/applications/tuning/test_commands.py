@@ -162,6 +162,7 @@ def test_a_time_limit_ends_a_command_and_its_children(bandits, tmp_path):
     assert has_ended(tmp_path / "t.sh.pid")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("seconds", "limit", "said"), [(0, 60, "with 2."), (60, 0.2, "no result after 0.2 s")])
 def test_a_function_has_a_time_limit_too(bandits, tmp_path, seconds, limit, said):
     (file := tmp_path / "train.py").write_text(f"import time\ndef loss(x):\n    time.sleep({seconds})\n    return 2\n")

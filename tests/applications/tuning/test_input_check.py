@@ -129,7 +129,7 @@ def test_a_search_over_trials_sees_data_that_only_some_of_them_read(bandits, rea
         Path("a").write_text(a)
         Path("b").write_text(b)
         asked = ("--sweep", "reader.name=[a,b]", "--metric", "loss", "--backend", "serial", "--out", "run")
-        return bandits("tune", "study.py", *asked, *how, "--budget", budget)
+        return bandits("tune", "study.py", *how, *asked, "--budget", budget)
 
     assert tune(6, "1", "1").code == 0
     assert "changed" in tune(7, "1", "5").err
