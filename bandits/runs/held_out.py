@@ -2,8 +2,8 @@
 
 The settings of an agent are its copies in an experiment, as a sweep makes them. They are compared in a run of their
 own, in the folder ``tuning``, which has another seed and perhaps other instances. So the reported run shares no random
-number with the choice, and its intervals are free of selection bias. Each agent gets one setting for all environments
-that it plays.
+number with the choice, and its intervals are free of selection bias, unless both runs draw the rows of one table. Each
+agent gets one setting for all environments that it plays.
 """
 
 from __future__ import annotations

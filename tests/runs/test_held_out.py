@@ -118,3 +118,15 @@ def test_no_setting_is_chosen_while_one_fails(bandits, plugin):
     assert (reply.code, "no setting is chosen" in reply.err) == (1, True)
     assert "its tuning has not ended" in bandits("show", "out").err
     assert bandits(*options, "--sweep", "mine.arm=[0,1]").code == 0
+
+
+@pytest.mark.slow
+def test_tuning_on_the_reported_table_is_not_called_held_out(tmp_path):
+    files = [tmp_path / "reported.csv", tmp_path / "other.csv"]
+    for shift, file in enumerate(files):
+        file.write_text("x,y\n" + "".join(f"{k / 7 + shift},{'uv'[k % 2]}\n" for k in range(40)))
+    table = environment("classification", data=str(files[0]), label="y")
+    study = Experiment(name="rows", environments=[table], agents=["ucb1(c=1)", "ucb1(c=2)"], horizon=20, replications=2)
+
+    assert "Not held out" in repr(run(study, tmp_path / "same", tune=2))
+    assert "Not held out" not in repr(run(study, tmp_path / "split", tune={"classification.data": [str(files[1])]}))

@@ -8,10 +8,13 @@ from __future__ import annotations
 import hashlib
 import os
 import shlex
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from ...errors import RunFolderError
+from ...text.labels import round_labels
 from ...text.wording import count, listed, some
 from .run_folder import TUNING, RunFolder
 
@@ -46,7 +49,29 @@ def _tuning_notes(folder: RunFolder, facts: Mapping[str, Any]) -> list[str]:
         if choice["at_edge"]:
             line += f"; {listed(choice['at_edge'], 'and')} at the edge of the sweep"
         lines.append(line)
-    return lines
+
+    reused = _list_tables(facts["experiment"]["environments"])
+    if reused and tuning["other_instances"]:
+        with suppress(RunFolderError):  # the run was copied without its tuning
+            reused &= _list_tables(RunFolder.open(folder.below(TUNING).place).facts()["experiment"]["environments"])
+    if reused:
+        lines.append(
+            "Not held out: the tuning used the same rows of the table as these results, so tuned agents can look too "
+            "good. Split the table, and tune on the other part: --tune 'NAME.data=[\"other.csv\"]'."
+        )
+    short = round_labels(lines)
+    return [short[line] for line in lines]
+
+
+def _list_tables(declarations: Iterable[Any]) -> set[str]:
+    """Return the digests or names of the tables that declared environments read, also nested ones."""
+    tables = set()
+    for declared in (one for one in declarations if isinstance(one, dict) and "parameters" in one):
+        parameters = declared.get("defaults", {}) | declared["parameters"]
+        if parameters.get("data"):
+            tables.add(str(parameters.get("digest") or parameters["data"]))
+        tables |= _list_tables(parameters.values())
+    return tables
 
 
 def _change_notes(folder: RunFolder, facts: Mapping[str, Any]) -> list[str]:
