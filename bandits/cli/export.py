@@ -17,7 +17,6 @@ from ..analysis.results.versions import list_releases
 from ..analysis.statistics.comparison import LARGER_IS_BETTER
 from ..errors import BadParameter, RunFolderError, did_you_mean
 from ..text.csv_cells import csv_cell
-from ..text.labels import round_labels
 from ..text.latex import NEEDS_BOOKTABS, Entry, Group, fitted_tabular, latex_text, tabular, text_width
 from ..text.markdown import markdown_table, markdown_text
 from ..text.numbers import number
@@ -179,8 +178,6 @@ def _as_entries(table: pd.DataFrame, entry: Callable[[object], str]) -> tuple[li
     """The heads and the formatted rows of a table for people, without the keys of cells and the sentences."""
     table = _lists_as_text(table)
     columns = [c for c in table.columns if c not in ("cell", "line")]
-    for column in {"trial", "task", "agent", "other"} & set(columns):
-        table = table.assign(**{column: table[column].map(round_labels(table[column]))})
     rows = []
     for row in table.to_dict("records"):
         for column in columns:

@@ -146,7 +146,7 @@ def compare(
     from .tables import print_comparisons, print_verdicts
 
     opened = selection.load(runs)
-    chosen = selection.of(opened, "none" if as_json else "auto", exact=as_json)
+    chosen = selection.of(opened, "none" if as_json else "auto", exact=as_json or reference is not None)
     if not isinstance(chosen, Log):
         if chosen.search and not as_json and at is None:
             print_search(chosen, most=0)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Annotated, Any
 
 from typer import Argument, Option
@@ -82,6 +82,7 @@ class Selection:
         for flag, value in (("--environment", self.environment), ("--over", self.over)):
             if value:
                 raise BadParameter(f"{flag} does not work with neural runs")
+        log = replace(log, rounded=not exact)
         named = log.relabel(parse_labels(labels, log, "none")) if labels else log
         return named.select(self.names())
 

@@ -118,3 +118,18 @@ def test_images_of_diffusers_are_read_as_images():
     for image in standardise_images(kept, find_white_levels([kept])).values():
         np.testing.assert_allclose(image[0], own, atol=1e-12)
     assert "own" not in find_white_levels([{"own": {0: np.zeros_like(own)}}, kept])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("options", [[], ["--against", "rank"]])
+def test_a_publication_figure_survives_a_diverged_trial(logs, bandits, tmp_path, options):
+    out = tmp_path / "figure.pdf"
+    ran = bandits("plot", logs["adapt"].folder.place, "--style", "publication", "--out", out, *options)
+    assert ran.code == 0 and "over 6 replications" in ran.err and b"/Type3" not in out.read_bytes()
+
+
+@pytest.mark.slow
+def test_the_overview_takes_labels_and_a_style(logs, bandits, tmp_path):
+    options = ["--kind", "overview", "--style", "publication", "--label", "a=Ours", "--out", tmp_path / "figure.svg"]
+    assert bandits("plot", logs["mend"].folder.place, *options).code == 0
+    assert "<!-- Ours -->" in (tmp_path / "figure.svg").read_text()

@@ -40,7 +40,9 @@ def check_band(kind: str) -> None:
         raise BadParameter(f"band must be {', '.join(BANDS)}, got '{kind}'.{did_you_mean(kind, BANDS)}")
 
 
-def explained(what: str, kind: str, n: int, marks: str = "bands", cells: Iterable[CellInfo] = ()) -> str:
+def explained(
+    what: str, kind: str, n: int, marks: str = "bands", cells: Iterable[CellInfo] = (), fewest: int = 0
+) -> str:
     """Return a title that names the quantity and its bands: "Mean regret; bands: 95 % intervals ...".
 
     Args:
@@ -49,10 +51,13 @@ def explained(what: str, kind: str, n: int, marks: str = "bands", cells: Iterabl
         n: Replications, or instances.
         marks: What the bands are called.
         cells: The cells that are drawn, which say what n counts.
+        fewest: The least number of any curve, if some have fewer than n.
     """
     middle, span = BANDS[kind]
     cells = list(cells)
     over = units_of(cells, n)
+    if 0 < fewest < n and over[0].isdigit():
+        over = f"{fewest:,} to {over}"
     if kind == "median" and any(facts.shares_noise for facts in cells):
         return f"{middle} {what} over {over}; they are not independent, so only the mean has an interval (band t)"
     if span and n > 1 and (kind == "quantiles" or not explain_missing_intervals(cells)):
@@ -143,7 +148,7 @@ def _draw_band(panel: Any, band: Band, i: int, label: str) -> None:
         panel.errorbar(band.t, band.middle, yerr=error, label=plain_text(label), **look)
         return
     spread = {}
-    if current().marked:  # along the curve, each agent's at other rounds
+    if current().marked and np.isfinite(band.middle[shown]).any():  # along the curve, each agent's at other rounds
         spread = marker(i) | {"markevery": (0.14 * (0.1 + 0.618 * i % 1), 0.14)}
     t = band.t[shown]
     panel.plot(t, band.middle[shown], label=plain_text(label), linewidth=current().line, **style, **spread)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from ...errors import DamagedPart, NotLogged, RunFolderError, UsageError
@@ -42,6 +43,7 @@ def write_report_of(opened: Log | NeuralLog, place: str | Path | Sequence[str | 
             raise UsageError(f"{place} matches {len(opened.folders)} neural runs: write a report of each")
         if over != "auto":
             raise UsageError("--over does not work with neural runs")
+        opened = replace(opened, rounded=True)
         figures = neural_figures(opened)
         page = build_neural_page(opened, folder.facts(), folder.place, figures)
     else:

@@ -188,8 +188,6 @@ def table(
     column = log.column(column)
     estimates = {facts.cell: estimate_column(log, facts, column, facts.checkpoint(at), level) for facts in log.cells}
     sizes = {facts.cell: facts.block * len(estimates[facts.cell][0]) for facts in log.cells}
-    if not any(sizes.values()):
-        raise NotLogged(log.why_empty())
     means = {cell: float(interval.mean) for cell, (_, interval) in estimates.items()}
     best = _best_cells(log, means, column, at, 1 - level)
 
@@ -207,24 +205,44 @@ def table(
 
     results = {key: [result(row.get(head)) for head in heads] for key, row in rows.items()}
     shown = [facts for row in rows.values() for facts in row.values() if sizes[facts.cell]]
+    if not shown:
+        raise NotLogged(log.why_empty())
+
     kinds = name_kind(log.cells, "environment"), name_kind(log.cells, "agent")
-
-    rounds = _span([facts.checkpoint(at) for facts in shown])
-    mean = f"Mean {name_quantities(log.cells, column)} at {name_clock(shown, at)} {rounds}"
-    if not all(math.isnan(entry.half_width) for row in results.values() for entry in row):
-        mean += f", ± the half-width of its {100 * level:g} % confidence interval"
-    caption = [f"{mean} over {_span([sizes[facts.cell] for facts in shown])} {units_of(shown)}{_name_shared(shown)}."]
-    caption += explain_missing_intervals(shown)
-    if best:
-        paired = all(len({facts.noise for facts in own}) == 1 for own in by_environment(shown).values())
-        caption.append(
-            f"Bold: the best on each {kinds[0]}, and those not separated from it ({'paired ' * paired}t tests, Holm's "
-            f"correction, alpha = {1 - level:.3g})."
-        )
-
+    caption = _write_caption(shown, sizes, list(map(result, shown)), column, at, level)
     columns = round_labels(str(head).removesuffix(".0") if isinstance(head, float) else str(head) for head in heads)
     heading = kinds[0] if against is None else label or against.rpartition(".")[2]
     return ResultsTable(list(columns.values()), results, heading, " ".join(caption + settings), kinds)
+
+
+def _write_caption(
+    shown: Sequence[CellInfo],
+    sizes: Mapping[str, int],
+    results: Sequence[Result],
+    column: str,
+    at: int | None,
+    level: float,
+) -> list[str]:
+    """Return the sentences that say what the numbers and the bold type mean."""
+    rounds = [facts.checkpoint(at) for facts in shown]
+    when = f"{name_clock(shown, at)} {_span(rounds)}"
+    if len(set(rounds)) > 1 and shown[0].is_trial:
+        when = "the last step"
+    mean = f"Mean {name_quantities(shown, column)} at {when}"
+    if not all(math.isnan(entry.half_width) for entry in results):
+        mean += f", ± the half-width of its {100 * level:g} % confidence interval"
+    caption = [f"{mean} over {_span([sizes[facts.cell] for facts in shown])} {units_of(shown)}{_name_shared(shown)}."]
+
+    caption += explain_missing_intervals(shown)
+    if shown[0].is_trial and any(math.isnan(entry.mean) for entry in results):
+        caption.append("A dash: no result, or NaN in a replication.")
+    if any(entry.best for entry in results):
+        paired = all(len({facts.noise for facts in own}) == 1 for own in by_environment(shown).values())
+        caption.append(
+            f"Bold: the best on each {name_kind(shown, 'environment')}, and those not separated from it "
+            f"({'paired ' * paired}t tests, Holm's correction, alpha = {1 - level:.3g})."
+        )
+    return caption
 
 
 def _name_shared(cells: Sequence[CellInfo]) -> str:

@@ -31,7 +31,7 @@ from .results_table import ResultsTable, table
 from .trials import summaries as trial_summaries
 from .trials.metric_log import MetricLog, choose_metrics
 from .trials.records import TrialRecords
-from .trials.variants import LISTS, TrialFacts, inside
+from .trials.variants import LISTS, TrialFacts, inside, name_variants
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -93,18 +93,27 @@ class NeuralLog(TrialRecords):
         return pd.concat(frames, ignore_index=True)
 
     def select(self, trials: Sequence[str] | None = None) -> NeuralLog:
-        """Return the part of the log for some trials, given by label or name.
+        """Return the part of the log for some trials, given by label or name, or as `table` calls them.
 
         Raises:
             BadParameter: There is no trial with this name.
         """
         if trials is None:
             return self
-        known = {name for facts in self.trials for name in (facts.trial, facts.trial_name)}
+        names = {facts.cell: {facts.trial, facts.trial_name} for facts in self.trials}
+        exact = set[str]().union(*names.values())
+        variants = self.variants()
+        rows = name_variants(variants)
+        short = round_labels(rows.values())
+        for variant in variants:
+            for facts in variant.trials:
+                names[facts.cell] |= {variant.label, short[rows[variant.key]]} - exact
+
+        known = set[str]().union(*names.values())
         for name in trials:
             if name not in known:
                 raise BadParameter(f"this run has no trial '{name}'.{did_you_mean(name, known)}")
-        chosen = [f for f in self.cells if f.kind != "trial" or {f.trial, f.trial_name} & set(trials)]
+        chosen = [f for f in self.cells if f.kind != "trial" or names[f.cell] & set(trials)]
         return replace(self, cells=chosen)
 
     def relabel(self, labels: Mapping[str, str]) -> NeuralLog:

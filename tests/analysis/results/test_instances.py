@@ -112,6 +112,16 @@ def test_a_setting_selects_an_instance_and_a_bare_name_is_a_parameter(log):
     assert log.table("draw").columns == log.table("environment.draw").columns == list("012345")
 
 
+@pytest.mark.slow
+def test_parameters_of_a_nested_environment_are_averaged_and_swept():
+    teams = [environment("multi_agent", of=one, n_learners=2) for k in (3, 5) for one in graphs(range(2), n_arms=k)]
+    log = simulate(teams, agent("uniform"), horizon=20, replications=2)
+    means = log.summary()["regret"].to_numpy().reshape(2, 2).mean(axis=1)
+    for name in ("of.n_arms", "n_arms", "multi_agent.of.n_arms", "gaussian_side_observations.n_arms"):
+        assert log.over("of.draw").pivot(name).to_numpy().ravel() == pytest.approx(means)
+    assert log.over("draw").table().columns == ["of.n_arms=3", "of.n_arms=5"]
+
+
 def test_one_draw_under_several_settings_is_one_instance():
     log = simulate(graphs(range(3)) + graphs(range(3), sigma=2.0), agent("ucb1"), horizon=20, replications=2)
     by_draw = log.summary()["regret"].to_numpy().reshape(2, 3).mean(axis=0)

@@ -97,6 +97,9 @@ def draw_against(
     if ratio:
         bounds = [ONE]
         what += " over the asymptotic lower bound"
+    x_label = sweep.parameter.rpartition(".")[2]
+    if not of_trials and x_label == sweep.parameter:
+        x_label += f" of {sweep.owner or f'the {sweep.kind}'}"
     grid = Grid.of(panels, [*curves, *bounds])
     drawn = {}
     for name, panel in grid.panels.items():
@@ -113,11 +116,12 @@ def draw_against(
         drawn[name].scale(log_x, log_y)
         quantity = name_quantities((point.facts for point in points if point.panel == name), column)
         panel.set_ylabel(plain_text(("regret / bound" if ratio else quantity) + when))
-        panel.set_xlabel(sweep.parameter if of_trials else f"{sweep.parameter} of {sweep.owner or f'the {sweep.kind}'}")
+        panel.set_xlabel(x_label)
         if name != quantity and (len(panels) > 1 or sweep.kind == "agent" or name != sweep.owner):
             grid.head(name)
     title = f"{what}{when} against {sweep.parameter}"
-    title = explained(title, band, max(len(values[facts.cell]) * facts.block for facts in cells), "bars", cells)
+    sizes = [len(values[facts.cell]) * facts.block for facts in cells]
+    title = explained(title, band, max(sizes), "bars", cells, min(sizes))
     return grid.finish(title, environment_notes(cells), missing)
 
 

@@ -53,7 +53,7 @@ def draw_regret(
             opened, against, column=column, agents=agents, environments=environments, log=log, band=band, at=at
         )
     if at is not None:
-        raise BadParameter("at needs against: without it, the figure shows regret at all rounds")
+        raise BadParameter("at needs against: without it, the figure shows whole curves")
     log_axes(log, "")
     check_band(band)
     chosen = opened.select(agents, environments)
@@ -62,7 +62,7 @@ def draw_regret(
     if arms_of(chosen, column):
         return draw_arms(chosen, column, log, band)
     bands = {facts.cell: over_time(opened, facts, band, column) for facts in cells}
-    need_replications(replications := max((curve.replications for curve in bands.values()), default=0))
+    need_replications(sizes := [curve.replications for curve in bands.values() if curve.replications])
     labels = chosen.colour_order
     bounds = [bound_name(bound, k) for facts in cells for k, bound in enumerate(all_bounds(facts, column))]
     bounds += [upper_name(facts.agent) for facts in _guaranteed(cells, column)]
@@ -78,7 +78,7 @@ def draw_regret(
     what = name_quantities(cells, column)
     if column == "optimal":
         what = "share of optimal actions"
-    return grid.finish(explained(what, band, replications, cells=cells), environment_notes(cells))
+    return grid.finish(explained(what, band, max(sizes), cells=cells, fewest=min(sizes)), environment_notes(cells))
 
 
 def _guaranteed(cells: Sequence[CellInfo], column: str) -> list[CellInfo]:

@@ -169,7 +169,7 @@ def _draw(axis: Any, points: Sequence[Point], methods: Sequence[str]) -> list[fl
         if not unequal:  # all cost the same, so they stand side by side
             x = [contenders.index(point) for point in mine]
         if mine:
-            _draw_method(axis, x, mine, {"color": line_style(i)["color"], **marker(i)}, joined=unequal)
+            _draw_method(axis, x, mine, {"color": line_style(i)["color"], "markersize": 5, **marker(i)}, joined=unequal)
     _scale(axis, [point.mean for point in contenders or points])
     _draw_levels(axis, levels)
     keep_within_share(axis, (point.mean for point in points))
@@ -195,10 +195,10 @@ def _draw_method(
     for at, point in zip(x, points, strict=True):
         ends = np.nan_to_num([[point.mean - point.low], [point.high - point.mean]]).clip(0)
         faint = joined and point not in best
-        axis.errorbar([at], [point.mean], ends, markersize=5, elinewidth=1, alpha=0.3 if faint else 1, **style)
+        axis.errorbar([at], [point.mean], ends, elinewidth=1, alpha=0.3 if faint else 1, **style)
     line = sorted((at, point.mean) for at, point in zip(x, points, strict=True) if joined and point in best)
     label = plain_text(points[0].method)
-    axis.plot(*zip(*(line or [(x[0], points[0].mean)]), strict=True), linewidth=1, markersize=5, label=label, **style)
+    axis.plot(*zip(*(line or [(x[0], points[0].mean)]), strict=True), linewidth=1, label=label, **style)
 
 
 def _scale(axis: Any, values: Sequence[float]) -> None:

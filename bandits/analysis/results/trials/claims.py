@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 
 from ....text.comparisons import claim_line, gain_text
-from ....text.labels import prefixed
+from ....text.labels import prefixed, round_labels
 from ....text.wording import count, listed
 from ...statistics.comparison import Comparison, Gain, gains_over
 from ..grouping import grouped
@@ -79,7 +79,8 @@ def _short_names(variant: Variant, other: Variant) -> tuple[str, str]:
     candidates = [[variant.title, other.title]] if titled else [methods, [a.trial_name, b.trial_name], own]
     for first, second in candidates:
         if first and second and first != second:
-            return first, second
+            short = round_labels([first, second])
+            return short[first], short[second]
     return variant.label, other.label
 
 

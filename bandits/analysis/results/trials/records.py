@@ -14,6 +14,7 @@ from ....errors import DamagedPart, NotLogged, did_you_mean
 from ....io.store.parts import facts_of
 from ....io.store.run_folder import SCHEMA, RunFolder
 from ....numerics.arrays import FloatArray, IntArray
+from ....text.labels import round_labels
 from ...statistics.direction import Goal
 from .variants import TrialFacts, Values, Variant, variants_of
 
@@ -28,6 +29,7 @@ class TrialRecords:
         skip_damaged: Go on without damaged files.
         damaged: Damaged files that were skipped so far.
         titles: Labels from `NeuralLog.relabel`, by the key of a variant or the label of a metric.
+        rounded: Whether the labels of variants are for people, with `round_labels`.
     """
 
     cells: list[TrialFacts]
@@ -37,6 +39,7 @@ class TrialRecords:
     _read: dict[tuple[str, str], pa.Table] = field(default_factory=dict, repr=False)  # by run and cell
     _stopped: set[tuple[str, str]] = field(default_factory=set, repr=False)  # of those that were read
     titles: dict[str, str] = field(default_factory=dict, repr=False)
+    rounded: bool = field(default=False, repr=False)
 
     @property
     def folder(self) -> RunFolder | None:
@@ -138,6 +141,9 @@ class TrialRecords:
             return at is not None and pc.max(self.rows(facts)["step"]).as_py() >= at
 
         variants = variants_of([facts for facts in self.trials if counts(facts)])
+        if self.rounded:
+            short = round_labels(text for variant in variants for text in (variant.label, variant.task))
+            variants = [replace(variant, label=short[variant.label], task=short[variant.task]) for variant in variants]
         return [replace(v, label=self.titles[v.key], relabelled=True) if v.key in self.titles else v for v in variants]
 
     def list_steps(self, variant: Variant, metric: str) -> IntArray:
