@@ -17,6 +17,7 @@ from ..interfaces import supports
 from ..numerics.arrays import FloatArray
 from ..registry import Entry
 from .cell import Cell
+from .pairing import find_chooser
 
 BOUND_COLUMN = "bound_constant"
 
@@ -47,6 +48,8 @@ def plays_alone(cell: Cell, environment: Any) -> bool:
         return False
     if environment.problem.n_learners is not None:  # the lanes of copies are not those of the graphs
         return True
+    if find_chooser(cell.agent) is not cell.agent:  # the learner inside sees no graph
+        return False
     return _has_unseen_rewards(environment) or not all(map(_takes_graph_per_replication, cell.agent.entries))
 
 
