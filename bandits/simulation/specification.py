@@ -360,6 +360,8 @@ class Spec:
         """
         alternatives = set(self._class_attribute("alternatives"))
         replaced = alternatives if alternatives & changes.keys() else set()
+        if self.kind == "environment" and "data" in changes and not self._is_users:
+            replaced.add("digest")  # that of the former table
         kept = {name: value for name, value in self.given.items() if name not in replaced}
         types = {name: form for name, form in self.types.items() if name not in {*changes, *replaced}}
         copy = dataclasses.replace(self, given=self._apply_changes(kept, changes), types=types)
