@@ -23,7 +23,7 @@ OPTION_GROUPS = {  # in the order of the help
     "Log": "--checkpoints --every --pulls --trace --per-learner --log",
     "Delayed feedback": "--delay --batch-every --missing --window",
     "Sequential testing": "--until-separated --max-replications --alpha --margin",
-    "Execution": "--backend --workers --ray-address --part --batch --task-timeout --dry-run --pdb",
+    "Execution": "--backend --workers --ray-address --part --batch --task-timeout --dry-run --rerun --pdb",
     "Neural trials": "--full --model --images --text --keep --device --gpus-per-job --determinism --tf32",
 }
 _GROUPED = ("run", "resume", "tune")

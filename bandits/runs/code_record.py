@@ -135,8 +135,11 @@ class StoredCode:
             for key in [""] if self._is_search else entry["cells"]:
                 self._entries[key, entry["kind"], entry["name"]].append(entry)
 
-    def change(self, cell: AnyCell, present: PresentCode) -> str | None:
-        """Return the reason why other code may have played a cell; None if it was the present code."""
+    def change(self, cell: AnyCell, present: PresentCode, *, resuming: bool = False) -> str | None:
+        """Return the reason why other code may have played a cell; None if it was the present code.
+
+        For ``resuming``, it is enough that the present code has played some of the cell: a replay has admitted it.
+        """
         specs = specs_of(cell)
         registered = [(entry.kind, entry.name) for spec in specs for entry in spec.entries]
         for kind, name in dict.fromkeys([*registered, *definitions_of(cell)]):
@@ -150,6 +153,8 @@ class StoredCode:
             elif state.fingerprint is None:
                 return f"{name} refers to an object that cannot be compared"
             elif others := [entry for entry in entries if entry["fingerprint"] != state.fingerprint]:
+                if resuming and len(others) < len(entries):
+                    continue
                 then = others[0]["sources"]
                 files = [source.name for source in state.sources if source.folder and source.sha256 not in then]
                 return f"{', '.join(files) or name} changed"

@@ -29,7 +29,7 @@ from ..scheduler.progress import Progress
 from ..simulation.definitions import specs_of
 from ..simulation.specs import Spec
 from .code_record import PresentCode, StoredCode
-from .provenance import is_same_engine
+from .provenance import is_same_engine, plays_on
 
 _BESIDE = 15  # replications that a replay takes with the first of a part: such a batch costs hardly more than one
 
@@ -54,15 +54,15 @@ class StalenessCheck:
         self._code = code
         self._apart = apart
         self._stored = StoredCode(facts)
-        self._is_same_engine = is_same_engine(facts)
         self._read_state = cache(read_state)
 
     def find_stale(self, jobs: Sequence[Job], progress: Progress) -> dict[str, str]:
         """Return the reason for each stale cell among some that have results, by key."""
+        same_engine = is_same_engine(self._facts)
         reasons = {job.key: change.reason for job in jobs if (change := self._find_change(job))}
-        doubted = [job for job in jobs if job.key not in reasons and not self._is_vouched_for(job)]
+        doubted = [job for job in jobs if job.key not in reasons and not self._is_vouched_for(job, same_engine)]
 
-        doubt = "the run has no record of its inputs" if self._is_same_engine else "bandits or a library changed"
+        doubt = "the run has no record of its inputs" if same_engine else "bandits or a library changed"
         if doubted:
             progress.say(f"{doubt}: replaying some finished replications of each cell")
         for job in doubted:
@@ -72,18 +72,19 @@ class StalenessCheck:
 
     def find_discontinued(self, jobs: Sequence[Job], progress: Progress) -> Iterator[tuple[Job, str]]:
         """Yield the jobs whose stored results must not be added to, each with the reason."""
+        same_engine = is_same_engine(self._facts) or plays_on(self._facts)  # or an earlier replay has admitted it
         say_once = cache(progress.say)
         for job in jobs:
-            change = self._find_change(job)
+            change = self._find_change(job, resuming=True)
             if change and change.is_new_data:
                 yield job, change.reason
-            elif change or not self._is_vouched_for(job):
+            elif change or not self._is_vouched_for(job, same_engine):
                 say_once("replaying some finished replications to check that the code gives the same results")
                 parts = self._folder.parts(job.key)
                 if not self._reproduces(job, sorted({*parts[:1], *parts[-1:]})):
                     yield job, change.reason if change else "its code, or a file that it reads, has changed"
 
-    def _find_change(self, job: Job) -> Change | None:
+    def _find_change(self, job: Job, *, resuming: bool = False) -> Change | None:
         """Return what the record shows to have changed since a cell was played."""
         if any(list_names(spec).intersection(self._facts.get("rerun", ())) for spec in specs_of(job.cell)):
             return Change("--rerun", is_new_data=True)
@@ -92,14 +93,15 @@ class StalenessCheck:
 
         inputs = {tuple(entry): None for listed in self._list_inputs(job) for entry in listed or ()}
         change = find_change(inputs, self._read_state)
-        if not (change and change.is_new_data) and (reason := self._stored.change(job.cell, self._code)):
-            return Change(reason)
-        return change
+        if change and change.is_new_data:
+            return change
+        reason = self._stored.change(job.cell, self._code, resuming=resuming)
+        return Change(reason) if reason else change
 
-    def _is_vouched_for(self, job: Job) -> bool:
+    def _is_vouched_for(self, job: Job, same_engine: bool) -> bool:
         """Whether the record covers all that a cell depends on. The engine only calls a trial of the user's."""
         is_own_trial = "trial" in job.cell.names and not job.built_in
-        return (self._is_same_engine or is_own_trial) and None not in self._list_inputs(job)
+        return (same_engine or is_own_trial) and None not in self._list_inputs(job)
 
     def _reproduces(self, job: Job, parts: Sequence[Part]) -> bool:
         """Whether a job repeats the first replications of each of these parts; a trial, one batch of the last."""

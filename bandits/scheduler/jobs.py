@@ -57,6 +57,11 @@ class Job(ABC):
         return ()
 
     @property
+    def is_given_code(self) -> bool:
+        """Whether some of `user_code` is a parameter, which even a `built_in` job may have."""
+        return False
+
+    @property
     def user_parameters(self) -> Sequence[object]:
         """The parameters of `user_code`, which may name files."""
         return ()

@@ -121,7 +121,7 @@ def run_jobs(
     for job in added:
         queue.add(job)
     risky = settings.task_timeout is not None or not all(job.built_in for job in todo)
-    risky = risky or (bool(user_code()) and any(job.user_code for job in todo))  # the user's code among parameters
+    risky = risky or (bool(user_code()) and any(job.is_given_code for job in todo))  # only workers record inputs
     isolated = risky and user_code().travels  # code that cannot be pickled has to play in this process
     results = run_tasks(queue, settings, max(job.gpus for job in todo), isolated, progress.say)
     try:

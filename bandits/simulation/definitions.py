@@ -39,6 +39,11 @@ class SpecifiedJob(Job):
         return [found.target for found in definitions_of(self.cell).values()]
 
     @property
+    def is_given_code(self) -> bool:
+        """Whether a parameter names a class or function of the user's."""
+        return any(kind == CLASS for kind, _ in definitions_of(self.cell))
+
+    @property
     def user_parameters(self) -> list[object]:
         """The parameters of the user's agent, environment or trial."""
         return [spec.identity for spec in specs_of(self.cell) if not spec.built_in]

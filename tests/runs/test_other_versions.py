@@ -12,7 +12,6 @@ import pytest
 from bandits import Experiment, agent, environment
 from bandits.analysis.results.cells import contradictions
 from bandits.runs import reopen
-from bandits.scheduler.isolated_call import IsolatedCall
 from bandits.simulation.specs import alike
 
 STUDY = """
@@ -142,21 +141,9 @@ def test_what_else_a_newer_version_has_said_of_a_run_is_kept(bandits, study):
     assert reopen("run")[1]["mood"] == "good"
 
 
-def test_an_unchanged_plug_in_plays_two_replications_again(bandits, study, monkeypatch):
-    """One cell of each agent that it brings, and none of those that come with the package."""
-    played, call = [], IsolatedCall.__call__
-
-    def watched(apart, what, function, *arguments):
-        if function.__name__ == "replay":
-            played.append((function.__self__.cell.agent.name, 1 + arguments[-1]))
-        return call(apart, what, function, *arguments)
-
-    monkeypatch.setattr("bandits.runs.provenance.definitions", list)  # other tests' modules define agents, too
-    monkeypatch.setattr(IsolatedCall, "__call__", watched)
-    more = ("--agent", "ucb1", "--sweep", "bernoulli.means=[[0.9,0.4],[0.8,0.4],[0.7,0.4]]")
-    assert bandits("run", study, *more, "--out", "several", *QUIET).code == 0
-    assert bandits("resume", "several", "--replications", 8, *QUIET).code == 0
-    assert sorted(played) == [("one", 2), ("two", 2)]
+def test_an_unchanged_plug_in_plays_nothing_again(bandits, study, monkeypatch):
+    monkeypatch.delattr("bandits.runs.staleness._replay")
+    assert bandits("resume", "run", "--replications", 8, *QUIET).code == 0
 
 
 def test_after_one_look_at_every_cell_the_code_is_known(bandits, study, monkeypatch):
