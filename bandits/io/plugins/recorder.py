@@ -81,7 +81,7 @@ class Recorder:
 
             packages = {package for module in code.installed if (package := _name_package(module))}
             self._own = {Input("package", name, self._read_package("package", name)) for name in packages}
-            folders = {Path(), *(Path(file).parent for file in code.files)}
+            folders = {Path(), *(Path(file).parent for file in code.files)} - {self._folder}  # a project may move
             for path in (folder / text for text in code.texts | fingerprint(parameters).texts for folder in folders):
                 if (stamp := read_stamp(path)) and path.is_file() and not self._is_foreign(path.absolute()):
                     self._mentioned.setdefault(path.absolute(), stamp)
