@@ -69,3 +69,13 @@ def test_a_sweep_trains_only_what_is_new_or_stale_and_keeps_replaced_weights(ban
     Path("data.txt").write_text("1")
     assert list_trained([1, 2, 4], 3) == set()
     assert read_weights("run/fit(rank=4)/2") == b"1"
+
+
+def test_a_checkpoint_from_other_data_is_not_resumed(bandits, plugin, monkeypatch, tmp_path):
+    monkeypatch.setenv("BANDITS_CACHE", str(tmp_path / "cache"))
+    failing = 'level = (batch.resume() or {"x": level})["x"]; batch.checkpoint({"x": level}); 1 / int(level)'
+    study = plugin(STUDY.replace("time.sleep(0.02)", failing), "study.py")
+    for level, code in (("0", 1), ("5", 0)):
+        Path("data.txt").write_text(level)
+        assert bandits("run", study, "--replications", 1, "--out", "run", *QUIET).code == code
+    assert read_weights("run") == b"5"

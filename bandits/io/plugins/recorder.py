@@ -64,8 +64,10 @@ class Recorder:
         self._busy = threading.local()
         self._read_package = cache(read_state)  # a process imports a package once
 
-        caches = [cache_folder(), Path("~/.cache").expanduser(), *filter(None, map(os.getenv, _CACHE_VARIABLES))]
-        self._foreign = {Path(folder) for folder in ("/proc", "/sys", "/dev", PACKAGE, *caches)}
+        self._foreign = {*map(Path, ("/proc", "/sys", "/dev")), PACKAGE}
+        with suppress(RuntimeError):  # a container without a home folder
+            self._foreign |= {cache_folder(), Path.home() / ".cache"}
+        self._foreign |= {Path(folder) for name in _CACHE_VARIABLES if (folder := os.getenv(name))}
 
     def begin_cell(self, definitions: Sequence[object], parameters: object) -> None:
         """Record for a cell from now on, given its classes and functions that are the user's, and their parameters."""
