@@ -9,13 +9,12 @@ from typing import TYPE_CHECKING, Any
 from rich.text import Text
 
 from ..analysis.results.log import Log
-from ..analysis.results.shared_noise import shared_noise_notes
 from ..analysis.results.summaries import summary_rows
 from ..analysis.results.tables import leading_tables, pivot_tables, quantity_notes, tables_and_notes
 from ..analysis.results.trials.summaries import ranked
 from ..analysis.statistics.comparison import LARGER_IS_BETTER, Comparison
 from ..text.comparisons import sequential_note
-from ..text.labels import tell_apart, wrapped
+from ..text.labels import round_labels, tell_apart, wrapped
 from ..text.numbers import CROSSED_NOTE, count_text, interval, interval_note, number
 from ..text.tables import print_parts, print_table
 from ..text.terminal import say
@@ -51,7 +50,6 @@ def print_summary(
         if column is None:
             notes += quantity_notes(opened)
         if any(facts.instances for facts in opened.cells):
-            notes += shared_noise_notes(opened, opened.column(column), at)
             notes.append("'bandits show RUN --over none' prints each instance.")
         print_parts([*tables, *notes])
     else:
@@ -63,6 +61,8 @@ def print_summary(
 def print_pivot(pivot: pd.DataFrame, column: str, at: int | None) -> None:
     """Means by the value of a parameter: a table for each environment."""
     when = "at the horizon" if at is None else f"at t = {at:,}"
+    if "trial" in pivot.index.names:
+        when = "at the last step" if at is None else f"at step {at:,}"
     for table in pivot_tables(pivot, f"mean {column.replace('_', ' ')} {when}"):
         print_table(table.title, table.columns, table.rows)
 
@@ -228,7 +228,8 @@ def print_finding(finding: Finding) -> None:
 
 def _shortened(labels: Sequence[str]) -> dict[str, str]:
     """Print the parameters that all trials share, and return their labels without these."""
-    short, shared = tell_apart(labels)
+    rounded = round_labels(labels)
+    short, shared = tell_apart([rounded[label] for label in labels])
     for line in shared:
         say(line)
     return dict(zip(labels, short, strict=True))

@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 from ...errors import UnknownName
 from ...registry import lookup
 from ...text.html import Html, html, joined
-from ...text.labels import prefixed
+from ...text.labels import prefixed, round_labels
 from ...text.numbers import interval, number
 from ...text.tables import TextTable
 from ...text.wording import count
 from ..statistics.comparison import cost_sign
-from .cells import CellInfo, units_of
+from .cells import CellInfo, unfolded, units_of
 from .grouping import grouped
 from .identification import answer_tables, answering, answers
 from .records import Records
@@ -117,10 +117,10 @@ def pivot_tables(pivot: pd.DataFrame, what: str) -> list[TextTable]:
     return [
         TextTable(
             f"{environment}   {what}, by {pivot.columns.name}",
-            ["agent", *map(str, pivot.columns)],
+            [pivot.index.names[1], *round_labels(map(str, pivot.columns)).values()],
             [[str(agent), *map(number, row)] for (_, agent), row in zip(rows.index, rows.to_numpy(), strict=True)],
         )
-        for environment, rows in pivot.groupby(level="environment", sort=False)
+        for environment, rows in pivot.groupby(level=0, sort=False)
     ]
 
 
@@ -128,7 +128,7 @@ def summary_notes(summary: Summary, cells: Sequence[CellInfo]) -> list[str]:
     """Return the notes below a summary: on its intervals, its environments, and agents without any regret."""
     line = f"Intervals are for the mean over {units_of(cells)} (Student's t)."
     if any(facts.instances for facts in cells):
-        line += " An instance counts once, with the mean of its replications."
+        line += " An instance counts once, with the mean of its replications. Shared noise is included."
     if not all(isnan(row["bound"]) for row in _rows(summary)):
         line += " The bound is asymptotic: at finite T, regret can be lower."
         if any(facts.bound_varies for facts in cells):
@@ -155,7 +155,17 @@ def environment_notes(cells: Sequence[CellInfo]) -> list[str]:
             continue
         owners = "" if len(environments) == len(notes) else ", ".join(environments)
         lines.append(prefixed(owners, note))
-    return lines
+    return lines + explain_missing_intervals(cells)
+
+
+def explain_missing_intervals(cells: Sequence[CellInfo]) -> list[str]:
+    """Return a line if a mean over instances has no interval, because nothing measures the noise that they share."""
+    for facts in unfolded(facts for facts in cells if facts.instances and facts.shares_noise):
+        if facts.replications < 2 * facts.block:
+            unit = "block" if facts.block > 1 else "replication"
+            remedy = f"Run with --replications {5 * facts.block} or more."
+            return [f"No intervals or tests: the instances share the noise of one {unit}. {remedy}"]
+    return []
 
 
 def too_good(summary: Summary, cells: Sequence[CellInfo]) -> list[str]:
