@@ -128,5 +128,7 @@ def test_tuning_on_the_reported_table_is_not_called_held_out(tmp_path):
     table = environment("classification", data=str(files[0]), label="y")
     study = Experiment(name="rows", environments=[table], agents=["ucb1(c=1)", "ucb1(c=2)"], horizon=20, replications=2)
 
-    assert "Not held out" in repr(run(study, tmp_path / "same", tune=2))
-    assert "Not held out" not in repr(run(study, tmp_path / "split", tune={"classification.data": [str(files[1])]}))
+    assert "Not held out" in repr(run(study, tmp_path / "same", tune=2, settings=HERE))
+    assert "Not held out" not in repr(
+        run(study, tmp_path / "split", tune={"classification.data": [str(files[1])]}, settings=HERE)
+    )

@@ -230,6 +230,8 @@ class Log(LogView):
         datasets = [rows.replace_schema(schema) for rows in datasets]
         return datasets[0] if len(datasets) == 1 else dataset.dataset(datasets)
 
+    select = LogView.select  # named here, so that the reference lists both
+    relabel = LogView.relabel
     summary = summaries.summary
     table = results_table.table
     pivot = families.pivot
