@@ -22,6 +22,7 @@ constraints of the lower-bound LP as its dual does. An arm that was never observ
   better than the leader: the improvements of many rivals overlap.
 - c distrusts means of few observations. With c = 0, a best arm that starts badly is more often left for thousands of
   rounds. n is Kish's effective sample size, in which very noisy observations hardly count. c lowers z^2 by at most 10.
+- ``exploration="light"`` multiplies a by ``1.6 / sqrt(K)``, within [0.4, 1], and c by ``2 / K``.
 - A play is pending once the next round begins without its feedback. u is halved whenever t doubles, and is no part of
   z, so feedback that never arrives cannot make the agent sure.
 - f is a common factor on all stated variances, estimated from the residuals of the observations. So the noise levels
@@ -43,7 +44,7 @@ from __future__ import annotations
 
 import math
 from functools import partial
-from typing import Any
+from typing import Any, Literal
 
 import numpy as np
 
@@ -74,6 +75,8 @@ class InformationIndex(CapturedKernels):
     Args:
         a: Weight of information against reward. More explores more.
         c: Distrust of few observations: the variance of a mean of n counts ``1 + c / n`` times.
+        exploration: "light" lowers a and c as the number of arms grows. Mean regret is then lower with many arms or a
+            short horizon, but more runs keep a wrong arm for long.
 
     Attributes:
         information, mean: Sum of the stated precisions of each arm's observations, and their weighted mean, (K, B).
@@ -94,10 +97,24 @@ class InformationIndex(CapturedKernels):
     follows_graph = True
     graph_per_replication = True
     remembers = ()
+    later_parameters = ("exploration",)
 
-    def __init__(self, problem: Problem, streams: Streams, *, a: float = 1.25, c: float = 8.0) -> None:
+    def __init__(
+        self,
+        problem: Problem,
+        streams: Streams,
+        *,
+        a: float = 1.25,
+        c: float = 8.0,
+        exploration: Literal["standard", "light"] = "standard",
+    ) -> None:
         checks.within("a", a, "(0, 1e6]", "it weighs information against reward")
         checks.within("c", c, "[0, 1e6]", "it inflates the variance of a mean of few observations")
+        checks.choice("exploration", exploration, ("standard", "light"))
+        if exploration == "light":
+            a *= min(max(1.6 / math.sqrt(problem.n_arms), 0.4), 1.0)
+            c *= 2.0 / problem.n_arms
+
         self.a = a
         self.c = c
         self._problem = problem
