@@ -23,7 +23,8 @@ except by rounding, if rewards are shifted or multiplied by a positive number.
 One unit serves all arms, so after a steady small reward the widths would rule out an arm that pays rarely but well.
 Hence each round draws one of K numbered arms, and plays it if it has fewer than ``sqrt((n + 1) / K)`` of the n rewards.
 Plays in contexts where little can be earned can meet this quota. So where rewards are either nothing or an amount
-(`_regression/stakes.py`), every arm also has a probability of at least ``1 / sqrt(K (n + 1))``.
+(`_regression/stakes.py`), every arm also has a probability of at least ``1 / sqrt(K (n + 1))``, unless its amount is
+known and at most the largest predicted mean.
 
 The first model assumes that numbered arms exclude each other, as classes do; the stack drops it where they do not. It
 also learns of the rival, the other arm with the largest bound. After a reward above the mean, the rival counts as
@@ -61,10 +62,12 @@ from .._requirements import known_context
 from ._hashed.model import (
     COUNT,
     FEW,
+    FIRST,
     LEVEL_VARIANCE,
     TALLY_ROWS,
     Models,
     Setting,
+    estimate_arms,
     learn,
     rows_needed,
     score_arms,
@@ -73,7 +76,8 @@ from ._hashed.model import (
     write_means,
 )
 from ._hashed.weights import N_MODELS, HashedWeights, Table
-from ._regression.stakes import ROWS, applies
+from ._regression.payouts import allocate_payouts
+from ._regression.stakes import FORMER_ROWS, ROWS, applies, may_exceed
 
 __all__ = ["HashedUCB"]
 
@@ -130,13 +134,13 @@ def draw(
 
 
 @inline
-def forced_share(models: Models, arm: int, b: int) -> float:
+def forced_share(models: Models, best_mean: float, arm: int, b: int) -> float:
     """Return the probability with which a numbered arm is played in lane b, whatever its score."""
     n_arms = len(models.pulls)
     rounds = models.tally[COUNT, b] + 1.0
     if models.pulls[arm, b] ** 2 * n_arms < rounds:
         return 1.0 / n_arms
-    if applies(models.stakes, b):
+    if applies(models.stakes, b) and may_exceed(best_mean, models.payouts, arm, b):
         return 1.0 / math.sqrt(n_arms * max(rounds, n_arms))
     return 0.0
 
@@ -167,6 +171,7 @@ def choose(
     scores = np.empty(setting.n_arms)
     lengths = np.empty(setting.n_arms)
     counts = np.empty(setting.n_arms, np.int64)
+    means = np.empty(setting.n_arms)
     forced = np.empty(setting.n_arms)
     scratch = scratch_for(context, setting.n_arms)
     for b in range(action.size):
@@ -176,10 +181,20 @@ def choose(
         else:
             scores[:] = 0.0
         leader[b], runner_up[b] = best_two(scores, int(uniform[b] * scores.size))
+
         for a in range(scores.size):
             if absent[a, min(b, absent.shape[1] - 1)] or (setting.pooled and lengths[a] == 0.0):
                 scores[a] = -np.inf
-            forced[a] = forced_share(models, a, b) if setting.forces and scores[a] > -np.inf else 0.0
+
+        best_mean = -np.inf
+        if setting.forces and b < len(table.slots) and applies(models.stakes, b):
+            estimate_arms(context, b, setting, table, models, scratch, lengths, means)
+            for a in range(scores.size):
+                if scores[a] > -np.inf:
+                    best_mean = max(best_mean, means[a] - models.tally[FIRST, b])
+
+        for a in range(scores.size):
+            forced[a] = forced_share(models, best_mean, a, b) if setting.forces and scores[a] > -np.inf else 0.0
         action[b] = draw(scores, forced, setting.epsilon, uniform[b], probabilities, b)
 
 
@@ -213,7 +228,7 @@ def learn_where(
     return 0
 
 
-@register_agent("hashed_ucb", source="this project; after Graepel et al. (2010)", version=2)
+@register_agent("hashed_ucb", source="this project; after Graepel et al. (2010)", version=3)
 class HashedUCB:
     """Hashed UCB: contextual bandits with sparse features, such as words and identifiers, and changing pools.
 
@@ -234,7 +249,7 @@ class HashedUCB:
         products, stack: Mean products of the models' errors, (models, models, B), and their weights, (models, B).
         pulls: Number of rewards of each arm, (K, B).
         sizes: Of the vectors x and z with few non-zeros, their number and their mean squared length, (2, 2, B).
-        stakes: The statistics that tell whether rewards are either nothing or an amount.
+        stakes, payouts: The statistics that tell whether rewards are either nothing or an amount.
     """
 
     context_form = "sparse"
@@ -242,7 +257,7 @@ class HashedUCB:
     drawn_from = "_probabilities"
     remembers = ("_context", "_leader", "_runner_up")
     remembers_played_arm_only = True
-    _version = 2
+    _version = 3
 
     def __init__(self, problem: Problem, streams: Streams, *, bits: int = 22, epsilon: float = 0.0) -> None:
         checks.whole("bits", bits, 4, 30)
@@ -258,11 +273,14 @@ class HashedUCB:
         self.stack = np.full((N_MODELS, size), 1.0 / N_MODELS)
         self._pulls = np.zeros((problem.n_arms, size))
         self._sizes = np.zeros((2, 2, size))
-        self._stakes = np.zeros((ROWS, size))
+        self._stakes = np.zeros((ROWS if self._version > 2 else FORMER_ROWS, size))
+        self._payouts = allocate_payouts(problem.n_arms, size)
         if self._version > 1:  # version 1 reads none of them, and its saved policies lack them
             self.pulls = self._pulls
             self.sizes = self._sizes
             self.stakes = self._stakes
+        if self._version > 2:
+            self.payouts = self._payouts
         self._problem = problem
         self._stream = streams.agent
         self._setting = Setting(
@@ -303,8 +321,9 @@ class HashedUCB:
         return means
 
     def _state(self) -> State:
-        models = (self.tally, self.level, self.unit, self.products, self.stack, self._pulls, self._sizes, self._stakes)
-        return self._setting[:], self.weights.arrays(), models
+        models = (self.tally, self.level, self.unit, self.products, self.stack)
+        counts = (self._pulls, self._sizes, self._stakes, self._payouts)
+        return self._setting[:], self.weights.arrays(), models + counts
 
     def _as_sparse(self, context: Any) -> Entries:
         if context.dtype.names:
@@ -329,6 +348,13 @@ class HashedUCB:
 
     def is_capturable(self) -> bool:
         return True
+
+
+@former_version(2, last_release="0.5.0")
+class _Version2(HashedUCB):
+    """The rule for prices needs exactly equal lowest rewards, also applies to ratings, and explores every arm."""
+
+    _version = 2
 
 
 @former_version(1, last_release="0.4.0")

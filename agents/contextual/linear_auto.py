@@ -56,6 +56,7 @@ from ._bulk import FIRST, BulkPolicy
 from ._linear import LinearPolicy, add_widths, features_of_arms, models_of
 from ._regression import stakes
 from ._regression.packed import take
+from ._regression.payouts import allocate_payouts
 from ._regression.ridge import Posterior, Ridge
 from ._regression.standardised import FADING, FLAT, POOLING, FeatureScales, Moments, Prior, observe
 
@@ -343,7 +344,7 @@ class SelfTuningUCB(SelfTuning):
         return self._squares  # as `score` left them
 
 
-@register_agent("linucb_auto", source="this project; after Li et al. (2010)", version=3)
+@register_agent("linucb_auto", source="this project; after Li et al. (2010)", version=4)
 @keeps_compiled_loop
 class LinUCBAuto(SelfTuningUCB):
     """Self-tuning LinUCB: linear contextual bandits with nothing to tune, in any units of features and rewards.
@@ -352,21 +353,26 @@ class LinUCBAuto(SelfTuningUCB):
 
     Attributes:
         stakes: The statistics of `_regression/stakes.py`, (rows, B).
+        payouts: The statistics of `_regression/payouts.py`, (rows, K, B).
         rich_pulls: Number of rewards of each arm in rich contexts, (K, B).
         has_amounts: Whether the rewards are either nothing or an amount, (B,).
     """
 
     _weighs_stakes = True
+    _keeps_payouts = True
 
     def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
         super().__init__(problem, streams, **shared)
         self._shares_context = self._weighs_stakes and self._u.shape[1] == 1 and self.n_arms > 1
         if not self._weighs_stakes:
             return
-        self.stakes = zeros((stakes.ROWS, streams.size))
+        self.stakes = zeros((stakes.ROWS if self._keeps_payouts else stakes.FORMER_ROWS, streams.size))
+        self._payouts = allocate_payouts(self.n_arms if self._shares_context else 1, streams.size)
+        if self._keeps_payouts:  # saved policies of version 3 lack them
+            self.payouts = self._payouts
         self.rich_pulls = zeros((self.n_arms, streams.size))
         self.has_amounts = zeros(streams.size, np.bool_)
-        self._factor = empty(streams.size)
+        self._largest_mean = zeros(streams.size)
         self._rich = zeros(streams.size, np.bool_)
         self._means = empty((self.n_arms, streams.size))
 
@@ -376,13 +382,14 @@ class LinUCBAuto(SelfTuningUCB):
             return
         launch(inner_products, u, self.models.theta, out)
         self.models.squares(u, self._squares)
-        launch(stakes.write_factors, out, self.stakes, self.radius, self._factor, self._rich)
-        launch(add_widths, self._squares, self._factor, out)
+        known = (self.radius, self.stakes, self._payouts)
+        launch(stakes.add_widths, self._squares, *known, out, self._largest_mean, self._rich)
         launch_if(partial(any_true, self._rich), partial(self._force_in_rich_contexts, t, out))
 
     def _force_in_rich_contexts(self, t: int, scores: FloatArray) -> None:
         drawn = self._stream.integers(t, self.n_arms)
-        launch(stakes.force_in_rich_contexts, drawn, self._rich, self.rich_pulls, scores)
+        context = (self._largest_mean, self._rich)
+        launch(stakes.force_in_rich_contexts, drawn, *context, self.rich_pulls, self._payouts, scores)
 
     def _learn(self, t: int, action: IntArray, reward: FloatArray, weight: FloatArray) -> None:
         if not self._shares_context:
@@ -390,7 +397,7 @@ class LinUCBAuto(SelfTuningUCB):
             return
         launch_if(partial(any_true, self.has_amounts), partial(self._count_stakes, action, weight))
         super()._learn(t, action, reward, weight)
-        launch(stakes.count_values, action, self._reward, weight, self.stakes, self.has_amounts)
+        launch(stakes.count_values, action, self._reward, weight, self.stakes, self._payouts, self.has_amounts)
 
     def _count_stakes(self, action: IntArray, weight: FloatArray) -> None:
         self.scales.encode(self._x, self._u)
@@ -402,7 +409,7 @@ class LinUCBAuto(SelfTuningUCB):
         super().learn_all(x, action, reward)
         if not self._shares_context:
             return
-        stakes.count_values_of_rows(action, reward - self.first[0], self.stakes, self.has_amounts)
+        stakes.count_values_of_rows(action, reward - self.first[0], self.stakes, self._payouts, self.has_amounts)
         if self.has_amounts[0]:
             u = np.ones((x.shape[1] + 1, len(x), 1))
             self.scales.encode(np.ascontiguousarray(x.T[..., None]), u)
@@ -439,6 +446,14 @@ class LinTSAuto(SelfTuning):
 
 
 _FIRST_RULE = Rule(fading=math.inf, fewest=1.0, most=1.0, widening=0.25)
+
+
+@former_version(3, last_release="0.5.0")
+@keeps_compiled_loop
+class _LinUCBVersion3(LinUCBAuto):
+    """The rule for prices needs exactly equal lowest rewards, also applies to ratings, and explores every arm."""
+
+    _keeps_payouts = False
 
 
 @former_version(2, of=LinUCBAuto, last_release="0.4.0")

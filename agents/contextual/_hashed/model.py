@@ -73,6 +73,7 @@ class Models(NamedTuple):
     pulls: FloatArray
     sizes: FloatArray
     stakes: FloatArray
+    payouts: FloatArray
 
 
 class Features(NamedTuple):
@@ -327,7 +328,7 @@ def learn(
     table: Table, models: Models, scratch: Scratch,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Teach all models a reward, and stack them anew. ``rival`` is -1 if there is none. The table must have room."""
-    tally, level, unit, products, stack, pulls, sizes, stakes = models
+    tally, level, unit, products, stack, pulls, sizes, stakes, payouts = models
     pulls[arm, b] += 1.0
     count_size(context, b, SHARED, setting.few, sizes, scratch)
     if setting.per_arm:
@@ -335,7 +336,7 @@ def learn(
     if tally[COUNT, b] == 0.0:
         tally[FIRST, b] = reward
     reward -= tally[FIRST, b]
-    count_value(arm, reward, stakes, b)
+    count_value(arm, reward, stakes, payouts, b)
     is_high = count_reward(tally, b, reward)
     _, _, indices, z, moments, errors, precisions = scratch
     x = shared_features(context, b, setting.few, models.sizes, scratch)

@@ -9,8 +9,8 @@ a context, and the running mean and standard deviation of v:
   ``sqrt(n / K)``: the drawn arm is played if it has fewer.
 - Widths are multiplied by ``(v - lowest) / (mean - lowest)``, within [1, 5], as the noise of an amount grows with it.
 
-They apply once two arms have had the same lowest reward, and rewards have taken three values. So they change nothing
-for clicks, classes, rewards with a density, or a loss that only one arm risks.
+Both rules skip an arm whose amount is known and at most v, since that arm cannot be the best. They apply only while
+`payouts.py` finds that rewards are amounts: on ratings and counts, they would add regret.
 """
 
 from __future__ import annotations
@@ -20,8 +20,12 @@ import numpy as np
 from bandits.numerics.kernels import HUGE, inline, kernel
 from bandits.protocol import BoolArray, FloatArray, IntArray
 
+from .payouts import CEILING, add_payout, are_amounts, set_ceilings
+
 __all__ = [
+    "FORMER_ROWS",
     "ROWS",
+    "add_widths",
     "applies",
     "count_stakes",
     "count_stakes_of_rows",
@@ -29,20 +33,31 @@ __all__ = [
     "count_values",
     "count_values_of_rows",
     "force_in_rich_contexts",
-    "write_factors",
+    "may_exceed",
 ]
 
 # The rows of the statistics of each lane. Rewards and predictions count from the first reward.
-# LOWEST_ARM was the first to have the lowest reward, and N_LOWEST counts such arms up to 2.
-LOWEST, HIGHEST, LOWEST_ARM, N_LOWEST, IS_GRADED, N_CONTEXTS, MEAN, VARIANCE = range(8)
-ROWS = 8
+# Only `count_exact_value` uses LOWEST_ARM, the first arm with the lowest reward, N_LOWEST, which counts such arms up
+# to 2, and IS_GRADED. The agents' versions of release 0.5.0 have no rows beyond FORMER_ROWS, and keep no payouts.
+LOWEST, HIGHEST, LOWEST_ARM, N_LOWEST, IS_GRADED, N_CONTEXTS, MEAN, VARIANCE, N_REWARDS, HAS_AMOUNTS = range(10)
+FORMER_ROWS = 8
+ROWS = 10
+_FEWEST_REWARDS = 16  # for each arm, on average: a few rewards of any law lie near their own extremes
 _MOST_WIDENING = 5.0  # the mean of v can be close to the lowest reward
 
 
 @inline
 def applies(stakes: FloatArray, b: int) -> bool:
     """Whether the rewards of lane b are either nothing or an amount."""
-    return bool(stakes[N_LOWEST, b] >= 2.0 and stakes[IS_GRADED, b] != 0.0)
+    if len(stakes) == FORMER_ROWS:
+        return bool(stakes[N_LOWEST, b] >= 2.0 and stakes[IS_GRADED, b] != 0.0)
+    return bool(stakes[HAS_AMOUNTS, b] != 0.0)
+
+
+@inline
+def may_exceed(best: float, payouts: FloatArray, arm: int, b: int) -> bool:
+    """Whether an arm of lane b may pay more than v."""
+    return bool(payouts[CEILING, arm, b] > best)
 
 
 @inline
@@ -61,8 +76,8 @@ def is_rich(best: float, stakes: FloatArray, b: int) -> bool:
 
 
 @inline
-def count_value(arm: int, reward: float, stakes: FloatArray, b: int) -> None:
-    """Note a reward of lane b, for `applies`."""
+def count_exact_value(arm: int, reward: float, stakes: FloatArray, b: int) -> None:
+    """Note a reward for the former test of amounts: three values, of which two arms have had exactly the lowest."""
     lowest = stakes[LOWEST, b]
     highest = stakes[HIGHEST, b]
     if lowest < highest and reward not in (lowest, highest):
@@ -76,14 +91,34 @@ def count_value(arm: int, reward: float, stakes: FloatArray, b: int) -> None:
     stakes[HIGHEST, b] = max(highest, reward)
 
 
+@inline
+def count_value(arm: int, reward: float, stakes: FloatArray, payouts: FloatArray, b: int) -> None:
+    """Note a reward of lane b. After every K rewards, decide in O(K) whether the rules apply, and to which arms."""
+    if len(stakes) == FORMER_ROWS:
+        count_exact_value(arm, reward, stakes, b)
+        return
+
+    add_payout(arm, reward, payouts, b)
+    stakes[LOWEST, b] = min(stakes[LOWEST, b], reward)
+    stakes[HIGHEST, b] = max(stakes[HIGHEST, b], reward)
+    stakes[N_REWARDS, b] += 1.0
+
+    count = int(stakes[N_REWARDS, b])
+    n_arms = payouts.shape[1]
+    if count % n_arms == 0 and count >= _FEWEST_REWARDS * n_arms:
+        span = stakes[HIGHEST, b] - stakes[LOWEST, b]
+        stakes[HAS_AMOUNTS, b] = are_amounts(payouts, stakes[LOWEST, b], span, b)
+        set_ceilings(payouts, span, b)
+
+
 @kernel
 def count_values(
-    action: IntArray, reward: FloatArray, weight: FloatArray, stakes: FloatArray, active: BoolArray
+    action: IntArray, reward: FloatArray, weight: FloatArray, stakes: FloatArray, payouts: FloatArray, active: BoolArray
 ) -> None:
     """Note the rewards (B,) whose weight is not 0, and write in which lanes the rules apply."""
     for b in range(weight.size):
         if weight[b] != 0.0:
-            count_value(action[b], reward[b], stakes, b)
+            count_value(action[b], reward[b], stakes, payouts, b)
             active[b] = applies(stakes, b)
 
 
@@ -105,11 +140,13 @@ def count_stakes(
 
 
 @kernel
-def count_values_of_rows(action: IntArray, reward: FloatArray, stakes: FloatArray, active: BoolArray) -> None:
+def count_values_of_rows(
+    action: IntArray, reward: FloatArray, stakes: FloatArray, payouts: FloatArray, active: BoolArray
+) -> None:
     """`count_values` of n rounds in the first lane."""
     one = np.ones(1)
     for i in range(reward.size):
-        count_values(action[i : i + 1], reward[i : i + 1], one, stakes, active)
+        count_values(action[i : i + 1], reward[i : i + 1], one, stakes, payouts, active)
 
 
 @kernel
@@ -121,28 +158,40 @@ def count_stakes_of_rows(means: FloatArray, action: IntArray, stakes: FloatArray
 
 
 @kernel
-def write_factors(means: FloatArray, stakes: FloatArray, radius: FloatArray, out: FloatArray, rich: BoolArray) -> None:
-    """Write the radius (B,) for the context of these predicted means (K, B), and whether that context is rich."""
-    for b in range(out.size):
-        out[b] = radius[b]
+def add_widths(
+    q: FloatArray, radius: FloatArray, stakes: FloatArray, payouts: FloatArray,
+    scores: FloatArray, best: FloatArray, rich: BoolArray,
+) -> None:  # fmt: skip  # arguments in rows that belong together
+    """Add the widths of the leverages q to the means in ``scores``, (K, B). Write v and whether it is rich, (B,)."""
+    widened = radius.copy()
+    for b in range(radius.size):
         rich[b] = False
         if not applies(stakes, b) or stakes[N_CONTEXTS, b] == 0.0:
             continue
-        best = largest(means, b)
-        rich[b] = is_rich(best, stakes, b)
+        best[b] = largest(scores, b)
+        rich[b] = is_rich(best[b], stakes, b)
         usual = stakes[MEAN, b] - stakes[LOWEST, b]
         if usual > 0.0:
-            out[b] *= min(max((best - stakes[LOWEST, b]) / usual, 1.0), _MOST_WIDENING)
+            widened[b] *= min(max((best[b] - stakes[LOWEST, b]) / usual, 1.0), _MOST_WIDENING)
+
+    for a in range(len(scores)):
+        for b in range(radius.size):
+            factor = widened[b] if may_exceed(best[b], payouts, a, b) else radius[b]
+            scores[a, b] += factor * np.sqrt(q[a, b])
 
 
 @kernel
-def force_in_rich_contexts(drawn: IntArray, rich: BoolArray, rich_pulls: FloatArray, scores: FloatArray) -> None:
-    """Let the drawn arm (B,) win where the context is rich, and the arm has been played in too few such."""
+def force_in_rich_contexts(
+    drawn: IntArray, best: FloatArray, rich: BoolArray, rich_pulls: FloatArray, payouts: FloatArray, scores: FloatArray
+) -> None:
+    """Let the drawn arm (B,) win a rich context, if the arm may exceed v and has been played in too few such."""
     n_arms = len(scores)
     for b in range(drawn.size):
+        if not rich[b] or not may_exceed(best[b], payouts, drawn[b], b):
+            continue
         total = 0.0
         for a in range(n_arms):
             total += rich_pulls[a, b]
         own = rich_pulls[drawn[b], b]
-        if rich[b] and own * own * n_arms < total and np.isfinite(scores[drawn[b], b]):
+        if own * own * n_arms < total and np.isfinite(scores[drawn[b], b]):
             scores[drawn[b], b] = HUGE
