@@ -4,46 +4,63 @@
 
 Every replication draws its own instance from the seed. A condition changes the reward law, the rates, the scale, the
 noise, the size or the ties, and is played with each kind of feedback. For each recommended agent the script prints the
-median and the worst ratio of its mean regret to that of the best control in the same cell, with a paired bootstrap
-interval, and the share of stuck runs. A run is stuck if, in the last quarter of its rounds, it still has half of the
-regret of uniform play. All agents have their defaults. ``--all`` prints every cell. Ten minutes on one core.
+median and the worst ratio of its mean regret to that of the best control in the same cell, and a high quantile of the
+regret of single runs: first for controls with their defaults, then also for controls that are tuned for each cell on
+another seed. The recommended agents are never tuned. ``--all`` prints every cell. Fifteen minutes on one core.
 """
 
 import argparse
-import warnings
 from typing import NamedTuple
 
 import networkx
 import numpy as np
+from tuned_controls import (
+    CONTEXTUAL_FAMILIES,
+    MULTI_AGENT_FAMILIES,
+    SIDE_FAMILIES,
+    Family,
+    Sample,
+    compare_means,
+    find_best,
+    measure_all,
+    tune_width,
+)
 
-from bandits import Context, Feedback, Problem, environment, register_environment, simulate
-from bandits.errors import UnsupportedProblem
+from bandits import Context, Feedback, Problem, agent, environment, register_environment
 from bandits.numerics.kernels import inner_products
+from bandits.protocol import FloatArray
+from bandits.simulation.specs import Spec
 
-STUCK = 0.5  # of uniform play's regret in the last quarter
+SEED = 6100  # had no part in the design of any agent
+QUANTILE = 0.99
 LATE_REWARDS = {"immediate": {}, "delay 100": {"delay": 100}, "batches of 200": {"batch_every": 200}}
 LATE_MESSAGES = {"immediate": {}, "message delay 100": {"delay": 100}, "half of the messages lost": {"loss": 0.5}}
 
 
 class Setting(NamedTuple):
-    recommended: tuple[str, ...]
+    """Agents and their grid. A condition is an instance and its rough noise level, from which tuning starts."""
+
+    recommended: tuple[Spec, ...]
     controls: tuple[str, ...]
-    conditions: dict
-    feedback: dict
-    horizon: int
-    replications: int
+    families: tuple[Family, ...]
+    conditions: dict[str, tuple[Spec, float]]
+    feedback: dict[str, dict]
+    sample: Sample
 
 
 class Cell(NamedTuple):
-    """One recommended agent in one condition, against the control with the least mean regret there."""
+    """The regrets of a recommended agent in one condition, and of the best control of a kind, "default" or "tuned"."""
 
     agent: str
+    kind: str
     condition: str
     control: str
-    ratio: float
-    interval: tuple[float, float]
-    stuck: float
-    control_stuck: float
+    ours: FloatArray
+    theirs: FloatArray
+
+    @property
+    def ratio(self):
+        return compare_means(self.ours, self.theirs)
 
 
 @register_environment("stress_contexts")
@@ -111,20 +128,21 @@ def build_side_information(seed):
         return environment(f"{name}_side_observations", graph=graph, **parameters)
 
     conditions = {
-        "Gaussian": on_graph("gaussian", prior="uniform"),
-        "little noise": on_graph("gaussian", prior="uniform", sigma=0.05),
-        "much noise": on_graph("gaussian", prior="uniform", sigma=3.0),
-        "scale 1e-6": on_graph("gaussian", prior="uniform:0,1e-6", sigma=1e-6),
-        "offset 1,000": on_graph("gaussian", prior="uniform:1000,1001"),
-        "3 arms": on_graph("gaussian", 3, prior="uniform"),
-        "40 arms": on_graph("gaussian", 40, prior="uniform", sigma=0.5),
-        "ties": on_graph("gaussian", means=[0.9, 0.5, 0.5] * 4),
-        "Bernoulli": on_graph("bernoulli", prior="uniform"),
-        "rates near 0": on_graph("bernoulli", prior="uniform:0,0.05"),
-        "rates near 1": on_graph("bernoulli", prior="uniform:0.95,1"),
+        "Gaussian": (on_graph("gaussian", prior="uniform"), 1.0),
+        "little noise": (on_graph("gaussian", prior="uniform", sigma=0.05), 0.05),
+        "much noise": (on_graph("gaussian", prior="uniform", sigma=3.0), 3.0),
+        "scale 1e-6": (on_graph("gaussian", prior="uniform:0,1e-6", sigma=1e-6), 1e-6),
+        "offset 1,000": (on_graph("gaussian", prior="uniform:1000,1001"), 1.0),
+        "3 arms": (on_graph("gaussian", 3, prior="uniform"), 1.0),
+        "40 arms": (on_graph("gaussian", 40, prior="uniform", sigma=0.5), 0.5),
+        "ties": (on_graph("gaussian", means=[0.9, 0.5, 0.5] * 4), 1.0),
+        "Bernoulli": (on_graph("bernoulli", prior="uniform"), 0.5),
+        "rates near 0": (on_graph("bernoulli", prior="uniform:0,0.05"), 0.15),
+        "rates near 1": (on_graph("bernoulli", prior="uniform:0.95,1"), 0.15),
     }
     controls = ("lp_thompson", "pooled_thompson", "thompson_gaussian", "thompson_beta")
-    return Setting(("information_index",), controls, conditions, LATE_REWARDS, horizon=4000, replications=48)
+    recommended = (agent("information_index"), agent("information_index", exploration="light"))
+    return Setting(recommended, controls, SIDE_FAMILIES, conditions, LATE_REWARDS, Sample(4000, 48, seed))
 
 
 def build_multi_agent(seed):
@@ -134,109 +152,96 @@ def build_multi_agent(seed):
 
     tied = np.random.default_rng(seed).permuted(np.tile([0.8, 0.8, 0.5, 0.5, 0.5, 0.2], (3, 1)), axis=1)
     conditions = {
-        "Bernoulli": team(),
-        "rates near 0": team(prior="uniform:0,0.05"),
-        "rates near 1": team(prior="uniform:0.95,1"),
-        "Gaussian": team(rewards="gaussian", sd=1.0),
-        "little noise": team(rewards="gaussian", sd=0.05),
-        "scale 1,000": team(rewards="gaussian", prior="uniform:0,1000", sd=500.0),
-        "one bandit": team(n_bandits=1),
-        "no shared bandit": team(n_bandits=12),
-        "ring of 48": team(n_learners=48, network="ring"),
-        "ties": environment("collaborative", n_learners=12, means=tied),
+        "Bernoulli": (team(), 0.5),
+        "rates near 0": (team(prior="uniform:0,0.05"), 0.15),
+        "rates near 1": (team(prior="uniform:0.95,1"), 0.15),
+        "Gaussian": (team(rewards="gaussian", sd=1.0), 1.0),
+        "little noise": (team(rewards="gaussian", sd=0.05), 0.05),
+        "scale 1,000": (team(rewards="gaussian", prior="uniform:0,1000", sd=500.0), 500.0),
+        "one bandit": (team(n_bandits=1), 0.5),
+        "no shared bandit": (team(n_bandits=12), 0.5),
+        "ring of 48": (team(n_learners=48, network="ring"), 0.5),
+        "ties": (environment("collaborative", n_learners=12, means=tied), 0.5),
     }
-    controls = ("thompson_beta", "thompson_gaussian")
-    return Setting(("clustered_thompson",), controls, conditions, LATE_MESSAGES, horizon=2000, replications=12)
+    controls = ("thompson_beta", "thompson_gaussian", "gossip", "consensus_thompson")
+    recommended = (agent("clustered_thompson"),)
+    return Setting(recommended, controls, MULTI_AGENT_FAMILIES, conditions, LATE_MESSAGES, Sample(2000, 16, seed))
 
 
 def build_contextual(seed):
     changes = {
-        "Gaussian": {},
-        "little noise": {"sd": 0.01},
-        "rewards near 1,000": {"low": 1000.0, "high": 1100.0, "sd": 25.0},
-        "features of size 1,000": {"unit": 1000.0},
-        "Bernoulli": {"law": "bernoulli"},
-        "rates near 0": {"law": "bernoulli", "high": 0.1},
-        "rates near 1": {"law": "bernoulli", "low": 0.9},
-        "prices": {"law": "prices"},
-        "20 arms": {"n_arms": 20},
-        "ties": {"tied": True},
+        "Gaussian": ({}, 0.25),
+        "little noise": ({"sd": 0.01}, 0.01),
+        "rewards near 1,000": ({"low": 1000.0, "high": 1100.0, "sd": 25.0}, 25.0),
+        "features of size 1,000": ({"unit": 1000.0}, 0.25),
+        "Bernoulli": ({"law": "bernoulli"}, 0.5),
+        "rates near 0": ({"law": "bernoulli", "high": 0.1}, 0.2),
+        "rates near 1": ({"law": "bernoulli", "low": 0.9}, 0.2),
+        "prices": ({"law": "prices"}, 1.0),
+        "20 arms": ({"n_arms": 20}, 0.25),
+        "ties": ({"tied": True}, 0.25),
     }
-    conditions = {name: environment("stress_contexts", **parameters) for name, parameters in changes.items()}
-    recommended = ("linucb_auto", "stacked_ucb", "hashed_ucb")
+    conditions = {name: (environment("stress_contexts", **given), noise) for name, (given, noise) in changes.items()}
+    recommended = (agent("linucb_auto"), agent("stacked_ucb"), agent("hashed_ucb"))
     controls = ("linucb_disjoint", "epsilon_greedy_linear")
-    return Setting(recommended, controls, conditions, LATE_REWARDS, horizon=2000, replications=12)
+    return Setting(recommended, controls, CONTEXTUAL_FAMILIES, conditions, LATE_REWARDS, Sample(2000, 16, seed))
 
 
 SETTINGS = {"side": build_side_information, "multi_agent": build_multi_agent, "contextual": build_contextual}
 
 
-def play(instance, name, setting, seed):
-    """Return each replication's regret in all rounds and in the last quarter; None if the agent declines."""
-    rounds = [3 * setting.horizon // 4, setting.horizon]
-    sizes = {"horizon": setting.horizon, "replications": setting.replications, "checkpoints": rounds}
-    try:
-        with warnings.catch_warnings():
-            warnings.simplefilter("ignore")  # controls warn where the scale is not theirs
-            log = simulate(instance, name, seed=seed, **sizes)
-    except UnsupportedProblem:
-        return None
-    early, total = log.to_pandas().pivot(index="t", columns="replication", values="regret").to_numpy()
-    return total, total - early
-
-
-def measure_cells(setting, seed):
-    """Yield a cell for each condition, kind of feedback and recommended agent."""
-    picks = np.random.default_rng(seed).integers(setting.replications, size=(2000, setting.replications))
-    for condition, immediate in setting.conditions.items():
-        _, uniform_late = play(immediate, "uniform", setting, seed)
+def measure_cells(setting):
+    """Yield a cell for each condition, kind of feedback, recommended agent and kind of control."""
+    for condition, (immediate, noise) in setting.conditions.items():
         for feedback, parameters in setting.feedback.items():
             instance = immediate.with_parameters(**parameters)
-            controls = {name: played for name in setting.controls if (played := play(instance, name, setting, seed))}
-            control = min(controls, key=lambda name: controls[name][0].mean())
-            theirs, their_late = controls[control]
-            for name in setting.recommended:
-                ours, our_late = play(instance, name, setting, seed)
-                low, high = np.quantile(ours[picks].mean(axis=1) / theirs[picks].mean(axis=1), [0.025, 0.975])
-                yield Cell(
-                    agent=name,
-                    condition=f"{condition}, {feedback}",
-                    control=control,
-                    ratio=ours.mean() / theirs.mean(),
-                    interval=(low, high),
-                    stuck=np.mean(our_late > STUCK * uniform_late),
-                    control_stuck=np.mean(their_late > STUCK * uniform_late),
-                )
+            defaults = measure_all(instance, map(agent, setting.controls), setting.sample)
+            tuned = [tune_width(instance, family, noise, setting.sample) for family in setting.families]
+            controls = defaults | measure_all(instance, tuned, setting.sample)
+
+            best = {"default": find_best(defaults), "tuned": find_best(controls)}
+            for name, ours in measure_all(instance, setting.recommended, setting.sample).items():
+                for kind, control in best.items():
+                    yield Cell(name, kind, f"{condition}, {feedback}", control, ours, controls[control])
 
 
-def describe(cell):
-    low, high = cell.interval
-    return f"{cell.ratio:.2f} [{low:.2f}, {high:.2f}] of `{cell.control}`: {cell.condition}"
+def describe_cell(cell):
+    return f"{cell.ratio} of `{cell.control}`: {cell.condition}"
+
+
+def summarise_cells(cells):
+    """Return the table's row for the cells of one agent and one kind of control."""
+    ratios, lows, highs = np.transpose([cell.ratio for cell in cells])
+    our_tail = np.quantile([cell.ours / cell.theirs.mean() for cell in cells], QUANTILE)
+    their_tail = np.quantile([cell.theirs / cell.theirs.mean() for cell in cells], QUANTILE)
+    columns = [
+        f"`{cells[0].agent}`",
+        cells[0].kind,
+        f"{np.median(ratios):.2f}",
+        f"{(highs < 1).sum()}, {(lows > 1).sum()} of {len(cells)}",
+        f"{our_tail:.1f} ({their_tail:.1f})",
+        describe_cell(cells[ratios.argmax()]),
+    ]
+    return f"| {' | '.join(columns)} |"
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
     parser.add_argument("settings", nargs="*", default=list(SETTINGS), help=", ".join(SETTINGS))
-    parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--seed", type=int, default=SEED)
     parser.add_argument("--all", action="store_true", help="print every cell")
     options = parser.parse_args()
-    print("| agent | cells | median ratio | worst ratio | stuck runs | those of the best control |")
-    print("|---|--:|--:|---|--:|--:|")
+
+    print(f"| agent | controls | median ratio | cells won, lost | {100 * QUANTILE:g} % quantile | worst ratio |")
+    print("|---|---|--:|--:|--:|---|")
     for name in options.settings:
-        setting = SETTINGS[name](options.seed)
-        cells = []
-        for cell in measure_cells(setting, options.seed):
-            cells.append(cell)
+        rows = {}
+        for cell in measure_cells(SETTINGS[name](options.seed)):
+            rows.setdefault((cell.agent, cell.kind), []).append(cell)
             if options.all:
-                print(
-                    f"  {cell.agent}: {describe(cell)}; stuck {cell.stuck:.0%} ({cell.control_stuck:.0%})", flush=True
-                )
-        for agent in setting.recommended:
-            own = [cell for cell in cells if cell.agent == agent]
-            median = np.median([cell.ratio for cell in own])
-            worst = max(own, key=lambda cell: cell.ratio)
-            stuck, control_stuck = np.mean([(cell.stuck, cell.control_stuck) for cell in own], axis=0)
-            print(f"| `{agent}` | {len(own)} | {median:.2f} | {describe(worst)} | {stuck:.1%} | {control_stuck:.1%} |")
+                print(f"  {cell.agent}, {cell.kind} controls: {describe_cell(cell)}", flush=True)
+        for cells in rows.values():
+            print(summarise_cells(cells))
 
 
 if __name__ == "__main__":
