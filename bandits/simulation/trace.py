@@ -13,6 +13,7 @@ from ..protocol import Abilities, Agent, Problem
 from .delays.agent import DelayedAgent
 from .state import is_deterministic
 from .validation import RoundValidator
+from .wrappers.observation_updates import ObservationUpdates
 from .wrappers.shuffled_arms import Shuffled
 
 
@@ -30,6 +31,7 @@ class Traced:
     def __init__(self, agent: Agent, problem: Problem, checkpoints: tuple[int, ...], size: int, first: int) -> None:
         self._agent = agent
         self._validator = RoundValidator(problem, size, first)
+        self._mask_idle = problem.mask_idle
         self.update = agent.update
         self.answer = agent.answer if supports(agent, SupportsRecommendation) else None
         self._positions = {t: j for j, t in enumerate(checkpoints)}
@@ -43,7 +45,7 @@ class Traced:
         """Choose as the agent does. Where an environment refuses actions, the last of a round stands."""
         action = self._validator.action(self._agent.act(t, context))
         if (j := self._positions.get(t)) is not None:
-            self._actions[j] = action
+            self._actions[j] = self._mask_idle(t, action)
             self._propensities[j] = self._propensity(t, action)
         return action
 
@@ -63,7 +65,7 @@ class Traced:
 
 def _propensity_of(agent: Any, *, single_arm: bool) -> Callable[[int, IntArray], FloatArray | float]:
     """The probability of the action that an agent has just chosen, (B,); NaN unless it is known exactly."""
-    if isinstance(agent, DelayedAgent):
+    if isinstance(agent, DelayedAgent | ObservationUpdates):
         return _propensity_of(agent.agent, single_arm=single_arm)
     if isinstance(agent, Shuffled):
         inner = _propensity_of(agent.agent, single_arm=single_arm)

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Callable, Sequence
+import pickle
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from itertools import repeat
 from typing import Any, ClassVar
 
 import numpy as np
+from numpy.typing import NDArray
 
 from ...errors import PlayError
 from ...numerics.streams import Streams
@@ -17,11 +20,15 @@ from ...text.wording import shortened
 from ..classes import keywords
 from ..declarations import ignored_traits
 from ..delays.schedule import Arrivals
+from ..outcomes import play_outcomes, why_no_outcomes
 from .binding import Call, bind_method, by_position, is_required, parameters_of
 from .factory import Factory
+from .learner_streams import LearnerStreams, reseed_generators
+from .plain_graphs import OwnGraphs
 from .plain_hooks import find_common_bound, has_hook, list_ignored_hooks, stack_columns
 
 _NEED_A_BATCH = ("absent", "box", "n_places", "n_learners")  # fields of Problem
+_COMPARED_GRAPHS = 16  # if so many replications have one graph, all others must have it, too
 _COMPARED_BOUNDS = 32  # replications that must have the same bound, for it to count as that of all
 
 
@@ -49,14 +56,75 @@ class _ExternalEnvironment:
             self.leading_metric = traits.leading_metric
         if "best_action" in self._calls:
             self.best_action = self._best_action
+        self._outcomes: dict[int, tuple[FloatArray, FloatArray]] = {}  # of the latest round
+        self.why_no_outcomes = why_no_outcomes(spare)
+        if "outcomes" in self._calls:
+            self.outcomes = self._collect_outcomes
+        elif self.why_no_outcomes is None:
+            self.why_no_outcomes = "has a method outcomes with other parameters than outcomes() or outcomes(t)"
+        if has_hook(spare, "adjacency"):
+            self.adjacency = partial(self._collect_adjacency, streams)
+        self._own_graphs: OwnGraphs | None = None
         self.observe(1)
         self.regret_unknown = bool(np.isnan(self.step(1, np.zeros(1, dtype=np.int64)).regret[0]))
 
         self._objects, self._switch = self.factory.make_batch(dict, _seeds(streams), parameters)
+        if isinstance(streams, LearnerStreams) and streams.learner:
+            self._reseed(streams.reward.integers(0, 2**32).tolist())
         if len({id(one) for one in (spare, *self._objects)}) <= streams.size:
             raise ValueError("make returned the same object twice: each replication needs a new one")
-        if not all(_same(_problem_of(one), self.problem) for one in self._objects):
-            raise ValueError("its problem differs between replications: draw the means from the seed, not the problem")
+        self._join_problems(streams.first)
+
+    def _join_problems(self, first: int) -> None:
+        """Make one problem of those of all objects, which may differ in their graphs and functions only."""
+        spare = self.problem
+        problems = [_problem_of(one) for one in self._objects]
+        if spare.has_side_observations and problems[0] is not spare and self._has_own_graphs():
+            self._own_graphs = OwnGraphs(spare, problems, first)
+            self.use_graphs([first])
+            spare, *problems = (problem.replace(observation_sd=None) for problem in (spare, *problems))
+        if not all(_same(problem, spare) for problem in problems):
+            raise ValueError(
+                "its problem differs between replications: draw the means from the seed, not the problem. For a graph "
+                "of its own, use graph_feedback and a method adjacency(); for info of its own, a function of t"
+            )
+
+        if isinstance(spare.info, Mapping):
+            functions = {name: partial(self._tell, name) for name, value in spare.info.items() if callable(value)}
+            self.problem = self.problem.replace(info={**spare.info, **functions})
+
+    def _has_own_graphs(self) -> bool:
+        """Return whether the first replications differ in their graphs. Every batch must get the same answer."""
+        for seed in _seeds(Streams(self._seed, _COMPARED_GRAPHS))[1:]:
+            (one,), _ = self.factory.make_batch(dict, [seed], self._parameters)
+            if not _same(vars(_problem_of(one))["observation_sd"], vars(self.problem)["observation_sd"]):
+                return True
+        return False
+
+    def draws_graphs(self) -> bool:
+        return self._own_graphs is not None
+
+    def use_graphs(self, replications: Sequence[int]) -> None:
+        assert self._own_graphs is not None
+        self.problem = self.problem.replace(observation_sd=self._own_graphs.select(replications))
+
+    def _tell(self, name: str, t: int) -> NDArray[Any]:
+        """Call a function in ``problem.info`` of every object."""
+        values = (one.problem.info[name](t) for one in self._objects)
+        return np.stack(self._switch.collect(range(len(self._objects)), values), axis=-1)
+
+    def _collect_adjacency(self, streams: Streams) -> FloatArray:
+        objects, switch = self._objects, self._switch
+        if isinstance(streams, LearnerStreams) and streams.learner:  # reseeded objects would draw another graph
+            objects, switch = self.factory.make_batch(dict, _seeds(streams), self._parameters)
+        matrices = switch.collect(range(len(objects)), (one.adjacency() for one in objects))
+        return _stacked(matrices, (self.problem.n_arms,) * 2, "the result of adjacency")
+
+    def _reseed(self, seeds: Sequence[int]) -> None:
+        """Give the objects noise of their own, after their constructors have drawn an instance that others share."""
+        self._switch.reseed(seeds)
+        for one, seed in zip(self._objects, seeds, strict=True):
+            reseed_generators(one, seed)
 
     def _call(self, name: str, t: int, arms: Sequence[int] = ()) -> list[Any]:
         """Call a method of every object, with the round and its arm if it takes them."""
@@ -67,6 +135,7 @@ class _ExternalEnvironment:
         return self._remarks
 
     def observe(self, t: int) -> FloatArray | None:
+        self._outcomes.clear()
         contexts = self._call("observe", t) if "observe" in self._calls else [None]
         if (declared := self.problem.context) is None:
             if contexts[0] is not None:
@@ -79,18 +148,31 @@ class _ExternalEnvironment:
         return _stacked(contexts, shape, "the context from observe")
 
     def step(self, t: int, action: IntArray) -> Feedback:
+        if "step" not in self._calls:
+            return play_outcomes(*self._collect_outcomes(t), action)
+
         results = [_as_feedback(result) for result in self._call("step", t, action.tolist())]
         shapes: dict[str, tuple[int, ...]] = {"reward": (), "regret": ()}
         if self.problem.has_side_observations:
             shapes["observations"] = (self.problem.n_arms,)
         if self.problem.budgets is not None:
             shapes["costs"] = (len(self.problem.budgets),)
-        return Feedback(
+        feedback = Feedback(
             **{
                 name: _stacked([getattr(result, name) for result in results], shape, f"the {name} from step")
                 for name, shape in shapes.items()
             }
         )
+        if self._own_graphs is not None:
+            self._own_graphs.fill_borrowed_lanes(feedback)
+        return feedback
+
+    def _collect_outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
+        """Call ``outcomes`` of every object only once in a round, for a second call would draw other rewards."""
+        if t not in self._outcomes:
+            both = _stacked(self._call("outcomes", t), (2, self.problem.n_arms), "the (means, rewards) from outcomes")
+            self._outcomes[t] = both[0], both[1]
+        return self._outcomes[t]
 
     def _best_action(self, t: int) -> IntArray:
         return np.array(self._call("best_action", t))
@@ -136,12 +218,11 @@ def _problem_of(one: Any) -> Problem:
 
 def _bind_methods(one: Any) -> dict[str, Call]:
     """Bind the methods that an object has. Under unknown names, the round comes before the arm."""
-    if not method(one, "step"):
+    if not method(one, "step") and not has_hook(one, "outcomes"):
         raise ValueError(f"{type(one).__name__} needs a method step(arm), which returns the reward")
     calls = {}
     methods: dict[str, tuple[str, ...]] = {"step": ("arm",), "observe": (), "best_action": ()}
-    if has_hook(one, "log"):
-        methods["log"] = ()
+    methods |= {name: () for name in ("log", "outcomes") if has_hook(one, name)}
     for name, roles in methods.items():
         if function := method(one, name):
             n_required = sum(map(is_required, by_position(parameters_of(function, roles))))
@@ -156,7 +237,10 @@ def _bind_methods(one: Any) -> dict[str, Call]:
 def _same(a: Any, b: Any) -> bool:
     """Whether two problems, or fields of them, are equal."""
     if dataclasses.is_dataclass(a) and type(a) is type(b):
-        return all(_same(value, vars(b)[name]) for name, value in vars(a).items())
+        return all(_same(vars(a)[field.name], vars(b)[field.name]) for field in dataclasses.fields(a))
+    if isinstance(a, Mapping) and isinstance(b, Mapping):  # `Problem.info`, whose values may be of any type
+        constants = [name for name in a if not callable(a[name]) and a[name] is not b.get(name)]
+        return a.keys() == b.keys() and all(pickle.dumps(a[name]) == pickle.dumps(b[name]) for name in constants)
     return a is b or np.array_equal(a, b)
 
 
@@ -195,6 +279,8 @@ def external_environment(name: str, make: Callable[..., Any], *, source: str = "
     costs, it returns a `Feedback` without the axis of replications. Optional methods are ``observe()``, which returns
     the context, (d,) or (d, K); ``best_action()``, for oracles; and ``log()``, which returns further columns by name.
     Each of these may also take the round ``t``. A method ``bound()`` returns the `Bound` that tables show.
+    For the layer ``graph_feedback``, ``outcomes()`` returns the means and the rewards of all arms, both (K,). A class
+    with ``outcomes`` needs no ``step``.
 
     Python is called for every replication and round, so this is much slower than an environment on arrays. Each batch
     also makes a spare object, and plays one round on it to see whether regret is known.
