@@ -1,12 +1,13 @@
 """A tour of the three core settings: side information, multi-agent and contextual bandits.
 
-Each setting has one instance, played by the agent that we recommend and by a control: a simple agent that no
-other simple one beat when we tried them. All agents have their defaults. ``make quickstart`` runs this.
+Each setting has one instance, played by the agent that we recommend and by two simple controls. One control has its
+defaults. The other is the best built-in agent of ``benchmarks/regret/tour_controls.py``, which tunes a width for the
+instance on another seed. The recommended agents are not tuned. ``make quickstart`` runs this.
 
 The instances show where the recommended agents help, and resemble those on which these were designed. They do not help
 everywhere: Thompson sampling is enough on most small feedback graphs, clustering needs learners who share a bandit, and
-LinUCB with a tuned ``alpha`` comes close to the self-tuning one. On wheels with a narrower rim, that one sometimes
-misses a large reward for thousands of rounds. The page of each setting has more results.
+LinUCB with a tuned ``alpha`` beats the self-tuning one even here. On wheels with a narrower rim, the latter sometimes
+misses a large reward for thousands of rounds. docs/results/stress-test.md has results on random instances.
 """
 
 from __future__ import annotations
@@ -26,11 +27,12 @@ ENVIRONMENTS: list[Spec] = []
 AGENTS: list[Spec] = []
 
 
-def _add_setting(title: str, instance: Spec, *, recommended: Spec, control: Spec) -> None:
-    """Add an instance, and the two agents that play it and no other."""
+def _add_setting(title: str, instance: Spec, *, recommended: Spec, control: Spec, tuned: Spec) -> None:
+    """Add an instance, and the three agents that play it and no other."""
     ENVIRONMENTS.append(instance.named(title).in_group(title))
     AGENTS.append(recommended.named(f"{recommended.label} (recommended)").in_group(title))
     AGENTS.append(control.named(f"{control.label} (control)").in_group(title))
+    AGENTS.append(tuned.named(f"{tuned.name} (tuned control)").in_group(title))
 
 
 _add_setting(
@@ -38,18 +40,21 @@ _add_setting(
     environment("gaussian_side_observations", means=[0.5, 1.0] + [0.8] * 22, graph="revealing"),
     recommended=agent("information_index"),
     control=agent("pooled_thompson"),  # uses every observation, but never plays an arm for what it reveals
+    tuned=agent("ucb_n", scale=0.35),
 )
 _add_setting(
     "Multi-agent: 12 learners on 2 bandits",
     environment("collaborative", n_learners=12, n_bandits=2, n_arms=24),
     recommended=agent("clustered_thompson"),
     control=agent("thompson_beta"),  # each learner on its own, without messages
+    tuned=agent("moss", scale=0.35),
 )
 _add_setting(
     "Contextual: 2 features decide which arm is best",
     environment("wheel", delta=0.5),
     recommended=agent("linucb_auto"),
-    control=agent("linucb_disjoint"),  # textbook LinUCB; greedy play is not significantly better
+    control=agent("linucb_disjoint"),  # textbook LinUCB
+    tuned=agent("linucb_disjoint", alpha=44.0, ridge=1.0),
 )
 
 
@@ -73,7 +78,7 @@ def figures(log: Log) -> Iterator[tuple[str, Figure]]:
         panel.set_xlabel("round")
         panel.set_ylabel("regret" if first.n_learners is None else "regret of all learners")
         panel.set_xlim(0, first.horizon)
-        panel.set_ylim(0, 1.35 * panel.get_ylim()[1])  # room for the legend
+        panel.set_ylim(0, 1.45 * panel.get_ylim()[1])  # room for the legend
         panel.legend(loc="upper left", frameon=False, fontsize=9)
         panel.spines[["top", "right"]].set_visible(False)
     yield "tour", figure
@@ -82,7 +87,7 @@ def figures(log: Log) -> Iterator[tuple[str, Figure]]:
 EXPERIMENT = register_experiment(
     Experiment(
         name="tour",
-        summary="The three core settings, each with the recommended agent and the strongest simple control.",
+        summary="The three core settings, each with the recommended agent, a default control and a tuned one.",
         environments=ENVIRONMENTS,
         agents=AGENTS,
         horizon=10_000,
