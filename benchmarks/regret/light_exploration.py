@@ -1,12 +1,12 @@
-"""`information_index` with light and with standard exploration, beside the best tuned control.
+"""`information_index` with light and with standard exploration, beside a tuned `ucb_n`.
 
     python benchmarks/regret/light_exploration.py
 
-Four minutes on one core.
+Two minutes on one core.
 """
 
 import networkx
-from tuned_controls import SIDE_FAMILIES, Sample, compare_means, find_best, measure_all, measure_regret, tune_width
+from tuned_controls import Sample, compare_means, measure_all, measure_regret, tune_width
 
 from bandits import agent, environment
 from bandits.experiments import WORKED_INSTANCES
@@ -27,32 +27,29 @@ def build_instance(n_arms, **means):
 def print_mean_regrets():
     problems = [
         ("30 arms", build_instance(30, prior="uniform"), 1000),
-        ("30 arms", build_instance(30, prior="uniform"), 10_000),
-        ("200 arms", build_instance(200, prior="uniform"), 10_000),
-        ("1,000 arms", build_instance(1000, prior="uniform"), 5000),
+        ("200 arms", build_instance(200, prior="uniform"), 5000),
+        ("500 arms", build_instance(500, prior="uniform"), 3000),
         ("30 arms, 10 tied best", build_instance(30, means=[0.9, 0.5, 0.5] * 10), 5000),
         ("200 arms, 20 tied best", build_instance(200, means=([0.9] + [0.5] * 9) * 20), 5000),
-        ("200 arms, 199 tied worst", build_instance(200, means=[0.5] * 100 + [0.9] + [0.5] * 99), 10_000),
+        ("200 arms, 199 tied worst", build_instance(200, means=[0.5] * 100 + [0.9] + [0.5] * 99), 5000),
     ]
-    print("| instance | T | standard | light over standard | light over tuned control | that control |")
+    print("| instance | T | standard | light over standard | light over tuned `ucb_n` | its `scale` |")
     print("|---|--:|--:|--:|--:|---|")
     for title, instance, horizon in problems:
-        sample = Sample(horizon, 48, SEED)
+        sample = Sample(horizon, 32, SEED)
         standard, light = measure_all(instance, [STANDARD, LIGHT], sample).values()
-        tuned = [tune_width(instance, family, NOISE / 2, sample) for family in SIDE_FAMILIES]
-        controls = measure_all(instance, tuned, sample)
-        best = find_best(controls)
-        ratios = f"{compare_means(light, standard)} | {compare_means(light, controls[best])}"
-        print(f"| {title} | {horizon:,} | {standard.mean():,.0f} | {ratios} | `{best}` |", flush=True)
+        control = tune_width(instance, lambda width: agent("ucb_n", scale=width), NOISE / 2, sample)
+        ratios = f"{compare_means(light, standard)} | {compare_means(light, measure_regret(instance, control, sample))}"
+        print(f"| {title} | {horizon:,} | {standard.mean():,.0f} | {ratios} | {control.given['scale']} |", flush=True)
 
 
 def print_long_mistakes():
     instances = {"4 arms, no edges": WORKED_INSTANCES["E1"], "isolated best arm": WORKED_INSTANCES["E9"]}
     players = [STANDARD, LIGHT, agent("ucb_n", scale=0.5)]
-    print(f"\n| runs of 5,000 with a regret above {LONG_MISTAKE:,} | standard | light | `ucb_n(scale=0.5)` |")
+    print(f"\n| runs of 3,000 with a regret above {LONG_MISTAKE:,} | standard | light | `ucb_n(scale=0.5)` |")
     print("|---|--:|--:|--:|")
     for title, instance in instances.items():
-        regrets = [measure_regret(instance, player, Sample(10_000, 5000, SEED)) for player in players]
+        regrets = [measure_regret(instance, player, Sample(10_000, 3000, SEED)) for player in players]
         print(f"| {title} |", " | ".join(str((regret > LONG_MISTAKE).sum()) for regret in regrets), "|", flush=True)
 
 

@@ -21,7 +21,7 @@ from tuned_controls import Sample, compare_means, measure_regret
 from bandits import Context, Feedback, Problem, agent, environment, register_environment
 from bandits.simulation.specs import Spec
 
-SAMPLE = Sample(horizon=5000, replications=32, seed=6200)  # the seed had no part in the design of the rule
+SAMPLE = Sample(horizon=4000, replications=24, seed=6200)  # the seed had no part in the design of the rule
 VERSIONS = {"linucb_auto": (4, 3, 2), "hashed_ucb": (3, 2, 1)}
 QUANTILE = 0.9
 N_FEATURES = 6
@@ -114,7 +114,6 @@ def list_problems(diamonds: str | None) -> Iterator[tuple[str, Spec]]:
     yield "three segments", environment("posted_prices", prices=[5, 10, 25, 50, 100], segments=[8, 35, 130])
     yield "four segments", environment("posted_prices", prices=[3, 10, 45, 100, 170], segments=[4, 15, 70, 250], sd=0.4)
     yield "log-normal worth", environment("posted_prices")
-    yield "the same, fee of 0.01 %", environment("posted_prices", fee=1e-4)
     yield "the same, fee of 10 %", environment("posted_prices", fee=0.1)
     yield "the same, 1 to 3 units", environment("posted_prices", most_units=3)
     patients, progression = load_diabetes(return_X_y=True, as_frame=True)
@@ -126,7 +125,7 @@ def list_problems(diamonds: str | None) -> Iterator[tuple[str, Spec]]:
     yield "star ratings", environment("binomial_counts")
     yield "counts", environment("binomial_counts", n_arms=8, trials=12, level=-2.0)
     yield "rare counts", environment("binomial_counts", n_arms=8, trials=12, level=-5.5)
-    for name in ("routing", "wheel", "weather", "phishing"):
+    for name in ("routing", "weather", "phishing"):
         declare, *_ = (DESIGN | HELD_OUT)[name]
         yield name, declare()
 

@@ -6,7 +6,7 @@ Every replication draws its own instance from the seed. A condition changes the 
 noise, the size or the ties, and is played with each kind of feedback. For each recommended agent the script prints the
 median and the worst ratio of its mean regret to that of the best control in the same cell, and a high quantile of the
 regret of single runs: first for controls with their defaults, then also for controls that are tuned for each cell on
-another seed. The recommended agents are never tuned. ``--all`` prints every cell. Fifteen minutes on one core.
+another seed. The recommended agents are never tuned. ``--all`` prints every cell. Twenty minutes on one core.
 """
 
 import argparse
@@ -33,6 +33,7 @@ from bandits.simulation.specs import Spec
 
 SEED = 6100  # had no part in the design of any agent
 QUANTILE = 0.99
+SLOW_AGENTS = ("stacked_ucb",)  # play with immediate feedback only
 LATE_REWARDS = {"immediate": {}, "delay 100": {"delay": 100}, "batches of 200": {"batch_every": 200}}
 LATE_MESSAGES = {"immediate": {}, "message delay 100": {"delay": 100}, "half of the messages lost": {"loss": 0.5}}
 
@@ -199,8 +200,9 @@ def measure_cells(setting):
             tuned = [tune_width(instance, family, noise, setting.sample) for family in setting.families]
             controls = defaults | measure_all(instance, tuned, setting.sample)
 
+            players = [one for one in setting.recommended if feedback == "immediate" or one.name not in SLOW_AGENTS]
             best = {"default": find_best(defaults), "tuned": find_best(controls)}
-            for name, ours in measure_all(instance, setting.recommended, setting.sample).items():
+            for name, ours in measure_all(instance, players, setting.sample).items():
                 for kind, control in best.items():
                     yield Cell(name, kind, f"{condition}, {feedback}", control, ours, controls[control])
 

@@ -203,11 +203,12 @@ def test_an_available_arm_with_few_rewards_is_forced_with_probability_one_in_k()
     assert policy.probabilities([1.0], absent=[3]).tolist() == [0.5, 0.25, 0.25, 0.0]
 
 
-def test_every_arm_keeps_a_probability_where_rewards_are_nothing_or_an_amount():
+def test_an_unpaid_arm_keeps_a_probability_where_rewards_are_nothing_or_an_amount():
     policy = Policy(agent("hashed_ucb"), Problem(n_arms=4, context=Context(n_features=1, per_arm=False)))
     arms = np.arange(99) % 4
-    policy.learn(np.ones((99, 1)), arms, np.array([0.0, 0.0, 5.0, 50.0])[arms])
-    assert policy.probabilities([1.0]) == pytest.approx([0.05, 0.05, 0.05, 0.85])
+    sold = np.arange(99) % 5 > 0
+    policy.learn(np.ones((99, 1)), arms, np.array([0.0, 0.0, 5.0, 50.0])[arms] * sold)
+    assert policy.probabilities([1.0]) == pytest.approx([0.05, 0.05, 0.0, 0.9])
 
 
 @pytest.mark.parametrize("unit", [1e-3, 1.0, 1e3])

@@ -161,3 +161,11 @@ def test_a_saved_policy_goes_on_to_the_bit(tmp_path):
     policy.play(world, 200)
     policy.save(tmp_path / "policy.npz")
     assert (Policy.load(tmp_path / "policy.npz").play(world, 200) == policy.play(world, 200)).all()
+
+
+@pytest.mark.parametrize(("n_arms", "a", "c"), [(2, 1.25, 8.0), (4, 1.0, 4.0), (32, 0.5, 0.5)])
+def test_light_exploration_lowers_a_and_c_with_the_number_of_arms(n_arms, a, c):
+    arms = environment("gaussian_side_observations", graph="standard", n_arms=n_arms, draw=1)
+    agents = [agent("information_index", exploration="light"), agent("information_index", a=a, c=c)]
+    light, explicit = simulate(arms, agents, horizon=200, replications=4).summary()["regret"]
+    assert light == explicit

@@ -1,4 +1,4 @@
-"""`linucb_auto` where rewards are either nothing or an amount."""
+"""`linucb_auto` and `hashed_ucb` where rewards are either nothing or an amount."""
 
 from __future__ import annotations
 
@@ -10,7 +10,9 @@ import pytest
 from agent_rules import cell_of, same_in_two_batches
 
 from bandits import Context, Policy, Problem, agent, environment, simulate
+from bandits.agents.contextual._regression import payouts, stakes
 
+PRICES = np.array([5.0, 12.0, 30.0, 80.0])
 ONE_NUMBER = Problem(n_arms=2, context=Context(n_features=1, per_arm=False))
 
 
@@ -32,24 +34,64 @@ def market(**options):
     ],
 )
 @pytest.mark.parametrize("padding", [0, 30], ids=["one by one", "in bulk"])
-def test_amounts_have_three_values_and_a_lowest_one_that_two_arms_share(rewards, expected, padding):
+def test_version_3_needs_three_values_and_a_lowest_one_that_two_arms_share(rewards, expected, padding):
     rewards = rewards + [max(rewards)] * padding
-    policy = Policy(agent("linucb_auto"), ONE_NUMBER)
+    policy = Policy(replace(agent("linucb_auto"), version=3), ONE_NUMBER)
     policy.learn(np.arange(len(rewards), dtype=float)[:, None], np.arange(len(rewards)) % 2, rewards)
     assert policy._agent.has_amounts[0] == expected
 
 
-def test_an_arm_that_failed_in_poor_contexts_is_tried_in_a_rich_one():
-    x = np.tile([0.0, 0.0, 0.0, 0.0, 1.0], 200)
-    arms = (np.arange(1000) % 5 < 2).astype(int)  # arm 1 has many rewards, but none where x is 1
-    rewards = np.where(arms == 1, 0.0, 1.0 + 9.0 * x)
-    rewards[2] = 0.0  # arm 0 can fail, too
-    shares = []
-    for spec in (replace(agent("linucb_auto"), version=2), agent("linucb_auto")):
-        policy = Policy(spec, ONE_NUMBER)
-        policy.learn(x[:, None], arms, rewards)
-        shares.append(policy.act_many(np.ones((400, 1))).arm.mean())
-    assert shares == pytest.approx([0.0, 0.5], abs=0.08)
+def draw_rewards(law, arms):
+    """Return rewards of four arms, whose rates of success fall as their prices rise."""
+    random = np.random.default_rng(0)
+    rate = np.array([0.8, 0.6, 0.4, 0.2])[arms]
+    sold = random.random(arms.size) < rate
+    return {
+        "prices": PRICES[arms] * sold,
+        "small fee": PRICES[arms] * (sold - 1e-4),
+        "large fee": PRICES[arms] * (sold - 0.1),
+        "several units": PRICES[arms] * sold * random.integers(1, 4, arms.size),
+        "only cheap units sold": PRICES[arms] * sold * random.integers(1, 4, arms.size) * (arms < 2),
+        "clicks": 1.0 * sold,
+        "clicks with costs": sold - 0.02 * arms,
+        "stars": 1.0 + random.binomial(4, rate),
+        "counts": 1.0 * random.poisson(3 * rate),
+        "normal": random.normal(rate, 0.1),
+        "one risky arm": np.where(sold, 5.0, -10.0) * (arms == 0),
+    }[law]
+
+
+@pytest.mark.parametrize(
+    ("law", "expected"),
+    [(law, True) for law in ("prices", "small fee", "large fee", "several units", "only cheap units sold")]
+    + [(law, False) for law in ("clicks", "clicks with costs", "stars", "counts", "normal", "one risky arm")],
+)
+def test_amounts_are_told_from_other_rewards_in_any_unit_and_with_a_little_noise(law, expected):
+    arms = np.arange(400) % 4
+    exact = draw_rewards(law, arms)
+    for rewards in (exact, 1e-6 * exact + 7.0, exact + np.random.default_rng(1).normal(0.0, 1e-4, arms.size)):
+        found = np.zeros(1, np.bool_)
+        statistics = (np.zeros((stakes.ROWS, 1)), payouts.allocate_payouts(4, 1))
+        stakes.count_values_of_rows(arms, rewards - rewards[0], *statistics, found)
+        assert found[0] == expected
+
+
+@pytest.mark.parametrize("fee", [0.0, 0.1])
+@pytest.mark.parametrize(
+    ("name", "version", "expected"),
+    [
+        ("linucb_auto", 2, set()),
+        ("linucb_auto", 4, {2}),
+        pytest.param("hashed_ucb", 3, {2}, marks=pytest.mark.slow),
+    ],
+)
+def test_a_rich_context_tries_the_price_that_never_sold_but_no_cheaper_one(name, version, expected, fee):
+    x = np.tile([0.0, 0.0, 0.0, 0.0, 0.0, 1.0], 200)
+    arms = np.tile([0, 0, 1, 2, 2, 1], 200)  # arms 0 and 2 have many rewards, but none where x is 1
+    sold = np.tile([1, 0, 0, 0, 0, 1], 200)
+    policy = Policy(replace(agent(name), version=version), Problem(n_arms=3, context=ONE_NUMBER.context))
+    policy.learn(x[:, None], arms, np.array([2.0, 10.0, 20.0])[arms] * (sold - fee))
+    assert set(policy.act_many(np.ones((400, 1))).arm) - {1} == expected
 
 
 @pytest.mark.parametrize("late", [{}, {"delay": [1, 4]}])

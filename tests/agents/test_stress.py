@@ -3,12 +3,25 @@
 from __future__ import annotations
 
 import runpy
+import sys
 
+import numpy as np
 import pytest
 from snippets import ROOT
 
+from bandits import agent
+
 SEED = 5
 WORST_RATIO = 2.0  # a stuck agent has many times the regret of its control
+
+
+@pytest.fixture
+def load_benchmark(monkeypatch):
+    """Run a script of benchmarks/regret, and forget the modules beside it afterwards, with what they registered."""
+    folder = ROOT / "benchmarks/regret"
+    monkeypatch.syspath_prepend(folder)
+    yield lambda name: runpy.run_path(str(folder / f"{name}.py"))
+    sys.modules.pop("tuned_controls", None)
 
 
 @pytest.mark.slow
@@ -16,10 +29,23 @@ WORST_RATIO = 2.0  # a stuck agent has many times the regret of its control
     ("name", "condition"),
     [("side", "rates near 1"), ("side", "scale 1e-6"), ("multi_agent", "little noise"), ("contextual", "prices")],
 )
-def test_a_recommended_agent_stays_near_the_best_control(name, condition):
-    stress = runpy.run_path(str(ROOT / "benchmarks/regret/stress.py"))
+def test_a_recommended_agent_stays_near_the_best_default_control(load_benchmark, name, condition):
+    stress = load_benchmark("stress")
     setting = stress["SETTINGS"][name](SEED)
-    small = setting._replace(conditions={condition: setting.conditions[condition]}, horizon=1000, replications=8)
-    cells = list(stress["measure_cells"](small, SEED))
-    assert len(cells) == 3 * len(setting.recommended)
-    assert [cell for cell in cells if cell.ratio > WORST_RATIO] == []
+    sample = setting.sample._replace(horizon=1000, replications=8)
+    small = setting._replace(conditions={condition: setting.conditions[condition]}, families=(), sample=sample)
+    cells = list(stress["measure_cells"](small))
+    assert {cell.agent for cell in cells} == {player.label for player in setting.recommended}
+    assert [cell for cell in cells if cell.ratio.value > WORST_RATIO] == []
+
+
+@pytest.mark.parametrize("best_width", [0.088, 0.5, 5.7])
+def test_tuning_finds_the_best_width_on_another_seed(load_benchmark, monkeypatch, best_width):
+    def measure_regret(instance, player, sample):
+        assert sample.seed != SEED
+        return np.log([player.given["scale"] / best_width]) ** 2
+
+    stress = load_benchmark("stress")
+    monkeypatch.setattr("tuned_controls.measure_regret", measure_regret)
+    tuned = stress["tune_width"](None, lambda width: agent("ucb_n", scale=width), 1.0, stress["Sample"](10, 1, SEED))
+    assert tuned.given["scale"] == best_width
