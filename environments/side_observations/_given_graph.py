@@ -92,13 +92,6 @@ def resolve(
     return plain
 
 
-def rename_sd(parameters: Mapping[str, Any]) -> dict[str, Any]:
-    """Store ``sd``, as other environments call the noise level, under the name ``sigma``."""
-    if "sd" in parameters and "sigma" in parameters:
-        raise ValueError("sd is another name for sigma, and both are given. Remove one.")
-    return {"sigma" if name == "sd" else name: value for name, value in parameters.items()}
-
-
 def _with_graphs(parameters: dict[str, Any], meanings: Collection[str], for_layer: bool) -> dict[str, Any]:
     """Resolve each of ``graphs`` like ``graph``, on the nodes of the first one that has any."""
     graphs = parameters.pop("graphs")
@@ -282,10 +275,16 @@ def _levels(graph: Graph, edges: Sequence[tuple[int, int, float]], directed: boo
         for pair in pairs:
             if found.setdefault(pair, level) != level:
                 raise ValueError(
-                    f"the edge {graph.edge_name(i, j)} of the graph has two weights. Keep one, or pass directed=True "
-                    "for a list of directed edges."
+                    f"the edge {graph.edge_name(i, j)} of the graph has two weights. {_advise_on_weights(edges)}"
                 )
     return found
+
+
+def _advise_on_weights(edges: Sequence[tuple[int, int, float]]) -> str:
+    """Return the remedy for an edge with two weights: directions tell opposite edges apart, but not parallel ones."""
+    if len({*edges}) > len({(i, j) for i, j, _ in edges}):
+        return "Merge parallel edges into one: the precisions of independent observations add up."
+    return "Keep one, or pass directed=True for a list of directed edges."
 
 
 def _level_of_precision(precision: float) -> float:
