@@ -2,8 +2,8 @@
 
     register_recipe("my_net", Declared({"steps": 1000, ...}, load=MyRecipe, summary="..."))
 
-So what a trial needs is checked before anything runs, and without torch; the recipe's code is loaded when a model is
-asked for.
+The models that a trial needs can thus be checked before anything runs, and without importing torch. The recipe's code
+is loaded only when a model is requested.
 """
 
 from __future__ import annotations
@@ -23,9 +23,9 @@ class Declared:
     Attributes:
         settings: Every setting with its value.
         load: Returns the recipe (`bandits.neural.training.recipe.Recipe`); may import torch.
-        summary: One line that says what it is.
-        check: Called with all settings of a training; raises `BadParameter` if one cannot have its value.
-        needs: Models that its data come from, for all settings of a training: recipes, and what differs from theirs.
+        summary: A one-line description of the model.
+        check: Called with all settings of a training; raises `BadParameter` for an invalid value.
+        needs: Maps the settings to the models that produce the training data, as pairs (recipe, changed settings).
     """
 
     settings: Mapping[str, Any]
@@ -40,7 +40,7 @@ def changed(recipe: str, changes: Mapping[str, Any]) -> dict[str, Any]:
 
     Raises:
         UnknownName: There is no such recipe.
-        BadParameter: It has no such setting, or one that cannot have this value.
+        BadParameter: A setting is unknown or has an invalid value.
     """
     declared: Declared = lookup("recipe", str(recipe)).target
     for name in changes:
@@ -49,6 +49,7 @@ def changed(recipe: str, changes: Mapping[str, Any]) -> dict[str, Any]:
                 f"recipe '{recipe}' has no setting '{name}'.{did_you_mean(str(name), declared.settings)} "
                 f"It has: {', '.join(declared.settings)}"
             )
+
     settings = {**declared.settings, **changes}
     declared.check(settings)
     return settings

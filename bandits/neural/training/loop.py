@@ -1,10 +1,10 @@
 """The training loop, with checkpoints from which a killed training resumes.
 
-What step s draws is a function of (seed, s), and a checkpoint holds weights, their average and the optimiser's state:
-a training that was killed ends at the same weights as one that was not.
+The random draws of step s depend only on (seed, s), and a checkpoint holds the weights, their moving average and the
+optimiser's state. A resumed training therefore ends at the same weights as an uninterrupted training.
 
-The code of `train` and `rate_at` is part of every model's key: after any change of it, even of a name, all
-models are trained anew.
+The code of `train` and `rate_at` is part of every model's cache key: after any change to that code, even of a name, all
+models are retrained.
 """
 
 from __future__ import annotations
@@ -28,15 +28,15 @@ CHECKPOINT_S = 10.0
 
 
 def untrained(recipe: Recipe, settings: Mapping[str, Any], data: Data) -> nn.Module:
-    """The model before any training, on the CPU, so that its weights are the same wherever it is used."""
+    """Build the untrained model on the CPU, so that the initial weights are the same for every device."""
     with torch.device("cpu"):
         return recipe.build(settings, data)
 
 
 def rate_at(step: int, settings: Mapping[str, Any]) -> float:
-    """The learning rate of a step.
+    """Return the learning rate of a step.
 
-    It rises over the first steps, as large a share of all as ``rises`` says, and falls to 0 over the last, ``falls``.
+    The rate warms up over the first fraction ``rises`` of the steps, and decays to 0 over the last fraction ``falls``.
     """
     steps = int(settings["steps"])
     rising, falling = (max(1.0, settings.get(share, 0.0) * steps) for share in ("rises", "falls"))
@@ -52,7 +52,7 @@ def train(
     checkpoint: Path | None = None,
     report: Callable[[str], None] = lambda line: None,
 ) -> tuple[nn.Module, list[tuple[int, float]]]:
-    """Train a model: Adam, an average of the weights, a checkpoint every few seconds.
+    """Train a model with Adam, keeping a moving average of the weights and saving a checkpoint every few seconds.
 
     Args:
         recipe: The model's recipe.
@@ -60,14 +60,14 @@ def train(
         seed: Seed of initial weights, order of data and noise.
         data: The training data.
         device: The torch device.
-        checkpoint: File to go on from and to write to; the caller removes it.
+        checkpoint: File to resume from and to save to. The caller removes the file.
         report: Called with a line at every checkpoint.
 
     Returns:
-        The model with averaged weights on the CPU, and its loss as pairs (step, mean since the pair before).
+        The model with averaged weights on the CPU, and the loss curve: pairs (step, mean loss since the last pair).
 
     Raises:
-        NumericalError: The loss is no number.
+        NumericalError: The loss is NaN or infinite.
     """
     with torch.random.fork_rng(devices=[]):
         torch.manual_seed(seed)
@@ -76,12 +76,14 @@ def train(
     average = {name: tensor.detach().clone() for name, tensor in weights.items()}
     optimizer = torch.optim.Adam(model.parameters(), lr=settings["rate"], foreach=True)  # all tensors in one call
     steps, decay = int(settings["steps"]), float(settings["average"])
+
     first, curve = 0, list[tuple[int, float]]()
-    losses = torch.zeros(2, dtype=torch.float64, device=device)  # their sum and number: nobody waits for each of them
+    losses = torch.zeros(2, dtype=torch.float64, device=device)  # sum and count; avoids a device sync in every step
     if checkpoint is not None and checkpoint.is_file():
         first, curve, kept = _restore(checkpoint, model, average, optimizer)
         losses.copy_(kept)
         report(f"goes on from step {first} of {steps}")
+
     here = tuple(tensor.to(device) for tensor in parts(data))
     x: Data = here if isinstance(data, tuple) else here[0]
     last = time.monotonic()
@@ -93,9 +95,11 @@ def train(
         optimizer.zero_grad(set_to_none=True)
         loss.backward()
         optimizer.step()
+
         with torch.no_grad():
             for name, tensor in weights.items():
                 average[name].lerp_(tensor, 1.0 - min(decay, (1 + step) / (10 + step)))
+
         losses[0] += loss.detach()
         losses[1] += 1
         if (step + 1) % max(1, steps // 50) == 0 or step + 1 == steps:
@@ -104,10 +108,12 @@ def train(
                 raise NumericalError(f"the loss of '{recipe.name}' is {mean} at step {step + 1}: lower its rate")
             curve.append((step + 1, mean))
             losses.zero_()
+
         if checkpoint is not None and time.monotonic() - last > CHECKPOINT_S:
             _save(checkpoint, step + 1, model, average, optimizer, curve, losses)
             report(f"step {step + 1} of {steps}, loss {curve[-1][1]:.4g}" if curve else f"step {step + 1} of {steps}")
             last = time.monotonic()
+
     model.load_state_dict(average)
     return model.cpu().eval(), curve
 
@@ -125,9 +131,10 @@ def _save(
     tensors |= {f"average.{name}": tensor for name, tensor in average.items()}
     for i, state in optimizer.state_dict()["state"].items():
         tensors |= {f"adam.{i}.{name}": torch.as_tensor(value) for name, value in state.items()}
-    generators, others = states(losses.device)
+
+    generators, other_generators = states(losses.device)
     tensors |= {f"generator.{i}": state for i, state in enumerate(generators)}
-    metadata = {"step": str(step), "curve": json.dumps(curve), "other_generators": others}
+    metadata = {"step": str(step), "curve": json.dumps(curve), "other_generators": other_generators}
     write_tensors(path, tensors | {"losses": losses}, metadata)
 
 
@@ -138,12 +145,14 @@ def _restore(
     model.load_state_dict({name[6:]: tensor for name, tensor in tensors.items() if name.startswith("model.")})
     for name, tensor in average.items():
         tensor.copy_(tensors[f"average.{name}"])
+
     state: dict[int, dict[str, Tensor]] = {}
     for name, tensor in tensors.items():
         if name.startswith("adam."):
             _, i, part = name.split(".")
             state.setdefault(int(i), {})[part] = tensor
     optimizer.load_state_dict({"state": state, "param_groups": optimizer.state_dict()["param_groups"]})
+
     generators = [tensors[f"generator.{i}"] for i in range(sum(name.startswith("generator.") for name in tensors))]
     put_back(generators, metadata.get("other_generators"))
     curve = [(int(step), float(loss)) for step, loss in json.loads(metadata["curve"])]

@@ -18,7 +18,7 @@ from ..errors import WeightsNotFound
 
 
 def write_tensors(path: Path, tensors: Mapping[str, Tensor], metadata: Mapping[str, str]) -> None:
-    """Write tensors and metadata as safetensors, whole or not at all."""
+    """Write tensors and metadata to a safetensors file atomically."""
     from safetensors.torch import save
 
     plain = {name: tensor.detach().cpu().contiguous().clone() for name, tensor in tensors.items()}
@@ -26,10 +26,10 @@ def write_tensors(path: Path, tensors: Mapping[str, Tensor], metadata: Mapping[s
 
 
 def read_tensors(path: Path) -> tuple[dict[str, Tensor], dict[str, str]]:
-    """The tensors and metadata of a file.
+    """Read the tensors and the metadata of a safetensors file.
 
     Raises:
-        WeightsNotFound: It is damaged or missing.
+        WeightsNotFound: The file is damaged or missing.
     """
     from safetensors import SafetensorError, safe_open
 
@@ -54,7 +54,7 @@ def read_facts(path: Path) -> dict[str, Any]:
 
 
 def digest_of(model: nn.Module) -> str:
-    """Hash of a model's weights."""
+    """Return a hash of a model's weights."""
     digest = hashlib.sha256()
     for name, tensor in sorted(model.state_dict().items()):
         digest.update(name.encode() + np.ascontiguousarray(tensor.cpu().numpy()).tobytes())
@@ -68,19 +68,19 @@ def damaged(path: Path, why: str) -> WeightsNotFound:
 
 @contextmanager
 def locked(path: Path) -> Iterator[None]:
-    """Hold the lock file of a model while it is made; a second process waits."""
+    """Hold a model's lock file during training, so that a second process waits."""
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
         with path.open("a") as lock:
             try:
                 import fcntl
-            except ImportError:  # not on Windows: both train, and one of two equal files stays
+            except ImportError:  # Windows has no fcntl: both processes train, and write identical files
                 pass
             else:
                 with suppress(OSError):  # a file system without locks: as on Windows
                     fcntl.flock(lock, fcntl.LOCK_EX)
             yield
-    except OSError as error:  # no folder, a disk that is full
+    except OSError as error:  # the folder is missing, or the disk is full
         why = error.strerror or type(error).__name__
         raise UsageError(
             f"{path.stem} must be trained, but {path.parent} cannot be written to ({why}): set BANDITS_CACHE"

@@ -9,7 +9,7 @@
     logits = nets(x)  # x (B, N, 64): (B, N, 10)
 
 `torch.func.vmap` turns B small products into one large one: ten perceptrons take hardly longer than one. What a
-replication learns does not depend on which others share its batch, but for rounding.
+replication learns does not depend on the other replications in the batch, up to rounding.
 """
 
 from __future__ import annotations
@@ -34,15 +34,15 @@ from ..randomness import randomness_kept, seed_everything
 
 
 class Networks:
-    """B networks of one architecture with weights of their own.
+    """B networks with the same architecture and separate weights.
 
-    A network that draws numbers itself, as dropout does, is refused by torch: draw them with `Noise` and hand them in,
-    or use `one_by_one`.
+    `vmap` rejects a network that draws random numbers, as dropout does. Draw the numbers with `Noise` and pass them as
+    inputs, or use `one_by_one`.
 
     Args:
         build: Returns one network with fresh weights, or always the same pre-trained one. Weights with
             ``requires_grad=False`` stay as they are.
-        noise: One stream per replication, which the fresh weights come from; says the device and the type of numbers.
+        noise: One random stream per replication. Seeds the initial weights, and sets the device and dtype.
         members: Size M of an ensemble in each replication. Weights and results are then (B, M, ...).
         shared: A frozen module on the device whose tensors ``build`` uses in every network. They are not copied, and
             are not among the ``weights``.
@@ -70,6 +70,7 @@ class Networks:
                     if not isinstance(module, nn.Module):
                         raise BadParameter(f"a network must be a torch.nn.Module, got {type(module).__name__}")
                     modules.append(self._place(module, noise))
+
         self._device = noise.device
         self._members = members
         self._shared = [] if shared is None else [*shared.parameters(), *shared.buffers()]
@@ -79,62 +80,66 @@ class Networks:
         self.buffers = self._stacked([dict(module.named_buffers()) for module in modules])
 
     def _place(self, module: nn.Module, noise: Noise) -> nn.Module:
-        """Give a new module the device and the type of numbers of the noise."""
+        """Move a new module to the device and dtype of ``noise``."""
         return module.to(noise.device, noise.dtype)
 
-    def _stacked(self, of_modules: Sequence[Mapping[str, Tensor]]) -> dict[str, Tensor]:
-        """Stack the tensors of each name, but for the shared ones."""
+    def _stacked(self, module_tensors: Sequence[Mapping[str, Tensor]]) -> dict[str, Tensor]:
+        """Stack the modules' tensors by name, except for the shared tensors."""
         shared = {id(tensor) for tensor in self._shared}
         stacks = {}
-        for name, first in of_modules[0].items():
+        for name, first in module_tensors[0].items():
             if id(first) in shared:
                 continue
-            stack = torch.stack([tensors[name].detach() for tensors in of_modules])
+            stack = torch.stack([tensors[name].detach() for tensors in module_tensors])
             if self._members is not None:
                 stack = stack.reshape(len(stack) // self._members, self._members, *first.shape).clone()
             stacks[name] = stack.requires_grad_(first.requires_grad)
         return stacks
 
     def __len__(self) -> int:
-        """Number of networks B."""
+        """Return the number of networks B."""
         return len(next(iter(self.weights.values())))
 
     def __call__(self, *inputs: Tensor) -> Any:
         """Apply each network to its own inputs, (B, ...)."""
-        return self.each(lambda net, *own: net(*own), *inputs)
+        return self.each(lambda net, *net_inputs: net(*net_inputs), *inputs)
 
     def each(self, function: Callable[..., Any], *inputs: Tensor | Mapping[str, Tensor]) -> Any:
-        """``function(net, *inputs)`` for every network, such as its loss: (B, ...).
+        """Evaluate ``function(net, *inputs)``, such as a loss, for every network. The result is (B, ...).
 
         Args:
             function: Takes one network and its inputs without the first axis. It may call the network, also with some
                 weights replaced: ``net(x, weights={"0.bias": b})``.
-            inputs: Tensors (B, ...), or several by name; ``x.expand(B, *x.shape)`` gives all networks the same without
-                a copy. All members of an ensemble get the inputs of their replication.
+            inputs: Tensors (B, ...), or dicts of tensors. ``x.expand(B, *x.shape)`` gives all networks the same input
+                without a copy. All members of an ensemble get the inputs of their replication.
         """
 
-        def of_one_network(own: dict[str, Tensor], buffers: dict[str, Tensor], *inputs: Any) -> Any:
+        def apply_to_network(net_weights: dict[str, Tensor], buffers: dict[str, Tensor], *inputs: Any) -> Any:
             def net(*x: Tensor, weights: Mapping[str, Tensor] = MappingProxyType({})) -> Any:
-                return functional_call(self._skeleton, ({**own, **weights}, buffers), x)
+                return functional_call(self._skeleton, ({**net_weights, **weights}, buffers), x)
 
             return function(net, *inputs)
 
-        return self._vectorised(of_one_network, inputs)
+        return self._vectorised(apply_to_network, inputs)
 
     def each_module(self, function: Callable[..., Any], *inputs: Tensor) -> Any:
-        """Like `each`, but ``function`` gets the module itself, with its parts, methods and ``parameters()``."""
+        """Evaluate ``function`` like `each`, but pass the module, with submodules, methods and ``parameters()``."""
         return self._vectorised(partial(self._with_module, function), inputs)
 
     def one_by_one(self, function: Callable[..., Tensor], *inputs: Tensor, seeds: Sequence[int]) -> Tensor:
-        """Like `each_module`, in a loop: for code that vmap cannot run. It seeds the global generators for each."""
+        """Evaluate ``function`` like `each_module`, but in a loop, for code that vmap cannot run.
+
+        The global generators are seeded with ``seeds[b]`` before network b runs.
+        """
         apply = self._over_members(partial(self._with_module, function), len(inputs))
         rows = {name: weight.unbind() for name, weight in self.weights.items()}  # one node of the graph, not B
+
         results = []
         with randomness_kept(self._device):
             for b, seed in enumerate(seeds):
                 seed_everything(seed)
                 weights = {name: row[b] for name, row in rows.items()}
-                # Without `data`, autograd would take the next network's update of its buffer for one of this one.
+                # Without `data`, autograd would see the next network's buffer update as a change to this buffer.
                 buffers = {name: buffer[b].data for name, buffer in self.buffers.items()}
                 results.append(apply(weights, buffers, *(x[b] for x in inputs)))
         return torch.stack(results)
@@ -146,25 +151,26 @@ class Networks:
         tensors = {f"module.{name}": tensor for name, tensor in (weights | buffers).items()}
         return functional_call(self._holder, tensors, (function, *inputs))
 
-    def _vectorised(self, of_one_network: Callable[..., Any], inputs: Sequence[Any]) -> Any:
+    def _vectorised(self, apply_to_network: Callable[..., Any], inputs: Sequence[Any]) -> Any:
         """Apply a function of one network's weights, buffers and inputs to all networks."""
-        with sdpa_kernel(SDPBackend.MATH):  # the faster kernels of attention know no vmap
-            return vmap(self._over_members(of_one_network, len(inputs)))(self.weights, self.buffers, *inputs)
+        with sdpa_kernel(SDPBackend.MATH):  # the faster attention kernels do not support vmap
+            return vmap(self._over_members(apply_to_network, len(inputs)))(self.weights, self.buffers, *inputs)
 
-    def _over_members(self, of_one_network: Callable[..., Any], n_inputs: int) -> Callable[..., Any]:
-        """Turn a function of one network into one of a replication's ensemble, if there is one."""
+    def _over_members(self, apply_to_network: Callable[..., Any], n_inputs: int) -> Callable[..., Any]:
+        """Vectorise a function of one network over the members of an ensemble, if there is an ensemble."""
         if self._members is None:
-            return of_one_network
-        return vmap(of_one_network, in_dims=(0, 0, *[None] * n_inputs))
+            return apply_to_network
+        return vmap(apply_to_network, in_dims=(0, 0, *[None] * n_inputs))
 
     @contextmanager
     def evaluating(self) -> Iterator[None]:
-        """Put the networks into evaluation mode, and afterwards each of their modules back into its own."""
+        """Put the networks into evaluation mode, and restore each module's mode afterwards."""
         training = [module for module in self._skeleton.modules() if module.training]
-        fast_path = torch.backends.mha.get_fastpath_enabled()  # of transformers in this mode: it knows no vmap
+        fast_path = torch.backends.mha.get_fastpath_enabled()  # the fast path of transformers does not support vmap
         torch.backends.mha.set_fastpath_enabled(False)
         for module in training:
             module.training = False
+
         try:
             yield
         finally:
@@ -173,15 +179,15 @@ class Networks:
                 module.training = True
 
     def tensors(self) -> dict[str, Tensor]:
-        """All weights and buffers by name."""
+        """Return all weights and buffers by name."""
         return self.weights | self.buffers
 
     def parameters(self) -> list[Tensor]:
-        """The weights that are trained, for an optimiser. Use one that treats every number by itself, such as Adam."""
+        """Return the trainable weights. The optimiser must work elementwise, as Adam does."""
         return [weight for weight in self.weights.values() if weight.requires_grad]
 
     def copy(self) -> Networks:
-        """Networks with the same weights, to be trained on from here. Weights that are not trained are shared."""
+        """Return a copy that can be trained separately. Frozen weights are shared with the original."""
         other = copy(self)
         other.weights = dict(self.weights)
         for name, weight in self.weights.items():
@@ -191,7 +197,7 @@ class Networks:
         return other
 
     def frozen(self) -> Networks:
-        """A copy that gets no gradients, such as a target network or a prior network."""
+        """Return a copy that gets no gradients, such as a target network or a prior network."""
         other = copy(self)
         other.weights = {name: weight.detach().clone() for name, weight in self.weights.items()}
         other.buffers = {name: buffer.clone() for name, buffer in self.buffers.items()}
@@ -199,27 +205,27 @@ class Networks:
 
     @torch.no_grad()
     def follow(self, other: Networks, rate: float = 1.0, where: Tensor | None = None) -> None:
-        """Take the weights of other networks, or move towards them by a share (Polyak averaging). Buffers are taken.
+        """Copy the buffers of ``other``, and move the weights towards ``other`` by ``rate`` (Polyak averaging).
 
-        With ``where``, bool (B,), only these replications do.
+        A rate of 1 copies the weights. The boolean mask ``where`` (B,) selects the replications to update.
         """
-        theirs = other.tensors()
-        for name, own in self.tensors().items():
-            new = theirs[name]
+        sources = other.tensors()
+        for name, tensor in self.tensors().items():
+            new = sources[name]
             if rate != 1.0 and name in self.weights:
-                new = own.lerp(new, rate)
+                new = tensor.lerp(new, rate)
             if where is not None:
-                new = new.where(where.reshape(-1, *[1] * (own.ndim - 1)), own)
-            own.copy_(new)
+                new = new.where(where.reshape(-1, *[1] * (tensor.ndim - 1)), tensor)
+            tensor.copy_(new)
 
     def __getitem__(self, index: int | tuple[int, int]) -> nn.Module:
-        """One of the networks as an ordinary module, with a copy of its weights; in ensembles, ``nets[b, member]``."""
+        """Return a copy of one network as an ordinary module. Index an ensemble as ``nets[b, member]``."""
         tensors = self.tensors()
         return with_tensors(self._skeleton, lambda name, _: tensors[name][index].detach().clone(), self._shared)
 
 
 class Holder(nn.Module):
-    """Applies any function to a module. `functional_call` lends its tensors only for the time of a ``forward``."""
+    """Wrapper that runs any function of a module as ``forward``, the only method that `functional_call` calls."""
 
     def __init__(self, module: nn.Module) -> None:
         super().__init__()
@@ -231,7 +237,7 @@ class Holder(nn.Module):
 
 
 def with_tensors(module: nn.Module, replace: Callable[[str, Tensor], Tensor], kept: Sequence[Tensor]) -> nn.Module:
-    """A copy with other weights and buffers, but for the ``kept`` ones. Tied weights, as in GPT-2, stay tied."""
+    """Copy a module, replacing all weights and buffers except ``kept``. Tied weights, as in GPT-2, stay tied."""
     memo: dict[int, Any] = {id(tensor): tensor for tensor in kept}
     for name, weight in module.named_parameters():
         if id(weight) not in memo:
@@ -239,18 +245,18 @@ def with_tensors(module: nn.Module, replace: Callable[[str, Tensor], Tensor], ke
     for name, buffer in module.named_buffers():
         if id(buffer) not in memo:
             memo[id(buffer)] = replace(name, buffer)
+
     for part in module.modules():
         for value in vars(part).values():
-            if isinstance(value, Tensor) and not value.is_leaf:  # as weight_norm keeps; deepcopy would refuse it
+            if isinstance(value, Tensor) and not value.is_leaf:  # weight_norm stores such tensors; deepcopy fails
                 memo[id(value)] = value.detach().clone()
     return deepcopy(module, memo)
 
 
 def descend(loss: Callable[[], Tensor], optimiser: torch.optim.Optimizer, steps: int, parts: int = 1) -> Tensor:
-    """Take so many steps on the sum of ``loss()`` (B, ...), and return its last value.
+    """Take ``steps`` optimiser steps on the sum of ``loss()`` (B, ...), and return the last loss.
 
-    A step can have several parts, for samples that do not fit into memory at once: it then follows the mean of as many
-    calls.
+    Each step averages the gradients of ``parts`` calls of ``loss``, for samples that do not fit into memory at once.
 
     Raises:
         NumericalError: The loss of a sample became NaN or infinite.
@@ -262,6 +268,7 @@ def descend(loss: Callable[[], Tensor], optimiser: torch.optim.Optimizer, steps:
             value = loss()
             (value.sum() / parts).backward()
         optimiser.step()
+
     bad = ~torch.isfinite(value)
     if bool(bad.any()):
         raise NumericalError(f"training diverged in sample {int(bad.nonzero()[0, 0])} of the batch: lower the lr")
@@ -271,7 +278,7 @@ def descend(loss: Callable[[], Tensor], optimiser: torch.optim.Optimizer, steps:
 def stages(
     loss: Callable[[], Tensor], optimiser: torch.optim.Optimizer, steps: int, record: Sequence[int]
 ) -> Iterator[int]:
-    """Descend, and stop after each number of steps in ``record`` so that the caller can measure; 0 is the start."""
+    """Train like `descend`, and yield each step in ``record`` so that the caller can measure. Step 0 is the start."""
     checks.count("steps", steps, 1)
     done = 0
     for stop in sorted({*(step for step in record if step <= steps), steps}):

@@ -1,7 +1,7 @@
 """Training recipes: data, a network and a loss, as plain functions of the settings.
 
 Data are a tensor (N, ...), or a tuple of tensors with N rows each, such as images and their labels, or tokens and their
-lengths. Where they come from is a setting like any other, so that one recipe serves several data sets.
+lengths. The data source is a setting like any other, so that one recipe serves several data sets.
 """
 
 from __future__ import annotations
@@ -17,14 +17,14 @@ Data: TypeAlias = Tensor | tuple[Tensor, ...]
 
 
 def parts(data: Data) -> tuple[Tensor, ...]:
-    """The tensors of the data."""
+    """Return the tensors of the data."""
     return data if isinstance(data, tuple) else (data,)
 
 
 class Draws:
     """Random numbers of one training step: functions of (seed, step) alone, drawn on the CPU.
 
-    Its code is part of every model's key, as that of `bandits.neural.training.loop.train` is.
+    This class's code is part of every model's cache key, like the code of `bandits.neural.training.loop.train`.
     """
 
     def __init__(self, seed: int, step: int, device: torch.device) -> None:
@@ -38,20 +38,20 @@ class Draws:
         return found if isinstance(data, tuple) else found[0]
 
     def integers(self, high: int, count: int) -> Tensor:
-        """Draw whole numbers below ``high``, (count,)."""
+        """Draw integers below ``high``, (count,)."""
         return torch.from_numpy(self._generator.integers(high, size=count)).to(self._device)
 
     def uniform(self, *shape: int) -> Tensor:
-        """Draws from [0, 1), float32."""
+        """Draw uniformly from [0, 1), in float32."""
         return torch.from_numpy(self._generator.random(shape, dtype=np.float32)).to(self._device)
 
     def spread(self, count: int) -> Tensor:
-        """Draw stratified times, one from each of ``count`` equal parts of [0, 1), float32: the loss varies less."""
+        """Draw one float32 time from each of ``count`` equal strata of [0, 1), which reduces the loss's variance."""
         drawn = ((np.arange(count) + self._generator.random()) / count).astype(np.float32)
         return torch.from_numpy(np.minimum(drawn, np.float32(1 - 2**-24))).to(self._device)
 
     def normal_like(self, x: Tensor) -> Tensor:
-        """Standard normal draws of the shape of ``x``."""
+        """Draw standard normal noise of the shape of ``x``."""
         drawn = self._generator.standard_normal(tuple(x.shape), dtype=np.float32)
         return torch.from_numpy(drawn).to(device=self._device, dtype=x.dtype)
 
@@ -67,35 +67,35 @@ class Recipe(Protocol):
     def settings(self) -> Mapping[str, Any]:
         """Every setting with its value.
 
-        Among them are ``steps``, ``batch``, ``rate`` and ``average``, the decay of the average of the weights; 0 keeps
-        the last ones. ``rises`` and ``falls`` may say over which shares of the steps the rate rises and falls.
+        Required are ``steps``, ``batch``, ``rate`` and ``average``, the decay of the weights' moving average (0 keeps
+        the last weights). The optional ``rises`` and ``falls`` are the fractions of steps for warm-up and rate decay.
         """
 
     @property
     def uses(self) -> tuple[Any, ...]:
-        """Functions, classes and modules outside the recipe whose code decides what comes out.
+        """Functions, classes and modules outside the recipe whose code affects the trained weights.
 
-        A class does not bring those that it is made of.
+        Only the listed source is hashed, so also list the classes that a listed class uses.
         """
 
     def data(self, settings: Mapping[str, Any], seed: int) -> Data:
         """Return the training data."""
 
     def build(self, settings: Mapping[str, Any], data: Data) -> nn.Module:
-        """The untrained model; its weights are drawn from torch's generator, which is seeded."""
+        """Build the untrained model. The initial weights come from torch's global generator, which is seeded."""
 
     def loss(self, model: nn.Module, x: Any, draws: Draws, settings: Mapping[str, Any]) -> Tensor:
-        """Mean loss of a batch, which has the form of the data."""
+        """Return the mean loss of a batch, which has the form of the data."""
 
     def finish(self, model: nn.Module, data: Data) -> None:
         """Post-process the trained model, for example by scaling its latents."""
 
     def gates(self, model: nn.Module, settings: Mapping[str, Any], seed: int) -> dict[str, tuple[float, float]]:
-        """Each measure of quality with the most that it may be, with the recipe's own settings."""
+        """Return each quality metric as (value, upper limit). The limits apply only to the default settings."""
 
 
 def mean_loss(recipe: Recipe, model: nn.Module, data: Data, settings: Mapping[str, Any]) -> float:
-    """The loss of a trained model on 2048 samples of some data, with the same draws for all data of one length."""
+    """Return a trained model's loss on 2048 samples of the data. Data of equal length get the same draws."""
     steps = [Draws(0, step, torch.device("cpu")) for step in range(8)]
     with torch.no_grad():
         losses = [float(recipe.loss(model, draws.rows(data, 256), draws, settings)) for draws in steps]
@@ -105,8 +105,8 @@ def mean_loss(recipe: Recipe, model: nn.Module, data: Data, settings: Mapping[st
 def held_out_gate(
     recipe: Recipe, model: nn.Module, learnt: Data, held_out: Data, settings: Mapping[str, Any]
 ) -> tuple[float, float]:
-    """The loss on held-out data, and the most that it may be: 1.1 times the loss on what was learnt from.
+    """Return the held-out loss and its upper limit, which is 1.1 times the training loss.
 
-    A model that has memorised its data draws them again, and is a poor prior for anything else.
+    A model that has memorised the training data reproduces them, and is a poor prior for anything else.
     """
     return mean_loss(recipe, model, held_out, settings), 1.1 * mean_loss(recipe, model, learnt, settings)

@@ -44,7 +44,7 @@ class Trained:
 
     Attributes:
         model: The model, frozen, with averaged weights.
-        key: Hash of what decides the weights.
+        key: Hash of the code, data, settings and seed.
         facts: Recipe, settings, seed, curve as [step, loss] pairs, gates, seconds, torch and digest of the weights.
     """
 
@@ -65,18 +65,18 @@ def trained(
     report: Callable[[str], None] = lambda line: None,
     **changes: Any,
 ) -> Trained:
-    """`obtain` for a registered recipe, with settings such as ``steps=200``, which `changed` checks."""
+    """Load or train the model of a registered recipe (see `obtain`), with changed settings such as ``steps=200``."""
     changed(name, changes)
     return obtain(lookup("recipe", name).target.load(), seed, changes, device, report)
 
 
 def is_trained(name: str, seed: int = 0, **changes: Any) -> bool:
-    """Whether the cache has the model, and whatever models its data come from; nothing is trained to find out."""
+    """Return whether the model, and all models that produce its data, are cached. Nothing is trained."""
     declared = lookup("recipe", name).target
     needed = declared.needs(changed(name, changes))
-    return (
-        all(is_trained(other, seed, **own) for other, own in needed) and _Entry(declared.load(), seed, changes).exists
-    )
+    if not all(is_trained(recipe, seed, **settings) for recipe, settings in needed):
+        return False
+    return _CacheEntry(declared.load(), seed, changes).exists
 
 
 def obtain(
@@ -86,24 +86,24 @@ def obtain(
     device: torch.device | str = "cpu",
     report: Callable[[str], None] = lambda line: None,
 ) -> Trained:
-    """The trained model, on the CPU: from the cache, or trained now and stored there.
+    """Load a trained model from the cache onto the CPU. A missing model is trained and cached first.
 
     Two processes that want the same model train it once; the second waits.
 
     Args:
-        recipe: How it is trained.
+        recipe: The model's training recipe.
         seed: Seed of initial weights, order of data and noise.
         changes: Settings that differ from the recipe's.
         device: The device for training, if the model is not in the cache.
         report: Called with a line on progress now and then.
 
     Raises:
-        PlayError: The trained model does not pass a gate; it is not stored.
-        NumericalError: The loss is no number.
+        PlayError: The trained model fails a quality check, and is not stored.
+        NumericalError: The loss is NaN or infinite.
         WeightsNotFound: The cached model is damaged.
         UsageError: The cache has no such model and cannot be written to.
     """
-    entry = _Entry(recipe, seed, changes or {})
+    entry = _CacheEntry(recipe, seed, changes or {})
     if not entry.exists:
         with locked(entry.facts_file.with_suffix(".lock")):
             if not entry.exists:
@@ -111,8 +111,8 @@ def obtain(
     return entry.read()
 
 
-class _Entry:
-    """The files of one model in the cache, and what decides its weights."""
+class _CacheEntry:
+    """The files of one model in the cache, with the recipe, settings, seed and data that determine the weights."""
 
     def __init__(self, recipe: Recipe, seed: int, changes: Mapping[str, Any]) -> None:
         self.recipe = recipe
@@ -130,77 +130,81 @@ class _Entry:
 
     def read(self) -> Trained:
         model = untrained(self.recipe, self.settings, self.data)
-        facts = read_facts(self.facts_file)
+        metadata = read_facts(self.facts_file)
         try:
             model.load_state_dict(read_tensors(self.weights_file)[0])
         except RuntimeError as error:
             raise damaged(self.weights_file, "holds another model") from error
-        if (digest := digest_of(model)) != facts["digest"]:
-            why = f"has the digest {digest}, but {self.facts_file.name} says {facts['digest']}"
-            raise damaged(self.weights_file, why)
-        return Trained(model.eval().requires_grad_(False), self.key, facts)
+
+        if (digest := digest_of(model)) != metadata["digest"]:
+            reason = f"has the digest {digest}, but {self.facts_file.name} says {metadata['digest']}"
+            raise damaged(self.weights_file, reason)
+        return Trained(model.eval().requires_grad_(False), self.key, metadata)
 
     def make(self, device: torch.device, report: Callable[[str], None]) -> None:
-        """Train, judge and store the model."""
+        """Train the model, check its quality and store it."""
         recipe = self.recipe
         settings = self.settings
         seed = self.seed
-        begun = time.monotonic()
+        start_time = time.monotonic()
         checkpoint = self.facts_file.with_suffix(".checkpoint.safetensors")
 
         def learn() -> tuple[nn.Module, list[tuple[int, float]]]:
-            with randomness_kept(device, seed):  # a loss may draw, and so does dropout
+            with randomness_kept(device, seed):  # a loss may use the global generators, as dropout does
                 return train(recipe, settings, seed, self.data, device, checkpoint, report)
 
         with computing(device):
             model, curve = deterministic(device, learn, recipe.name)
+
         with computing(CPU), torch.no_grad(), randomness_kept(CPU, seed):
             model.requires_grad_(False)
             recipe.finish(model, self.data)
             gates = recipe.gates(model, settings, seed)
-        for name, (value, most) in gates.items():
-            if settings == dict(recipe.settings) and not value <= most:
+        for name, (value, limit) in gates.items():
+            if settings == dict(recipe.settings) and not value <= limit:
                 raise PlayError(
                     f"'{recipe.name}' with seed {seed} failed its quality check: {name} is {value:.4g}, expected at "
-                    f"most {most:g}"
+                    f"most {limit:g}"
                 )
-        facts = {
+
+        metadata = {
             "recipe": recipe.name,
             "settings": settings,
             "seed": seed,
             "curve": curve,
             "gates": {name: list(gate) for name, gate in gates.items()},
-            "seconds": time.monotonic() - begun,
+            "seconds": time.monotonic() - start_time,
             "torch": str(torch.__version__),
             "device": device.type,
             "digest": digest_of(model),
         }
         write_tensors(self.weights_file, model.state_dict(), {"recipe": recipe.name})
-        write_whole(self.facts_file, json.dumps(facts, indent=2).encode())
+        write_whole(self.facts_file, json.dumps(metadata, indent=2).encode())
         checkpoint.unlink(missing_ok=True)
 
 
 def kept_tensor(name: str, decided_by: Tensor, make: Callable[[], Tensor]) -> Tensor:
-    """A tensor that takes long to compute: from the cache, or computed now and stored there.
+    """Load an expensive tensor from the cache, or compute and cache the tensor.
 
     Args:
         name: The tensor's name, which includes the model that made it.
         decided_by: The inputs of the computation; their hash is part of the file's name.
-        make: Computes it.
+        make: Computes the tensor.
     """
     digest = hashlib.sha256(decided_by.numpy().tobytes()).hexdigest()[:16]
     path = cache_folder() / "weights" / f"{name}-{digest}.safetensors"
-    with suppress(WeightsNotFound, KeyError):  # it is missing or damaged
+    with suppress(WeightsNotFound, KeyError):  # the file is missing or damaged
         return read_tensors(path)[0]["made"]
-    made = make()
-    with suppress(OSError):  # no folder, a disk that is full: it is computed again
+
+    tensor = make()
+    with suppress(OSError):  # missing folder or full disk: the tensor is recomputed next time
         path.parent.mkdir(parents=True, exist_ok=True)
-        write_tensors(path, {"made": made}, {})
-    return made
+        write_tensors(path, {"made": tensor}, {})
+    return tensor
 
 
 def _content_key(recipe: Recipe, settings: Mapping[str, Any], seed: int, data: Data) -> str:
-    """Hash of what decides the weights: code, settings, seed and data."""
+    """Hash everything that determines the weights: code, settings, seed and data."""
     digest = hashlib.sha256(code_of(recipe).encode())
     digest.update(json.dumps([recipe.name, dict(settings), seed], sort_keys=True).encode())
     for tensor in parts(data):
@@ -209,18 +213,18 @@ def _content_key(recipe: Recipe, settings: Mapping[str, Any], seed: int, data: D
 
 
 def code_of(recipe: Recipe) -> str:
-    """Hash of the code that decides the weights, without comments and docstrings, as this process first saw it."""
+    """Hash the code that determines the weights, without comments and docstrings. The source is read only once."""
     kind = type(recipe)
-    return _digest_of_code((kind.data, kind.build, kind.loss, kind.finish, train, rate_at, Draws, *recipe.uses))
+    return _hash_definitions((kind.data, kind.build, kind.loss, kind.finish, train, rate_at, Draws, *recipe.uses))
 
 
 @cache
-def _digest_of_code(things: tuple[Any, ...]) -> str:
-    return hashlib.sha256("".join(_code(thing) for thing in things).encode()).hexdigest()
+def _hash_definitions(definitions: tuple[Any, ...]) -> str:
+    return hashlib.sha256("".join(_code(definition) for definition in definitions).encode()).hexdigest()
 
 
-def _code(thing: Any) -> str:
-    tree = ast.parse(textwrap.dedent(inspect.getsource(thing)))
+def _code(definition: Any) -> str:
+    tree = ast.parse(textwrap.dedent(inspect.getsource(definition)))
     for node in ast.walk(tree):
         match getattr(node, "body", None):
             case [ast.Expr(value=ast.Constant()), *_] as body:

@@ -18,7 +18,7 @@ from ..devices import computing, describe, torch_device
 from ..trials.cells import TrainingCell
 from .declared import changed
 
-_STEP_S = 0.01  # a guess, of the small models here
+_STEP_S = 0.01  # rough seconds per step of the small built-in models
 
 
 @dataclass(frozen=True)
@@ -28,7 +28,7 @@ class TrainingJob(Job):
     Attributes:
         cell: The training's cell.
         device: "cuda" or "cpu".
-        gpus: Share of a GPU that it takes.
+        gpus: Fraction of a GPU that the job uses.
     """
 
     cell: TrainingCell
@@ -44,21 +44,21 @@ class TrainingJob(Job):
 
     @property
     def requires(self) -> tuple[str, ...]:
-        """Keys of the trainings that its data come from."""
+        """Keys of the trainings that produce this model's data."""
         return self.cell.requires
 
     def prepare(self) -> None:
-        """Nothing: a model is trained once."""
+        """Do nothing: a model is trained only once, so there is nothing to warm up."""
 
     def estimate(self, step_s: float | None = None) -> Estimate:
-        """Estimate the cost from the number of steps, and the seconds of one or a guess; a cached model costs none."""
+        """Estimate the cost as the number of steps times ``step_s``, or a guess. A cached model costs nothing."""
         training = self.cell.training
         steps = changed(training.recipe, training.settings)["steps"]
         seconds = 1e-3 if self.is_cached() else (step_s or _STEP_S) * steps
         return Estimate(seconds=seconds, rows=60, measured=False)
 
     def seconds_per_step(self) -> float:
-        """Return the seconds per step of the model's training. It is trained now, unless it is in the cache."""
+        """Return the seconds per training step. This trains the model, unless the model is cached."""
         from .trained import trained
 
         training = self.cell.training
@@ -66,7 +66,7 @@ class TrainingJob(Job):
         return float(facts["seconds"] / facts["settings"]["steps"])
 
     def is_cached(self) -> bool:
-        """Whether the model has been trained before."""
+        """Return whether the model has been trained before."""
         from .trained import is_trained
 
         training = self.cell.training
@@ -87,19 +87,21 @@ class TrainingJob(Job):
         finally:
             with suppress(OSError):
                 self._news_file.unlink(missing_ok=True)
-        curve, gates, torch = (model.facts[name] for name in ("curve", "gates", "torch"))
+
+        curve, gates, torch_version = (model.facts[name] for name in ("curve", "gates", "torch"))
         logged = [(step, "loss", loss) for step, loss in curve]
         logged += [(curve[-1][0], name, float(value)) for name, (value, _) in gates.items()]
         rows = [dict(zip(SCHEMA.names, (0, *row), strict=True)) for row in sorted(logged)]
-        note = f"{self.label}: from the cache of weights, trained on {model.facts['device']}, torch {torch}"
-        facts = {
+
+        note = f"{self.label}: from the cache of weights, trained on {model.facts['device']}, torch {torch_version}"
+        metadata = {
             "device": describe(device),
-            "torch": torch,
+            "torch": torch_version,
             "weights": [model.identity],
             "gates": gates,
             "notes": [note] if cached else [],
         }
-        return Output(pa.Table.from_pylist(rows, schema=SCHEMA), None, facts)
+        return Output(pa.Table.from_pylist(rows, schema=SCHEMA), None, metadata)
 
     @property
     def _news_file(self) -> Path:
