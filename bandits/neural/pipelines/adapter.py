@@ -16,16 +16,16 @@ from .folder import Pipeline, locate
 class Adapter:
     """A pipeline of diffusers behind the interfaces of samplers. Its codec is the pipeline's VAE.
 
-    Latents (B, C, h, w) and images are float32; networks of another type are fed and read in theirs. The networks are
+    Latents (B, C, h, w) and images are float32; they are cast to and from each network's dtype. The networks are
     frozen: gradients flow through the latents alone.
 
     Args:
-        pipeline: With its networks and scheduler; only ``prompt`` needs tokenizers and text encoders.
+        pipeline: The diffusers pipeline. Only ``prompt`` needs tokenizers and text encoders.
         checkpointing: Trade time for memory in gradients through the networks.
         digest: Hash of what was loaded, if that is known.
     """
 
-    patch = 1  # latents on a side of what the network sees as one position
+    patch = 1  # side of the block of latents that forms one position of the network
 
     def __init__(self, pipeline: Any, *, checkpointing: bool = False, digest: str = "") -> None:
         parts = pipeline.components
@@ -48,7 +48,7 @@ class Adapter:
 
     @classmethod
     def open(cls, folder: Path, dtype: torch.dtype) -> tuple[Any, str]:
-        """The library's pipeline on the CPU, checked, and its digest."""
+        """Load and check the diffusers pipeline on the CPU, and return the pipeline with its digest."""
         raise NotImplementedError
 
     @classmethod
@@ -71,7 +71,7 @@ class Adapter:
 
     @property
     def reduction(self) -> int:
-        """Pixels on a side of what the network sees as one position."""
+        """Side, in pixels, of the block that forms one position of the network."""
         return int(self.patch * 2 ** (len(self.vae.config.block_out_channels) - 1))
 
     @property
@@ -80,7 +80,7 @@ class Adapter:
         return self.vae.config.shift_factor or 0.0
 
     def encode(self, x: Tensor) -> Tensor:
-        """Latents (B, C, h, w) of images (B, 3, H, W) in [-1, 1]: the mode of the VAE's posterior, scaled.
+        """Encode images (B, 3, H, W) in [-1, 1] as latents (B, C, h, w): the scaled mode of the VAE's posterior.
 
         The authors' code of PSLD samples instead; the mode keeps the gluing term deterministic.
         """
@@ -89,9 +89,9 @@ class Adapter:
         return z
 
     def decode(self, z: Tensor) -> Tensor:
-        """Images (B, 3, H, W) of latents, not clamped: a clamp would stop the gradient."""
-        plain = z / self.vae.config.scaling_factor + self.shift
-        image: Tensor = self.vae.decode(plain.to(number_type(self.vae)), return_dict=False)[0].to(z.dtype)
+        """Decode latents to images (B, 3, H, W), without clamping, which would stop the gradient."""
+        unscaled = z / self.vae.config.scaling_factor + self.shift
+        image: Tensor = self.vae.decode(unscaled.to(number_type(self.vae)), return_dict=False)[0].to(z.dtype)
         return image
 
     def _need_for_prompts(self, *parts: str, otherwise: str = "") -> None:
@@ -102,8 +102,8 @@ class Adapter:
                 )
 
 
-def freeze(*parts: Any) -> None:
-    """Set those parts of a pipeline that are networks to evaluation, without gradients for their weights."""
+def freeze(*parts: object) -> None:
+    """Put every network among ``parts`` into evaluation mode, and freeze its weights."""
     for part in parts:
         if isinstance(part, nn.Module):
             part.eval().requires_grad_(False)

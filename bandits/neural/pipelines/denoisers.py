@@ -1,7 +1,7 @@
 """One interface to all pipelines for diffusion samplers: a noise predictor with its schedule, and a codec.
 
-A rectified flow knows what a noise predictor knows. With a^2 = alpha and b^2 = 1 - alpha, a point ``z = a x + b e`` of
-a diffusion lies on the flow's path once it is divided by a + b:
+The velocity of a rectified flow can be converted to a noise prediction. With a^2 = alpha and b^2 = 1 - alpha, a point
+``z = a x + b e`` of a diffusion lies on the flow's path once it is divided by a + b:
 
     y = z / (a + b),   t = b / (a + b),   E[e | z] = y + (1 - t) u(y, t)
 """
@@ -39,7 +39,7 @@ class Denoiser(Protocol):
     """A pipeline that predicts noise in its latents.
 
     Attributes:
-        schedule: Its noise levels.
+        schedule: The noise levels.
         digest: Hash of what was loaded.
     """
 
@@ -48,22 +48,22 @@ class Denoiser(Protocol):
 
     @property
     def image_shape(self) -> tuple[int, int, int]:
-        """Shape (C, H, W) of the images that it was made for."""
+        """Shape (C, H, W) of the images that the pipeline was trained on."""
 
     def first(self, steps: int) -> int:
-        """The offset of a sampler of so many steps."""
+        """Return the schedule offset for a sampler of ``steps`` steps."""
 
     def prompt(self, text: str = "") -> Any:
-        """Condition that a text stands for."""
+        """Encode a text as a condition."""
 
     def eps(self, z: Tensor, t: Tensor, cond: Any = None) -> Tensor:
-        """Noise in latents z (B, ...) at the indices t (B,)."""
+        """Predict the noise in latents z (B, ...) at the indices t (B,)."""
 
     def encode(self, x: Tensor) -> Tensor:
-        """Latents of images (B, C, H, W) in [-1, 1]."""
+        """Encode images (B, C, H, W) in [-1, 1] as latents."""
 
     def decode(self, z: Tensor) -> Tensor:
-        """Images of latents, not clamped."""
+        """Decode latents to images, without clamping."""
 
 
 class FlowEps:
@@ -71,7 +71,7 @@ class FlowEps:
 
     Args:
         u: Velocity at points (B, ...) and times (B,) under a condition.
-        schedule: Of the diffusion.
+        schedule: Noise schedule of the diffusion.
     """
 
     def __init__(self, u: Callable[[Tensor, Tensor, Any], Tensor], schedule: Schedule) -> None:
@@ -79,19 +79,19 @@ class FlowEps:
         self._alphas = torch.tensor(schedule.alphas, dtype=torch.float64, device="cpu")
 
     def eps(self, z: Tensor, t: Tensor, cond: Any = None) -> Tensor:
-        """Noise in ``z`` (B, ...) at the indices ``t`` (B,)."""
+        """Predict the noise in ``z`` (B, ...) at the indices ``t`` (B,)."""
         alpha = self._alphas.to(z.device)[t]
-        size = alpha.sqrt() + (1 - alpha).sqrt()
-        time = (1 - alpha).sqrt() / size
-        wide = (-1, *[1] * (z.dim() - 1))
-        y = z / size.view(wide).to(z)
-        return y + (1 - time).view(wide).to(z) * self._u(y, time.to(z), cond)
+        scale = alpha.sqrt() + (1 - alpha).sqrt()
+        time = (1 - alpha).sqrt() / scale
+        shape = (-1, *[1] * (z.dim() - 1))
+        y = z / scale.view(shape).to(z)
+        return y + (1 - time).view(shape).to(z) * self._u(y, time.to(z), cond)
 
 
 class FlowDenoiser(FlowEps):
     """A rectified-flow pipeline, evaluated at the noise levels of Stable Diffusion.
 
-    Weights of losses in studies are made for these levels. A flow can be asked at any, and ends at clean data.
+    The studies' loss weights are tuned for these levels. A flow can be evaluated at any level, and ends at clean data.
 
     Args:
         pipeline: The flow and its codec.
@@ -107,7 +107,7 @@ class FlowDenoiser(FlowEps):
         self.decode = pipeline.decode
 
     def first(self, steps: int) -> int:
-        """The offset with which a sampler begins as near to pure noise as it can: a flow knows no other beginning."""
+        """Return the offset that starts a sampler closest to pure noise, which is where a flow must start."""
         return self.schedule.largest_offset(steps)
 
     def prompt(self, text: str = "") -> Any:
@@ -118,14 +118,15 @@ class FlowDenoiser(FlowEps):
 
 
 def adapter_for(folder: Path) -> Any:
-    """The class of adapters for the pipeline in a folder."""
+    """Return the adapter class for the pipeline in a folder."""
     return _BY_CLASS.get(settings_of(folder / INDEX).get("_class_name", ""), StableDiffusion)
 
 
 def load(model: str | Path, family: str = "denoiser", **options: Any) -> Any:
     """Load a pipeline of images as one of the families of `Batch.pretrained`, with the options of `Adapter.load`."""
-    named: dict[str, Any] = {"stable_diffusion": StableDiffusion, "stable_cascade": StableCascade}
-    adapter = (named.get(family) or adapter_for(locate(model))).load(model, **options)
+    by_family: dict[str, Any] = {"stable_diffusion": StableDiffusion, "stable_cascade": StableCascade}
+    adapter_class = by_family.get(family) or adapter_for(locate(model))
+    adapter = adapter_class.load(model, **options)
     if family == "denoiser" and isinstance(adapter, Flux | StableDiffusion3):
         return FlowDenoiser(adapter)
     return adapter

@@ -22,8 +22,8 @@ class Encoder:
 
     Attributes:
         network: A model that ``transformers.AutoModel`` has loaded, frozen.
-        tokenizer: Its tokenizer.
-        digest: Hash of its files.
+        tokenizer: The model's tokenizer.
+        digest: Hash of the model's files.
     """
 
     network: Any
@@ -32,15 +32,16 @@ class Encoder:
 
 
 def digest_of(folder: Path) -> str:
-    """Digest of the files of a transformer and its tokenizer, which are not loaded.
+    """Hash the files of a transformer and its tokenizer, without loading the model.
 
     Raises:
-        AdapterError: There are no weights, as where a download was interrupted.
+        AdapterError: There are no weights, for example after an interrupted download.
     """
     if not any([*folder.glob("*.safetensors"), *folder.glob("*.bin")]):
         raise AdapterError(
             f"the model in {folder} has no weights: if its download was interrupted, repeat 'hf download'"
         )
+
     digest = hashlib.sha256()
     for path in sorted({path for pattern in FILES for path in folder.glob(pattern)}):
         digest.update(path.name.encode())

@@ -15,7 +15,7 @@ from ...io.model_loading import weights_only
 from ..errors import AdapterError, WeightsNotFound
 
 INDEX = "model_index.json"  # of a pipeline of diffusers; a model of transformers has config.json
-LIBRARIES = ("diffusers", "transformers", "stable_diffusion", None)  # that parts of a pipeline may come from
+LIBRARIES = ("diffusers", "transformers", "stable_diffusion", None)  # allowed sources of a pipeline's parts
 
 
 @dataclass(frozen=True)
@@ -23,12 +23,12 @@ class Pipeline:
     """Metadata of a pipeline that has been inspected.
 
     Attributes:
-        digest: Hash of its weights and settings.
+        digest: Hash of the weights and settings.
         family: A key of `bandits.neural.pipelines.pretrained.FAMILIES`. An "encoder" has no images.
-        side: Pixels on a side of the images that it was made for.
-        reduction: The number that sides are multiples of.
-        indices: Number of noise levels at which it is asked.
-        most: The longest side of images that its network can take; 0 for any.
+        side: Native image side, in pixels.
+        reduction: Image sides must be multiples of this number.
+        indices: Number of noise levels of the schedule.
+        most: The largest image side that the network accepts; 0 for no limit.
     """
 
     digest: str
@@ -39,10 +39,10 @@ class Pipeline:
     most: int = 0
 
     def side_of(self, size: int) -> int:
-        """Side of images of the size asked for; 0 asks for the pipeline's own.
+        """Validate a requested image side and return it. A size of 0 selects the native side.
 
         Raises:
-            AdapterError: Its latents cannot have that size.
+            AdapterError: The pipeline does not support that size.
         """
         if size % self.reduction:
             raise AdapterError(f"size must be a multiple of {self.reduction} for this pipeline, got {size}")
@@ -52,15 +52,16 @@ class Pipeline:
 
 
 def locate(model: str | Path, index: str = INDEX) -> Path:
-    """The folder of a model, as `find` finds it.
+    """Return the folder of a model, like `find`, but raise an error if there is none.
 
     Raises:
-        WeightsNotFound: There is none. No download is tried.
+        WeightsNotFound: The model is not on this machine. No download is tried.
     """
     folder = find(model, index)
     name = str(model)
     if folder is not None:
         return folder
+
     if name.count("/") == 1 and not name.startswith((".", "/", "~")) and not Path(name).exists():
         raise WeightsNotFound(
             f"no pre-trained model at '{name}': there is no such folder, and nothing is downloaded automatically. If "
@@ -73,7 +74,7 @@ def locate(model: str | Path, index: str = INDEX) -> Path:
 
 
 def find(model: str | Path, index: str = INDEX) -> Path | None:
-    """The folder given, or that of a hub name in the local cache of the hub, if it has the file ``index``."""
+    """Resolve a path, or a name in the hub's local cache, to a folder with the file ``index``; else return None."""
     folder = Path(model).expanduser()
     if not folder.is_dir():
         from huggingface_hub import try_to_load_from_cache
@@ -81,24 +82,27 @@ def find(model: str | Path, index: str = INDEX) -> Path | None:
 
         try:
             cached = try_to_load_from_cache(str(model), index)
-        except HFValidationError:  # no name that the hub could have
+        except HFValidationError:  # not a valid hub name
             cached = None
         folder = Path(cached).parent if isinstance(cached, str) else folder
     return folder if (folder / index).is_file() else None
 
 
 def check_parts(folder: Path, parts: Sequence[str]) -> None:
-    """Refuse a folder that lacks a part of a pipeline, or wants code that is not the libraries', and name it."""
+    """Check that a pipeline's folder has all ``parts`` with their weights, and needs no custom code."""
     index = settings_of(folder / INDEX)
-    for part, made_of in index.items():
-        if isinstance(made_of, list) and (
-            part == "_class_name" or any(name not in LIBRARIES for name in made_of[:1]) or _asks(folder / part, made_of)
+    for part, class_path in index.items():
+        if isinstance(class_path, list) and (
+            part == "_class_name"
+            or any(name not in LIBRARIES for name in class_path[:1])
+            or _has_custom_code(folder / part, class_path)
         ):
             raise AdapterError(f"the pipeline at '{folder}' has a {part} with custom code, which is never run")
+
     for part in parts:
-        if not any(index.get(part) or ()) or not _files_of(folder, part):
+        if not any(index.get(part) or ()) or not _list_part_files(folder, part):
             raise AdapterError(f"the pipeline at '{folder}' has no {part}: it needs {', '.join(parts)}")
-        files = _files_of(folder, part)
+        files = _list_part_files(folder, part)
         if any(file.name == "config.json" for file in files) and all(file.suffix == ".json" for file in files):
             raise WeightsNotFound(
                 f"the pipeline at '{folder}' has no weights for its {part}: if its download was interrupted, repeat "
@@ -106,19 +110,19 @@ def check_parts(folder: Path, parts: Sequence[str]) -> None:
             )
 
 
-def _asks(folder: Path, made_of: Sequence[Any]) -> bool:
-    """Whether transformers would ask before it loads a part, because it has code of its own."""
-    automatic = made_of[0] == "transformers" and str(made_of[-1]).startswith("Auto")
+def _has_custom_code(folder: Path, class_path: Sequence[Any]) -> bool:
+    """Return whether a part has custom code, for which transformers would ask the user's permission."""
+    automatic = class_path[0] == "transformers" and str(class_path[-1]).startswith("Auto")
     return automatic and any("auto_map" in settings_of(file) for file in folder.glob("*config.json"))
 
 
 def home_of(folder: Path, part: str) -> Path:
-    """The folder with a part of a pipeline: its own, or that of the pipeline, as in old ones on pixels."""
+    """Return a part's subfolder, or else the pipeline's folder, where old pixel pipelines keep their parts."""
     return folder / part if (folder / part).is_dir() else folder
 
 
-def _files_of(folder: Path, part: str) -> list[Path]:
-    """The files of a part of a pipeline, in order; a part may be a file itself."""
+def _list_part_files(folder: Path, part: str) -> list[Path]:
+    """List the files of a part of a pipeline, in order; a part may be a file itself."""
     if (folder / part).is_dir():
         return sorted(path for path in (folder / part).rglob("*") if path.is_file())
     if (folder / part).is_file():
@@ -131,7 +135,7 @@ def settings_of(file: Path) -> dict[str, Any]:
     """Read a settings file of a pipeline.
 
     Raises:
-        AdapterError: It cannot be read.
+        AdapterError: The file cannot be read.
     """
     try:
         settings: dict[str, Any] = json.loads(file.read_text(encoding="utf-8"))
@@ -143,7 +147,7 @@ def settings_of(file: Path) -> dict[str, Any]:
 def from_transformers(kind: str, folder: str | Path, **options: Any) -> Any:
     """Load a folder with a class of transformers, such as ``AutoModel``.
 
-    Code that lies there is not run. Unless it is told so, the library asks, and a worker cannot reply.
+    Custom code is never run. Without ``trust_remote_code=False`` the library would prompt, and a worker cannot reply.
 
     Raises:
         AdapterError: The model cannot be loaded without its own code.
@@ -182,24 +186,27 @@ def loading(what: str) -> Iterator[None]:
 
 
 def variant_in(folder: Path, part: str = "*") -> str | None:
-    """The word "fp16" or "bf16" where a part has its weights in half precision alone, as many downloads do."""
+    """Return "fp16" or "bf16" if some part has only half-precision weights, as in many downloads; else None."""
     parts: dict[Path, list[str]] = {}
     for path in folder.glob(f"{part}/*.safetensors"):
         parts.setdefault(path.parent, []).append(path.name)
-    halves = ("fp16", "bf16")
-    return next((half for half in halves if any(all(f".{half}" in n for n in names) for names in parts.values())), None)
+
+    for variant in ("fp16", "bf16"):
+        if any(all(f".{variant}" in name for name in names) for names in parts.values()):
+            return variant
+    return None
 
 
 def digest_of(folder: Path, parts: Sequence[str]) -> str:
-    """Hash of a pipeline's files, wherever they lie: weights as they are stored, which are too large to load for it.
+    """Hash a pipeline's files, whatever their location. Weights are hashed as stored, because loading is costly.
 
     Raises:
-        AdapterError: A file of weights is cut off, or is a pointer to one that was not fetched.
+        AdapterError: A file of weights is truncated, or is a pointer to a file that was not fetched.
     """
     from safetensors import SafetensorError, safe_open
 
     digest = hashlib.sha256()
-    for path in (path for part in sorted(parts) for path in _files_of(folder, part)):
+    for path in (path for part in sorted(parts) for path in _list_part_files(folder, part)):
         digest.update(json.dumps(str(path.relative_to(folder))).encode())
         try:
             if path.suffix == ".safetensors":
@@ -212,7 +219,7 @@ def digest_of(folder: Path, parts: Sequence[str]) -> str:
 
 
 def expect(model: str, digest: str, expected: str) -> None:
-    """Refuse a model with another digest than the expected one; an empty one stands for any."""
+    """Check that a model has the expected digest. An empty ``expected`` accepts any digest."""
     if expected and digest != expected:
         raise WeightsNotFound(
             f"the pipeline at '{model}' differs from the run's: its digest is {digest}, expected {expected}. Give the "
@@ -222,14 +229,16 @@ def expect(model: str, digest: str, expected: str) -> None:
 
 @contextmanager
 def quiet() -> Iterator[None]:
-    """Keep the libraries from writing progress bars and advice between our lines."""
-    from diffusers.utils import logging as of_diffusers
-    from transformers.utils import logging as of_transformers
+    """Suppress the progress bars and warnings of diffusers and transformers."""
+    from diffusers.utils import logging as diffusers_logging
+    from transformers.utils import logging as transformers_logging
 
-    before = [(log, log.get_verbosity(), log.is_progress_bar_enabled()) for log in (of_diffusers, of_transformers)]
+    loggers = (diffusers_logging, transformers_logging)
+    before = [(log, log.get_verbosity(), log.is_progress_bar_enabled()) for log in loggers]
     for log, _, _ in before:
         log.set_verbosity_error()
         log.disable_progress_bar()
+
     try:
         yield
     finally:

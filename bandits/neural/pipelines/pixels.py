@@ -19,7 +19,7 @@ PARTS = ("unet", "scheduler")
 
 
 class PixelDiffusion(Adapter):
-    """Noise model made of a ``DDPMPipeline`` or ``DDIMPipeline``; its codec changes nothing."""
+    """Noise model made of a ``DDPMPipeline`` or ``DDIMPipeline``; its codec is the identity."""
 
     def __init__(self, pipeline: Any, *, checkpointing: bool = False, digest: str = "") -> None:
         super().__init__(pipeline, checkpointing=checkpointing, digest=digest)
@@ -38,13 +38,14 @@ class PixelDiffusion(Adapter):
                 f"the pipeline at '{folder}' is not supported: its network must be unconditional and take square "
                 "images with 1 or 3 channels"
             )
+
         schedule = read_scheduler(scheduler_in(folder))[0]
         reduction = 2 ** (len(unet["block_out_channels"]) - 1)
         return Pipeline(digest_of(folder, PARTS), "pixels", side=side, reduction=reduction, indices=len(schedule))
 
     @classmethod
     def open(cls, folder: Path, dtype: torch.dtype) -> tuple[Any, str]:
-        """The library's pipeline and its digest."""
+        """Load the diffusers pipeline, and return it with its digest."""
         digest = cls.look_at(folder).digest
         return open_pipeline(settings_of(folder / INDEX)["_class_name"], folder, dtype=dtype), digest
 
@@ -55,23 +56,23 @@ class PixelDiffusion(Adapter):
         return self.unet.config.in_channels, side, side
 
     def first(self, steps: int) -> int:
-        """The offset of a sampler of so many steps: the library's, or less where there is no room for it."""
+        """Return diffusers' schedule offset, reduced if ``steps`` steps would otherwise leave the schedule."""
         return self.schedule.offset(steps, self._offset)
 
     def prompt(self, text: str = "") -> None:
-        """Nothing: the network reads no text."""
+        """Check that the text is empty, because the network is unconditional."""
         if text:
             raise AdapterError(f"this network takes no prompt, got {text!r}")
 
     def eps(self, z: Tensor, t: Tensor, cond: None = None) -> Tensor:
-        """Noise in images z (B, C, H, W) at indices t (B,)."""
+        """Predict the noise in images z (B, C, H, W) at indices t (B,)."""
         out: Tensor = self.unet(z.to(number_type(self.unet)), t, return_dict=False)[0].to(z.dtype)
-        return noise_of(self._prediction, out[:, : z.shape[1]], z, self._alphas[t])  # variances may follow
+        return noise_of(self._prediction, out[:, : z.shape[1]], z, self._alphas[t])  # further channels hold variances
 
     def encode(self, x: Tensor) -> Tensor:
-        """The images themselves."""
+        """Return the images unchanged."""
         return x
 
     def decode(self, z: Tensor) -> Tensor:
-        """The images themselves."""
+        """Return the images unchanged."""
         return z

@@ -1,7 +1,7 @@
 """Pre-trained pipelines for experiments: located, inspected and pinned by their digest before anything runs.
 
-What a run depends on is the digest of a pipeline, a hash of its weights and settings; the folder is only where it lies.
-A run may go on elsewhere with a copy in another folder, and another model in the same folder is noticed.
+A run depends on a pipeline's digest, a hash of the weights and settings, and not on the pipeline's location. So a run
+can resume with a copy in another folder, and a different model in the same folder is detected.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from ...simulation.specs import Spec
 
 
-LARGE = 256  # pixels on a side from which a CPU takes long
+LARGE = 256  # from this image side on, a CPU is slow
 FAMILIES = {
     "stable_diffusion": "Stable Diffusion pipeline",
     "stable_diffusion_xl": "Stable Diffusion XL pipeline",
@@ -37,11 +37,11 @@ _examined: dict[tuple[Any, ...], Pipeline] = {}
 
 
 def examine(model: str, weights: str = "", families: Sequence[str] = tuple(FAMILIES)) -> Pipeline:
-    """Look at a model, once per process as long as its files stay as they are.
+    """Inspect a model, and return its metadata. The result is cached in the process until the files change.
 
     Args:
         model: Folder, or name in the local cache of the hub.
-        weights: Digest that it must have; empty for any.
+        weights: The expected digest; empty to accept any.
         families: The families that are accepted.
 
     Raises:
@@ -52,41 +52,48 @@ def examine(model: str, weights: str = "", families: Sequence[str] = tuple(FAMIL
     need_packages("a pre-trained pipeline", "torch", "diffusers", "transformers")
     from . import encoder
 
-    of_images = find(model)
-    folder = of_images or locate(model, encoder.INDEX)
+    pipeline_folder = find(model)
+    folder = pipeline_folder or locate(model, encoder.INDEX)
     needed = " or ".join(f"a {FAMILIES[family]}" for family in families)
-    if not of_images and (part := settings_of(folder / encoder.INDEX).get("_class_name")):  # as diffusers writes it
-        raise AdapterError(f"'{model}' holds a lone {part}, one part of a pipeline, and this experiment needs {needed}")
+    if not pipeline_folder:
+        part = settings_of(folder / encoder.INDEX).get("_class_name")  # only diffusers writes this key
+        if part:
+            raise AdapterError(
+                f"'{model}' holds a lone {part}, one part of a pipeline, and this experiment needs {needed}"
+            )
+
     stats = [(path, path.stat()) for path in sorted(folder.rglob("*")) if path.is_file()]
-    state = tuple((path, stat.st_size, stat.st_mtime_ns) for path, stat in stats)
-    if state not in _examined:
-        if of_images:
-            _examined[state] = _look_at(folder)
+    file_stats = tuple((path, stat.st_size, stat.st_mtime_ns) for path, stat in stats)
+    if file_stats not in _examined:
+        if pipeline_folder:
+            _examined[file_stats] = _inspect_pipeline(folder)
         else:
-            _examined[state] = Pipeline(encoder.digest_of(folder), "encoder")
-    pipeline = _examined[state]
+            _examined[file_stats] = Pipeline(encoder.digest_of(folder), "encoder")
+
+    pipeline = _examined[file_stats]
     if pipeline.family not in families:
-        other = instead(model, pipeline.family)
-        raise AdapterError(f"'{model}' holds a {FAMILIES[pipeline.family]}, and this experiment needs {needed}{other}")
+        hint = instead(model, pipeline.family)
+        raise AdapterError(f"'{model}' holds a {FAMILIES[pipeline.family]}, and this experiment needs {needed}{hint}")
     expect(model, pipeline.digest, weights)
     return pipeline
 
 
 def instead(model: str, family: str) -> str:
-    """The end of a refusal: the experiments whose trials list this family in ``families``; empty if there are none."""
+    """Return a hint for an error message that names the experiments which accept this family; empty if none does."""
     attribute = "on_pixels" if family == "pixels" else "pretrained"
     names = []
     for entry in entries("experiment"):
         version = getattr(entry.target, attribute, None)
         if version and all(family in getattr(lookup("trial", s.name).target, "families", ()) for s in version.trials):
             names.append(entry.name)
+
     if not names:
         return ""
     others = f" (or {', '.join(names[1:])})" if names[1:] else ""
     return f". Try: bandits run {names[0]} --model {shlex.quote(model)}{others}"
 
 
-def _look_at(folder: Path) -> Pipeline:
+def _inspect_pipeline(folder: Path) -> Pipeline:
     from .denoisers import adapter_for
 
     try:
@@ -97,13 +104,13 @@ def _look_at(folder: Path) -> Pipeline:
 
 
 def location_of(model: str) -> str:
-    """A folder by its full path, so that workers find it from wherever they are; a hub name as it is."""
+    """Return a folder's absolute path, so that workers can find it. A hub name is returned unchanged."""
     folder = Path(model).expanduser()
     return str(folder.resolve()) if folder.is_dir() else model
 
 
 def remark(trials: Sequence[Spec], settings: Settings) -> str | None:
-    """A line for those who run a large pipeline without a GPU."""
+    """Return a warning if the trials would process large images on the CPU, else None."""
     used = [spec.parameters for spec in trials if {"model", "size"} <= set(spec.parameters)]
     side = max((examine(values["model"]).side_of(values["size"]) for values in used), default=0)
     if side < LARGE or device_for(settings, 1.0) != "cpu":

@@ -1,4 +1,4 @@
-"""The variance-preserving noise schedule, and the steps that need nothing but it.
+"""The variance-preserving noise schedule, Tweedie's formula and the DDIM step.
 
     z_t = sqrt(alpha_t) z_0 + sqrt(1 - alpha_t) eps,   eps ~ N(0, I)
 
@@ -48,15 +48,15 @@ class Schedule:
             )
 
     def __len__(self) -> int:
-        """Number of indices N."""
+        """Return the number of indices N."""
         return len(self.alphas)
 
     def alpha(self, t: int) -> float:
-        """Alpha at index t; ``final_alpha`` before index 0."""
+        """Return alpha at index t; ``final_alpha`` before index 0."""
         return self.final_alpha if t < 0 else self.alphas[t]
 
     def steps(self, count: int, offset: int = 0) -> list[tuple[int, int]]:
-        """Pairs (index, earlier index) of a sampler of so many steps, from noise to data, evenly ("leading") spaced.
+        """Return ``count`` pairs (index, earlier index) from noise to data, with even ("leading") spacing.
 
         The last earlier index is negative, which stands for ``final_alpha``, unless the offset is a stride or more.
 
@@ -67,28 +67,29 @@ class Schedule:
             raise ScheduleError(
                 f"steps must be a whole number from 1 to the {len(self)} indices of the schedule, got {count!r:.60}"
             )
+
         stride = len(self) // count
-        most = len(self) - 1 - stride * (count - 1)
-        if not checks.is_whole(offset) or not 0 <= offset <= most:
+        max_offset = len(self) - 1 - stride * (count - 1)
+        if not checks.is_whole(offset) or not 0 <= offset <= max_offset:
             raise ScheduleError(
-                f"offset must be a whole number from 0 to {most}, got {offset!r:.60}: "
+                f"offset must be a whole number from 0 to {max_offset}, got {offset!r:.60}: "
                 f"{count} steps would lead beyond the last index {len(self) - 1}"
             )
         return [(t, t - stride) for t in (stride * i + offset for i in reversed(range(count)))]
 
     def quadratic_steps(self, count: int) -> list[tuple[int, int]]:
-        """Pairs as of `steps`, at the indices (N - 1) (i / count)^2 for i = count .. 1: dense at little noise.
+        """Return pairs like `steps`, at the indices (N - 1) (i / count)^2 for i = count .. 1: dense at low noise.
 
-        Where these would coincide, the steps take every index.
+        Where indices would coincide, the steps take every index.
         """
         self.steps(count)  # checks the count
         indices = [max(i - 1, (len(self) - 1) * i**2 // count**2) for i in range(count, 0, -1)]
         return list(zip(indices, [*indices[1:], -1], strict=True))
 
     def offset(self, steps: int, wanted: int | None) -> int:
-        """The offset of a sampler of so many steps: the one wanted, or less where the schedule has no room for it.
+        """Return the ``wanted`` offset, reduced if ``steps`` steps would otherwise leave the schedule.
 
-        None is wanted where steps are counted from the noisiest index.
+        ``wanted=None`` counts the steps from the noisiest index.
         """
         if wanted is None:
             return self.largest_offset(steps)
@@ -97,9 +98,9 @@ class Schedule:
         return min(wanted, len(self) - 1 - (len(self) // steps) * (steps - 1))
 
     def largest_offset(self, steps: int) -> int:
-        """The offset with which a sampler of so many steps starts as near to pure noise as even strides allow.
+        """Return the offset that starts a sampler of ``steps`` steps as near to pure noise as even strides allow.
 
-        Without it few steps start too low: four of 1000 indices at 750, and one at 0.
+        Without an offset, short samplers start too low: with 1000 indices, four steps start at 750, and one step at 0.
         """
         return len(self) // steps - 1 if steps <= len(self) else 0
 
@@ -107,13 +108,13 @@ class Schedule:
 def scaled_linear(
     n: int = 1000, start: float = 0.00085, end: float = 0.012, *, set_alpha_to_one: bool = False
 ) -> Schedule:
-    """Schedule of Stable Diffusion: the square roots of beta are evenly spaced."""
+    """Return the schedule of Stable Diffusion: the square roots of beta are evenly spaced."""
     betas = torch.linspace(math.sqrt(start), math.sqrt(end), n, dtype=torch.float64, device="cpu") ** 2
     return _from_betas(betas, set_alpha_to_one)
 
 
 def linear(n: int = 1000, start: float = 1e-4, end: float = 0.02, *, set_alpha_to_one: bool = True) -> Schedule:
-    """Schedule of DDPM: the betas are evenly spaced."""
+    """Return the schedule of DDPM: the betas are evenly spaced."""
     return _from_betas(torch.linspace(start, end, n, dtype=torch.float64, device="cpu"), set_alpha_to_one)
 
 
@@ -124,16 +125,17 @@ def _from_betas(betas: Tensor, set_alpha_to_one: bool) -> Schedule:
 
 
 def noise_of(prediction: str, out: Tensor, z: Tensor, alpha: Tensor) -> Tensor:
-    """The noise in z that a network's output stands for, whichever of `PREDICTIONS` it makes; shape of ``z``.
+    """Convert a network's output, of any type in `PREDICTIONS`, to the noise in ``z``.
 
     Args:
         prediction: "epsilon" is the noise, "sample" the clean sample, and "v_prediction" a mixture of both.
         out: Output of the network.
         z: Samples (B, ...).
-        alpha: alpha of each, (B,).
+        alpha: alpha of each sample, (B,).
     """
     if prediction == "epsilon":
         return out
+
     alpha = alpha.view(-1, *[1] * (z.dim() - 1))
     signal, noise = alpha.sqrt().to(z), (1 - alpha).sqrt().to(z)
     if prediction == "v_prediction":
@@ -142,8 +144,8 @@ def noise_of(prediction: str, out: Tensor, z: Tensor, alpha: Tensor) -> Tensor:
 
 
 def tweedie(z: Tensor, eps: Tensor, alpha: float) -> Tensor:
-    """Posterior mean ``E[z_0 | z_t]``: shape of ``z``."""
-    return (z - _root(1 - alpha, z) * eps) / _root(alpha, z)
+    """Return the posterior mean ``E[z_0 | z_t]``: shape of ``z``."""
+    return (z - _sqrt_like(1 - alpha, z) * eps) / _sqrt_like(alpha, z)
 
 
 def ddim_step(
@@ -160,19 +162,19 @@ def ddim_step(
         noise: Standard normal draws of the shape of ``clean``; not needed where ``eta`` is 0.
     """
     if eta == 0:
-        return _root(earlier, clean) * clean + _root(1 - earlier, clean) * eps
+        return _sqrt_like(earlier, clean) * clean + _sqrt_like(1 - earlier, clean) * eps
     sigma = eta * math.sqrt((1 - earlier) / (1 - alpha)) * math.sqrt(1 - alpha / earlier)
     assert noise is not None, "a stochastic step needs noise"
     return math.sqrt(earlier) * clean + math.sqrt(max(0.0, 1 - earlier - sigma**2)) * eps + sigma * noise
 
 
-def _root(part: float, like: Tensor) -> float:
-    """Square root in the precision of ``like``: to the bit what libraries get that keep their alphas in it."""
+def _sqrt_like(value: float, like: Tensor) -> float:
+    """Take a square root in the precision of ``like``, to get the same bits as diffusers."""
     dtype = torch.float64 if like.dtype == torch.float64 else torch.float32
-    return _root_in(part, dtype)
+    return _sqrt_in_dtype(value, dtype)
 
 
 @lru_cache(4096)
-def _root_in(part: float, precision: torch.dtype) -> float:
-    """The root as torch takes it, which is not always the nearest number."""
-    return float(torch.tensor(part, dtype=precision, device="cpu").sqrt())
+def _sqrt_in_dtype(value: float, precision: torch.dtype) -> float:
+    """Take a square root with torch, whose result is not always correctly rounded."""
+    return float(torch.tensor(value, dtype=precision, device="cpu").sqrt())

@@ -1,10 +1,10 @@
 """Stable Cascade from a local folder: its prior, a noise predictor on small latents, and its decoder.
 
 The prior ("stage C") draws latents of 24 x 24 for an image of 1024 pixels, given a text and the embedding of an
-image. The decoder pipeline makes the image. Gradients do not go through it: for them the previewer, a small network
-beside the pipeline, shows roughly what latents stand for.
+image. The decoder pipeline makes the image. Gradients do not go through the decoder, but through the previewer, a small
+network that decodes latents approximately.
 
-Noise levels, and the times that stand for them, are those of the authors' sampler [1], which asks for more noise by a
+Noise levels and time conditioning follow the authors' sampler [1], which lowers the signal-to-noise ratio by a
 ``shift`` of 2:
 
     alpha(t) = cos^2((t + s) / (1 + s) pi / 2) / cos^2(s / (1 + s) pi / 2),   alpha / (1 - alpha)  ->  that / shift^2
@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 import torch
-from torch import Tensor
+from torch import Tensor, nn
 from torch.nn import functional
 
 from ..devices import number_type
@@ -32,19 +32,20 @@ from .schedule import Schedule
 from .style_networks import load_csd, load_previewer
 
 PARTS = ("prior", "text_encoder", "tokenizer", "image_encoder", "feature_extractor", "scheduler")
-OTHERS = ("decoder", "vqgan", "previewer.safetensors")  # of the repository of the decoder
+DECODER_PARTS = ("decoder", "vqgan", "previewer.safetensors")  # parts from the decoder's repository
 CSD = "csd.pth"
-SIDE, REDUCTION = 1024, 128  # pixels on a side that the pipeline was made for, and of three entries of its latents
-S = 0.008  # of the cosine schedule
-LEAST = 1e-4  # alpha, of the authors
+SIDE = 1024  # native image side, in pixels
+REDUCTION = 128  # pixels that three latents cover along a side
+S = 0.008  # offset of the cosine schedule
+MIN_ALPHA = 1e-4  # the authors' lower bound on alpha
 
 
 class Prompt(NamedTuple):
     """The embeddings of a text and an image, as the prior takes them.
 
     Attributes:
-        words: (1, tokens, width).
-        pooled: (1, 1, width).
+        words: Token embeddings, (1, tokens, width).
+        pooled: Pooled text embedding, (1, 1, width).
         image: Embedding of an image, (1 or B, 1, width); zeros for none.
     """
 
@@ -54,19 +55,19 @@ class Prompt(NamedTuple):
 
 
 def shifted_cosine(n: int = 1000, shift: float = 2.0) -> Schedule:
-    """Schedule at the times 1/n, 2/n, ..., 1; the last step leads to the clean estimate."""
+    """Return the schedule at the times 1/n, 2/n, ..., 1; the last step leads to the clean estimate."""
     alphas = []
     for i in range(1, n + 1):
         alpha = (math.cos((i / n + S) / (1 + S) * math.pi / 2) / math.cos(S / (1 + S) * math.pi / 2)) ** 2
         alpha = alpha / (alpha + shift**2 * (1 - alpha))
-        alphas.append(max(alpha, LEAST * (1 - 1e-6 * i / n)))  # a schedule decreases, if only by so little
+        alphas.append(max(alpha, MIN_ALPHA * (1 - 1e-6 * i / n)))  # keeps the alphas strictly decreasing
     return Schedule(tuple(alphas))
 
 
-def _decoder_for(prior: Any, folder: Path, dtype: torch.dtype) -> Any:
-    """The library's decoder pipeline, which shares the prior's text encoder, as in the authors' code.
+def _load_decoder(prior: Any, folder: Path, dtype: torch.dtype) -> Any:
+    """Load diffusers' decoder pipeline, which shares the prior's text encoder, as in the authors' code.
 
-    The library itself does not find the class of a ``vqgan`` by its name in the index of a pipeline.
+    The parts are loaded one by one, because diffusers cannot resolve the class of ``vqgan`` from a pipeline's index.
     """
     with loading(f"the decoder in {folder}"):
         import diffusers
@@ -86,21 +87,23 @@ def _decoder_for(prior: Any, folder: Path, dtype: torch.dtype) -> Any:
 class StableCascade:
     """Noise model of latents made of a ``StableCascadePriorPipeline``, and their decoder.
 
-    Latents and images are float32; the prior, the decoder and the text encoder are fed and read in their own type. The
+    Latents and images are float32; the prior, the decoder and the text encoder run in their own dtype. The
     networks that gradients go through are float32.
 
     Args:
         prior: The library's pipeline of the prior.
         decoder: The library's ``StableCascadeDecoderPipeline``.
-        previewer: From latents to small images in [0, 1].
-        describes: The image encoder whose embeddings say what style an image has.
-        digest: Hash of its files, if that is known.
+        previewer: Maps latents to small images in [0, 1].
+        describes: The style descriptor: an image encoder whose embeddings represent style.
+        digest: Hash of the pipeline's files, if known.
 
     Attributes:
         schedule: Noise levels of the prior.
     """
 
-    def __init__(self, prior: Any, decoder: Any, previewer: Any, describes: Any, *, digest: str = "") -> None:
+    def __init__(
+        self, prior: Any, decoder: Any, previewer: nn.Module, describes: nn.Module, *, digest: str = ""
+    ) -> None:
         self.pipeline = prior
         self.decoder = decoder
         self.prior = prior.prior
@@ -110,24 +113,27 @@ class StableCascade:
         self.encoder = prior.image_encoder.float()
         freeze(*prior.components.values(), *decoder.components.values(), self.previewer, self.describes)
         decoder.set_progress_bar_config(disable=True)
+
         self.schedule = shifted_cosine()
         alphas = torch.tensor(self.schedule.alphas, dtype=torch.float64, device="cpu")
-        least = math.cos(S / (1 + S) * math.pi / 2)
-        times = (alphas.sqrt() * least).acos() / (math.pi / 2) * (1 + S) - S  # when the noise would be that, unshifted
+        cos_at_zero = math.cos(S / (1 + S) * math.pi / 2)
+        times = (alphas.sqrt() * cos_at_zero).acos() / (math.pi / 2) * (1 + S) - S  # inverts the unshifted schedule
         self._times = times.to(self.prior.device)
 
     @classmethod
     def look_at(cls, folder: Path) -> Pipeline:
         """Describe a folder's pipeline without loading its networks; refuse it if it lacks a part."""
         check_parts(folder, PARTS)
-        for part in OTHERS:
+        for part in DECODER_PARTS:
             if not (folder / part).exists():
                 raise AdapterError(
                     f"the pipeline at '{folder}' has no {part}. Get the parts other than the prior with: hf download "
-                    f"stabilityai/stable-cascade --include 'decoder/*' --include 'vqgan/*' --include {OTHERS[-1]} "
+                    f"stabilityai/stable-cascade --include 'decoder/*' --include 'vqgan/*' --include {DECODER_PARTS[-1]} "
                     f"--local-dir {folder}"
                 )
-        return Pipeline(digest_of(folder, (*PARTS, *OTHERS, CSD)), "stable_cascade", side=SIDE, reduction=REDUCTION)
+        return Pipeline(
+            digest_of(folder, (*PARTS, *DECODER_PARTS, CSD)), "stable_cascade", side=SIDE, reduction=REDUCTION
+        )
 
     @classmethod
     def load(
@@ -137,15 +143,15 @@ class StableCascade:
         folder = locate(model)
         digest = cls.look_at(folder).digest
         prior = open_pipeline("StableCascadePriorPipeline", folder, dtype=dtype)
-        decoder = _decoder_for(prior, folder, dtype)
-        describes = prior.image_encoder
+        decoder = _load_decoder(prior, folder, dtype)
+        descriptor = prior.image_encoder
         if (folder / CSD).is_file():
-            describes = load_csd(folder / CSD, describes.config).to(device)
-        previewer = load_previewer(folder / OTHERS[-1])
-        return cls(prior.to(device), decoder.to(device), previewer.to(device), describes, digest=digest)
+            descriptor = load_csd(folder / CSD, descriptor.config).to(device)
+        previewer = load_previewer(folder / DECODER_PARTS[-1])
+        return cls(prior.to(device), decoder.to(device), previewer.to(device), descriptor, digest=digest)
 
     def shape(self, side: int) -> tuple[int, int, int]:
-        """Shape (C, h, w) of the latents of images with so many pixels on a side."""
+        """Return the shape (C, h, w) of the latents of images of ``side`` x ``side`` pixels."""
         length = math.ceil(side / self.pipeline.config.resolution_multiple)
         return self.prior.config.in_channels, length, length
 
@@ -154,34 +160,35 @@ class StableCascade:
         """Encode a text, and optionally images (B, 3, H, W) in [-1, 1], as a condition."""
         words, pooled, *_ = self.pipeline.encode_prompt(self.prior.device, 1, 1, False, prompt=text)
         if image is None:
-            shown = words.new_zeros(1, self.prior.config.clip_image_in_channels)
+            image_embedding = words.new_zeros(1, self.prior.config.clip_image_in_channels)
         else:
-            shown = self._embedded(self.encoder, image)
-        return Prompt(words, pooled, shown.unsqueeze(1))
+            image_embedding = self._embed_images(self.encoder, image)
+        return Prompt(words, pooled, image_embedding.unsqueeze(1))
 
     def eps(self, z: Tensor, t: Tensor, cond: Prompt | None = None) -> Tensor:
-        """Noise in latents z (B, C, h, w) at the indices t (B,), given a prompt."""
+        """Predict the noise in latents z (B, C, h, w) at the indices t (B,), given a prompt."""
         if cond is None:
             raise AdapterError("Stable Cascade needs a prompt: prompt('') makes the empty one")
-        own = number_type(self.prior)
-        words, pooled, image = (part.to(own).expand(len(z), -1, -1) for part in cond)
+
+        dtype = number_type(self.prior)
+        words, pooled, image = (part.to(dtype).expand(len(z), -1, -1) for part in cond)
         inputs = {"clip_text": words, "clip_text_pooled": pooled, "clip_img": image}
-        noise: Tensor = self.prior(z.to(own), self._times[t].to(own), **inputs, return_dict=False)[0]
+        noise: Tensor = self.prior(z.to(dtype), self._times[t].to(dtype), **inputs, return_dict=False)[0]
         return noise.to(z.dtype)
 
     def style(self, x: Tensor) -> Tensor:
-        """Features (B, width) of the style of images (B, 3, H, W) in [-1, 1]."""
-        return self._embedded(self.describes, x)
+        """Return the style features (B, width) of images (B, 3, H, W) in [-1, 1]."""
+        return self._embed_images(self.describes, x)
 
     def preview(self, z: Tensor) -> Tensor:
-        """Small images of latents, with values near [-1, 1]; gradients go through it."""
+        """Decode latents differentiably to small images, with values roughly in [-1, 1]."""
         image: Tensor = self.previewer(z)
         return 2 * image - 1
 
     def decode(
         self, z: Tensor, text: str, generators: Sequence[torch.Generator], *, steps: int = 10, guidance: float = 1.1
     ) -> Tensor:
-        """Images in [-1, 1] of latents, by the library's decoder pipeline, which draws noise of its own."""
+        """Decode latents to images in [-1, 1] with diffusers' decoder, which draws noise from ``generators``."""
         images = self.decoder(
             z.to(number_type(self.decoder.decoder)),
             prompt=[text] * len(z),
@@ -193,11 +200,11 @@ class StableCascade:
         scaled: Tensor = 2 * images.to(z.dtype) - 1
         return scaled
 
-    def _embedded(self, encoder: Any, x: Tensor) -> Tensor:
+    def _embed_images(self, encoder: Any, x: Tensor) -> Tensor:
         """Embed images with a CLIP encoder, after resizing them and normalising their colours."""
         side = encoder.config.image_size
-        known = self.pipeline.feature_extractor
-        small = functional.interpolate(x, (side, side), mode="bicubic", antialias=True, align_corners=False)
-        mean, sd = (x.new_tensor(colours).view(3, 1, 1) for colours in (known.image_mean, known.image_std))
-        embedded: Tensor = encoder(((small + 1) / 2 - mean) / sd).image_embeds
+        processor = self.pipeline.feature_extractor
+        resized = functional.interpolate(x, (side, side), mode="bicubic", antialias=True, align_corners=False)
+        mean, sd = (x.new_tensor(colours).view(3, 1, 1) for colours in (processor.image_mean, processor.image_std))
+        embedded: Tensor = encoder(((resized + 1) / 2 - mean) / sd).image_embeds
         return embedded

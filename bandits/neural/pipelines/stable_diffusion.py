@@ -20,7 +20,7 @@ from .schedule import PREDICTIONS, Schedule, noise_of
 
 PARTS = ("unet", "vae", "scheduler", "text_encoder", "tokenizer")
 CONFIGS = ("unet/config.json", "vae/config.json", "text_encoder/config.json", "scheduler/scheduler_config.json")
-BY_THE_WAY = ("architectures", "dtype", "torch_dtype", "transformers_version")  # says nothing of what a network is
+UNHASHED_KEYS = ("architectures", "dtype", "torch_dtype", "transformers_version")  # keys that the digest ignores
 
 
 class StableDiffusion(Adapter):
@@ -28,14 +28,14 @@ class StableDiffusion(Adapter):
 
     Attributes:
         schedule: alphas of the pipeline's scheduler, with its ``final_alpha_cumprod``.
-        offset: First index that the library would play (``steps_offset``), or None where it counts from the noisiest
-            one; `first` is the one to play.
+        offset: The scheduler's ``steps_offset``, or None if the scheduler counts from the noisiest index. Samplers
+            should use `first`.
 
     Raises:
         AdapterError: An unknown kind of prediction, a scheduler without alphas, or a VAE in float16.
     """
 
-    shift = 0.0  # whatever the VAE says, as in the library
+    shift = 0.0  # diffusers ignores the VAE's shift factor here
 
     def __init__(self, pipeline: Any, *, checkpointing: bool = False, digest: str = "") -> None:
         super().__init__(pipeline, checkpointing=checkpointing, digest=digest)
@@ -49,26 +49,29 @@ class StableDiffusion(Adapter):
 
     @classmethod
     def look_at(cls, folder: Path) -> Pipeline:
-        """Load the pipeline on the CPU, which its digest needs, and try a prompt."""
+        """Load the pipeline on the CPU to compute its digest, and check that a prompt can be encoded."""
         loaded = cls.load(folder)
         loaded.prompt("")
         side = loaded.image_shape[-1]
         indices = len(loaded.schedule)
-        seen = Pipeline(loaded.digest, "stable_diffusion", side=side, reduction=loaded.reduction, indices=indices)
+        metadata = Pipeline(loaded.digest, "stable_diffusion", side=side, reduction=loaded.reduction, indices=indices)
+
         del loaded
-        gc.collect()  # gigabytes, in cycles
-        return seen
+        gc.collect()  # reference cycles hold gigabytes
+        return metadata
 
     @classmethod
     def open(cls, folder: Path, dtype: torch.dtype) -> tuple[Any, str]:
-        """The library's pipeline without its safety checker, and the digest of its weights in float32."""
+        """Load the diffusers pipeline without its safety checker, and return it with its digest in float32."""
         check_parts(folder, PARTS)
         unused = dict.fromkeys(("safety_checker", "feature_extractor", "image_encoder"))
         pipeline = open_pipeline("StableDiffusionPipeline", folder, **unused, requires_safety_checker=False)
         _check_networks(pipeline, folder)
+
         with quiet():  # the library warns of every cast
-            digest = _digest(folder, pipeline.to(torch.float32))
-            pipeline.unet.to(dtype), pipeline.vae.to(dtype)
+            digest = _hash_pipeline(folder, pipeline.to(torch.float32))
+            pipeline.unet.to(dtype)
+            pipeline.vae.to(dtype)
         return pipeline, digest
 
     @property
@@ -78,21 +81,21 @@ class StableDiffusion(Adapter):
         return self.vae.config.in_channels, side, side
 
     def first(self, steps: int) -> int:
-        """The offset of a sampler of so many steps: the library's, or less where the schedule has no room for it.
+        """Return diffusers' schedule offset, reduced if ``steps`` steps would otherwise leave the schedule.
 
-        The library breaks off there: 1000 steps of 1000 with an offset of 1 ask for an index 1000.
+        diffusers fails in that case: 1000 steps of 1000 with an offset of 1 need the index 1000.
         """
         return self.schedule.offset(steps, self.offset)
 
     @torch.no_grad()
     def prompt(self, text: str = "") -> Any:
-        """Condition (1, tokens, width) that a text stands for."""
+        """Encode a text as a condition (1, tokens, width)."""
         otherwise = ", or in Python pass embeddings (1 or B, tokens, width) as the condition"
         self._need_for_prompts("tokenizer", "text_encoder", otherwise=otherwise)
         return self.pipeline.encode_prompt(text, self.unet.device, 1, False)[0]
 
     def eps(self, z: Tensor, t: Tensor, cond: Any = None) -> Tensor:
-        """Noise in latents z (B, C, h, w) at indices t (B,), given the condition (1 or B, tokens, width)."""
+        """Predict the noise in latents z (B, C, h, w) at indices t (B,), given ``cond`` (1 or B, tokens, width)."""
         if cond is None:
             raise AdapterError("a Stable Diffusion network needs a condition: prompt('') makes the empty one")
         inputs = self._inputs(cond, z)
@@ -100,11 +103,11 @@ class StableDiffusion(Adapter):
         return noise_of(self.prediction, out, z, self._alphas[t])
 
     def _inputs(self, cond: Any, z: Tensor) -> dict[str, Any]:
-        """The inputs of the network beside latents z and their index."""
+        """Return the network's keyword arguments for a condition and a batch of latents z."""
         return {"encoder_hidden_states": cond.to(number_type(self.unet)).expand(len(z), -1, -1)}
 
     def encode(self, x: Tensor) -> Tensor:
-        """Latents of images; refused where their size shows that the scaling is wrong."""
+        """Encode images as latents, and raise `AdapterError` if their spread shows that the scaling is wrong."""
         z = super().encode(x)
         if not z.requires_grad and float(z.std()) > 3:
             raise AdapterError(
@@ -116,7 +119,7 @@ class StableDiffusion(Adapter):
 
 
 def scheduler_in(folder: Path) -> Any:
-    """The scheduler of a pipeline, of which nothing else is loaded."""
+    """Load only the scheduler of a pipeline."""
     import diffusers
 
     kind = settings_of(folder / INDEX)["scheduler"][1]
@@ -127,7 +130,7 @@ def scheduler_in(folder: Path) -> Any:
 
 
 def read_scheduler(scheduler: Any) -> tuple[Schedule, int | None, str]:
-    """Schedule, offset and kind of prediction of a library's scheduler, as its ``DDIMScheduler`` reads them.
+    """Return the schedule, offset and prediction type of a scheduler, as ``DDIMScheduler`` interprets them.
 
     Where the last index is pure noise, its alpha of 0 becomes 2^-24, as in the library's Euler scheduler: samplers here
     divide by the root. In float32 this costs least precision.
@@ -141,6 +144,7 @@ def read_scheduler(scheduler: Any) -> tuple[Schedule, int | None, str]:
         raise AdapterError(
             f"{type(scheduler).__name__} has no alphas_cumprod: use the scheduler of a variance-preserving diffusion"
         )
+
     ddim: Any = DDIMScheduler.from_config(scheduler.config, clip_sample=False, thresholding=False)
     try:
         *alphas, last = ddim.alphas_cumprod.tolist()
@@ -148,6 +152,7 @@ def read_scheduler(scheduler: Any) -> tuple[Schedule, int | None, str]:
         schedule = Schedule((*alphas, last), float(ddim.final_alpha_cumprod))
     except ScheduleError as error:
         raise AdapterError(f"the alphas of {type(scheduler).__name__} cannot be used: {error}") from error
+
     trailing = ddim.config.timestep_spacing == "trailing"
     offset = None if trailing else int(ddim.config.steps_offset)
     return schedule, offset, prediction
@@ -162,20 +167,20 @@ def _check_networks(pipeline: Any, folder: Path) -> None:
             f"{name} has a UNet that takes {unet.in_channels} channels and gives {unet.out_channels}, and a VAE with "
             f"{vae.latent_channels}: use a text-to-image pipeline, not one for inpainting, depth or upscaling"
         )
-    for more in ("addition_embed_type", "class_embed_type"):
-        if unet.get(more) is not None:
-            raise AdapterError(f"{name} has a UNet with {more} {unet[more]!r}: expected Stable Diffusion 1 or 2")
+    for key in ("addition_embed_type", "class_embed_type"):
+        if unet.get(key) is not None:
+            raise AdapterError(f"{name} has a UNet with {key} {unet[key]!r}: expected Stable Diffusion 1 or 2")
     if not isinstance(unet.sample_size, int):
         raise AdapterError(f"{name} has a UNet without sample_size, which is needed for the image size")
 
 
-def _digest(folder: Path, pipeline: Any) -> str:
-    """Hash of a pipeline's weights, settings and tokens: the same wherever a copy lies and in whatever format."""
+def _hash_pipeline(folder: Path, pipeline: Any) -> str:
+    """Hash a pipeline's weights, settings and tokenisation, independently of location and file format."""
     content: list[Any] = []
     for name in CONFIGS:
         settings = settings_of(folder / name)
-        content.append({key: v for key, v in settings.items() if key[:1] != "_" and key not in BY_THE_WAY})
+        content.append({key: v for key, v in settings.items() if key[:1] != "_" and key not in UNHASHED_KEYS})
     content += [digest_of(network) for network in (pipeline.unet, pipeline.vae, pipeline.text_encoder)]
-    most = {"truncation": True, "max_length": pipeline.tokenizer.model_max_length}
-    content.append(pipeline.tokenizer("a photograph of 2 cats, blurred!", **most)["input_ids"])
+    truncation = {"truncation": True, "max_length": pipeline.tokenizer.model_max_length}
+    content.append(pipeline.tokenizer("a photograph of 2 cats, blurred!", **truncation)["input_ids"])
     return hashlib.sha256(json.dumps(content, sort_keys=True).encode()).hexdigest()[:16]

@@ -16,7 +16,7 @@ from .folder import Pipeline, check_parts, digest_of, open_pipeline, settings_of
 from .stable_diffusion_xl import Words
 
 PARTS = ("transformer", "vae", "scheduler", "text_encoder", "text_encoder_2", "tokenizer", "tokenizer_2")
-THIRD = ("text_encoder_3", "tokenizer_3")  # large, and the library does without
+THIRD_ENCODER_PARTS = ("text_encoder_3", "tokenizer_3")  # large, and optional in diffusers
 
 
 class StableDiffusion3(Adapter):
@@ -35,18 +35,19 @@ class StableDiffusion3(Adapter):
                 f"of {transformer['patch_size']}, and a VAE with {vae['latent_channels']}: expected equal numbers of "
                 "channels, and patches of 2"
             )
+
         reduction = 2 ** (len(vae["block_out_channels"]) - 1)
-        most = transformer["pos_embed_max_size"] * 2 * reduction
+        max_side = transformer["pos_embed_max_size"] * 2 * reduction
         side = transformer["sample_size"] * reduction
-        digest = digest_of(folder, (*PARTS, *THIRD))
-        return Pipeline(digest, "stable_diffusion_3", side=side, reduction=2 * reduction, most=most)
+        digest = digest_of(folder, (*PARTS, *THIRD_ENCODER_PARTS))
+        return Pipeline(digest, "stable_diffusion_3", side=side, reduction=2 * reduction, most=max_side)
 
     @classmethod
     def open(cls, folder: Path, dtype: torch.dtype) -> tuple[Any, str]:
-        """The library's pipeline, with the third text encoder if it is there, and its digest."""
+        """Load the diffusers pipeline, with the third text encoder if present, and return it with its digest."""
         digest = cls.look_at(folder).digest
-        lacking = {part: None for part in THIRD if not (folder / part).is_dir()}
-        return open_pipeline("StableDiffusion3Pipeline", folder, dtype=dtype, **lacking), digest
+        missing = {part: None for part in THIRD_ENCODER_PARTS if not (folder / part).is_dir()}
+        return open_pipeline("StableDiffusion3Pipeline", folder, dtype=dtype, **missing), digest
 
     @property
     def image_shape(self) -> tuple[int, int, int]:
@@ -55,7 +56,7 @@ class StableDiffusion3(Adapter):
         return self.vae.config.in_channels, side, side
 
     def times(self, steps: int, side: int) -> list[float]:
-        """Times of a sampler for images of so many pixels on a side: the library's."""
+        """Return diffusers' sampling times for images of ``side`` x ``side`` pixels."""
         scheduler = self.pipeline.scheduler
         mu = time_shift(scheduler, (side // self.reduction) ** 2, max_shift=1.16)
         is_dynamic = scheduler.config.get("use_dynamic_shifting")
@@ -63,7 +64,7 @@ class StableDiffusion3(Adapter):
         return list(scheduler.sigmas.tolist())
 
     def conditions(self, text: str, guidance: float) -> dict[str, Any]:
-        """The arguments of a flow that shows a text: the weight is that of classifier-free guidance."""
+        """Return the arguments of `Flow` for a text, with ``guidance`` as the scale of classifier-free guidance."""
         return {"cond": self.prompt(text), "uncond": self.prompt(""), "scale": guidance}
 
     @torch.no_grad()
@@ -73,15 +74,16 @@ class StableDiffusion3(Adapter):
         return Words(words, pooled)
 
     def u(self, y: Tensor, t: Tensor, cond: Words | None = None) -> Tensor:
-        """Mean of ``noise - data`` at latents y (B, C, h, w) and times t (B,), given a prompt."""
+        """Predict ``noise - data`` at latents y (B, C, h, w) and times t (B,), given a prompt."""
         if cond is None:
             raise AdapterError("this network needs a prompt: prompt('') makes the empty one")
-        own = number_type(self.pipeline.transformer)
+
+        dtype = number_type(self.pipeline.transformer)
         velocity: Tensor = self.pipeline.transformer(
-            hidden_states=y.to(own),
+            hidden_states=y.to(dtype),
             timestep=1000 * t.float(),
-            encoder_hidden_states=cond.words.to(own).expand(len(y), -1, -1),
-            pooled_projections=cond.pooled.to(own).expand(len(y), -1),
+            encoder_hidden_states=cond.words.to(dtype).expand(len(y), -1, -1),
+            pooled_projections=cond.pooled.to(dtype).expand(len(y), -1),
             return_dict=False,
         )[0]
         return velocity.to(y.dtype)

@@ -14,15 +14,15 @@ from .folder import Pipeline, check_parts, digest_of, open_pipeline, settings_of
 from .stable_diffusion import StableDiffusion, read_scheduler, scheduler_in
 
 PARTS = ("unet", "vae", "scheduler", "text_encoder", "text_encoder_2", "tokenizer", "tokenizer_2")
-SIZES = 6  # numbers that say how large an image was, where it was cut, and how large it shall be
+SIZES = 6  # entries of the size conditioning: original size, crop position and target size
 
 
 class Words(NamedTuple):
     """The embeddings of a text prompt, as the network takes them.
 
     Attributes:
-        words: (1, tokens, width), of both encoders.
-        pooled: (1, width), of the second.
+        words: Token embeddings from both encoders, (1, tokens, width).
+        pooled: Pooled embedding from the second encoder, (1, width).
     """
 
     words: Tensor
@@ -34,7 +34,7 @@ class StableDiffusionXL(StableDiffusion):
 
     @classmethod
     def look_at(cls, folder: Path) -> Pipeline:
-        """Check that the networks make images from text, in the usual way."""
+        """Check that the folder holds a standard text-to-image pipeline, and return its metadata."""
         check_parts(folder, PARTS)
         unet, vae, second = (settings_of(folder / part / "config.json") for part in ("unet", "vae", "text_encoder_2"))
         added = SIZES * (unet.get("addition_time_embed_dim") or 0) + second["projection_dim"]
@@ -47,6 +47,7 @@ class StableDiffusionXL(StableDiffusion):
             raise AdapterError(
                 f"the pipeline at '{folder}' scales its latents or its guidance in a way that is not supported"
             )
+
         indices = len(read_scheduler(scheduler_in(folder))[0])
         reduction = 2 ** (len(vae["block_out_channels"]) - 1)
         side = unet["sample_size"] * reduction
@@ -55,7 +56,7 @@ class StableDiffusionXL(StableDiffusion):
 
     @classmethod
     def open(cls, folder: Path, dtype: torch.dtype) -> tuple[Any, str]:
-        """The library's pipeline, without watermarks, and its digest."""
+        """Load the diffusers pipeline without the watermarker, and return it with its digest."""
         digest = cls.look_at(folder).digest
         return open_pipeline("StableDiffusionXLPipeline", folder, add_watermarker=False, dtype=dtype), digest
 
@@ -66,9 +67,9 @@ class StableDiffusionXL(StableDiffusion):
         return Words(encoded[0], encoded[2]) if text else Words(encoded[1], encoded[3])
 
     def _inputs(self, cond: Words, z: Tensor) -> dict[str, Any]:
-        """The words, and that images have their whole size and were not cut, as the library has it."""
-        own = number_type(self.unet)
+        """Return the text embeddings, and diffusers' default size conditioning: full size and no crop."""
+        dtype = number_type(self.unet)
         size = [side * self.reduction for side in z.shape[2:]]
-        sizes = torch.tensor([*size, 0, 0, *size], device=z.device, dtype=own).expand(len(z), -1)
-        added = {"text_embeds": cond.pooled.to(own).expand(len(z), -1), "time_ids": sizes}
-        return {"encoder_hidden_states": cond.words.to(own).expand(len(z), -1, -1), "added_cond_kwargs": added}
+        sizes = torch.tensor([*size, 0, 0, *size], device=z.device, dtype=dtype).expand(len(z), -1)
+        added = {"text_embeds": cond.pooled.to(dtype).expand(len(z), -1), "time_ids": sizes}
+        return {"encoder_hidden_states": cond.words.to(dtype).expand(len(z), -1, -1), "added_cond_kwargs": added}

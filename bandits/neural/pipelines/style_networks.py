@@ -20,7 +20,7 @@ from torch import Tensor, nn
 from ...errors import in_one_line
 from ..errors import AdapterError
 
-NAMES = {  # of CLIP as OpenAI released it, and of the library transformers
+NAMES = {  # maps weight names of OpenAI's CLIP to the names in transformers
     "class_embedding": "embeddings.class_embedding",
     "positional_embedding": "embeddings.position_embedding.weight",
     "conv1": "embeddings.patch_embedding",
@@ -37,7 +37,7 @@ NAMES = {  # of CLIP as OpenAI released it, and of the library transformers
 
 
 def previewer(channels: int = 16, width: int = 512) -> nn.Module:
-    """A network from latents (B, C, h, w) to images (B, 3, 8 h, 8 w) in [0, 1]."""
+    """Build a network from latents (B, C, h, w) to images (B, 3, 8 h, 8 w) in [0, 1]."""
     layers: list[nn.Module] = []
     half, quarter = width // 2, width // 4
     for wide, narrow in ((channels, width), (width, half), (half, quarter), (quarter, quarter)):
@@ -48,7 +48,7 @@ def previewer(channels: int = 16, width: int = 512) -> nn.Module:
 
 
 def load_previewer(file: Path) -> nn.Module:
-    """The previewer whose weights are in a file of safetensors.
+    """Load the previewer from a safetensors file.
 
     Raises:
         AdapterError: The file holds something else.
@@ -60,13 +60,13 @@ def load_previewer(file: Path) -> nn.Module:
         width, channels = weights["blocks.0.weight"].shape[:2]
         network = previewer(channels, width)
         network.load_state_dict(weights)
-    except Exception as error:  # whatever the libraries make of another file
+    except Exception as error:  # the libraries raise many different errors for a wrong file
         raise AdapterError(f"{file} is not the previewer of Stable Cascade: {in_one_line(error, 150)}") from error
     return network
 
 
 def load_csd(file: Path, config: Any) -> Any:
-    """CSD as a ``CLIPVisionModelWithProjection`` with the settings of the encoder that it began as.
+    """Load CSD as a ``CLIPVisionModelWithProjection``; ``config`` describes the encoder it was fine-tuned from.
 
     Raises:
         AdapterError: The file holds something else.
@@ -77,13 +77,13 @@ def load_csd(file: Path, config: Any) -> Any:
         weights = torch.load(file, map_location="cpu", weights_only=True)["model_state_dict"]
         network = transformers.CLIPVisionModelWithProjection(config)
         network.load_state_dict(renamed(weights))
-    except Exception as error:  # whatever the libraries make of another file
+    except Exception as error:  # the libraries raise many different errors for a wrong file
         raise AdapterError(f"{file} is not a checkpoint of CSD: {in_one_line(error, 150)}") from error
     return network
 
 
 def renamed(weights: Mapping[str, Tensor]) -> dict[str, Tensor]:
-    """The weights of CSD by the names that the library transformers gives them."""
+    """Rename the weights of CSD to the names that the library transformers uses."""
     translated = {}
     for name, value in weights.items():
         path = name.removeprefix("module.").split(".")
@@ -91,12 +91,13 @@ def renamed(weights: Mapping[str, Tensor]) -> dict[str, Tensor]:
             translated["visual_projection.weight"] = value.T
         if path[0] != "backbone":
             continue
+
         parts = [NAMES.get(part, part) for part in path[1:]]
-        own = ".".join(["vision_model", *parts])
+        new_name = ".".join(["vision_model", *parts])
         if parts[-1].startswith("in_proj_"):  # three matrices in one
-            stem, kind = own.rsplit(".in_proj_", 1)
+            stem, kind = new_name.rsplit(".in_proj_", 1)
             thirds = value.chunk(3)
-            translated |= {f"{stem}.{which}_proj.{kind}": third for which, third in zip("qkv", thirds, strict=True)}
+            translated |= {f"{stem}.{letter}_proj.{kind}": third for letter, third in zip("qkv", thirds, strict=True)}
         else:
-            translated[own] = value
+            translated[new_name] = value
     return translated
