@@ -205,7 +205,7 @@ def test_pairs_are_counted_row_by_row_where_there_are_many_tokens(monkeypatch):
     pieces = Pieces(characters(manual()[:5000]), 10, noise := Noise(0, [0, 1]))
     x = pieces.held_out(noise, 7)
     at_once = pieces.by_pairs(x)
-    monkeypatch.setattr("bandits.neural.methods.language.texts._AT_ONCE", 300)
+    monkeypatch.setattr("bandits.neural.methods.language.texts._MAX_BIGRAM_COUNTS", 300)
     assert torch.equal(pieces.by_pairs(x), at_once)
 
 

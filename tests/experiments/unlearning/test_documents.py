@@ -12,7 +12,7 @@ from bandits.errors import BadParameter
 from bandits.experiments.unlearning.unlearning_text import UnlearningText
 from bandits.neural.errors import NumericalError
 from bandits.neural.methods.language.predictors import Predictor, questions, small_model
-from bandits.neural.methods.unlearning.deletion import Deletion, Left, fresh, learn
+from bandits.neural.methods.unlearning.deletion import Deletion, Left, initialise_adapters, learn
 from bandits.neural.methods.unlearning.documents import forget_documents, windows
 from bandits.neural.methods.unlearning.methods import Method
 from bandits.neural.methods.unlearning.minnorm_og import output_gradients, simplify
@@ -82,7 +82,9 @@ def test_to_know_kept_passages_better_is_no_fault():
 def test_the_smallest_adapter_answers_as_before_to_first_order():
     nets = Networks(lambda: Predictor(with_lora(gpt2(), 4)), Noise(0, [0], dtype=torch.float64))
     kept, forgotten = (questions(passages(2, seed)[None]) for seed in (0, 1))
-    learnt = learn(fresh(nets, Noise(0, [0], dtype=torch.float64)), kept, Labels(TOKENS), steps=5, lr=0.01)
+    learnt = learn(
+        initialise_adapters(nets, Noise(0, [0], dtype=torch.float64)), kept, Labels(TOKENS), steps=5, lr=0.01
+    )
     request = Request(learnt, kept, forgotten, Labels(TOKENS), Noise(0, [0]), steps=1)
     gradients, theta = output_gradients(request, kept[0]), request.theta().detach()
     smaller = simplify(theta, gradients, 1.0)

@@ -27,7 +27,7 @@ class Context(NamedTuple):
 
     Attributes:
         x: Inputs on the unit sphere, (B, C, n, d).
-        y: Their labels with noise, (B, C, n).
+        y: Noisy labels of the inputs, (B, C, n).
         q: Queries, (B, C, d).
         target: The functions at the queries, (B, C).
     """
@@ -39,26 +39,28 @@ class Context(NamedTuple):
 
 
 def subspace(noise: Noise, d: int, k: int) -> Tensor:
-    """An orthonormal basis of a random subspace, (B, d, k)."""
+    """Draw an orthonormal basis of a random subspace, (B, d, k)."""
     return torch.linalg.qr(noise.normal(d, k))[0]
 
 
 def draw_contexts(
     noise: Noise, contexts: int, *, function: str, examples: int, basis: Tensor, lipschitz: float, noise_std: float
 ) -> Context:
-    """Draw a new function for every context; ``basis`` (B, d, k) spans what they look at."""
+    """Draw a new function for every context. The functions depend only on the span of ``basis`` (B, d, k)."""
     d, k = basis.shape[1:]
     points = normalize(noise.normal(contexts, examples + 1, d), dim=-1)
     w = torch.einsum("bdk,bck->bcd", basis, normalize(noise.normal(contexts, k), dim=-1))
-    along = torch.einsum("bcnd,bcd->bcn", points, w)
+    projection = torch.einsum("bcnd,bcd->bcn", points, w)
+
     l1, l2, b = (lipschitz * (2 * noise.uniform(3, contexts, 1) - 1)).unbind(1)
     if function == "linear":
-        values = lipschitz * along
+        values = lipschitz * projection
     elif function == "affine":
-        values = l1 * along + b
+        values = l1 * projection + b
     elif function == "relu":
-        values = l1 * along.clamp(min=0) + l2 * (-along).clamp(min=0) + b
+        values = l1 * projection.clamp(min=0) + l2 * (-projection).clamp(min=0) + b
     else:
-        values = torch.cos(lipschitz * along)
+        values = torch.cos(lipschitz * projection)
+
     labels = values[..., 1:] + noise_std * noise.normal(contexts, examples)
     return Context(points[..., 1:, :], labels, points[..., 0, :], values[..., 0])

@@ -25,9 +25,9 @@ def _diabetes() -> tuple[np.ndarray, np.ndarray]:
 
 
 class Patients:
-    """A split of the patients for each replication: 300 to learn from, 142 to ask about.
+    """A split of the patients for each replication: 300 for training, 142 held out.
 
-    Measurements are scaled to the unit sphere; the label is how the illness went on, standardised.
+    Measurements are scaled to the unit sphere; the label is the standardised disease progression.
 
     Args:
         noise: Draws the splits.
@@ -42,14 +42,14 @@ class Patients:
         self._new = order[:, :HELD_OUT]
 
     def draw(self, noise: Noise, contexts: int, examples: int, *, new: bool = False) -> Context:
-        """Draw contexts of known patients, and a query that is another known patient, or a new one."""
+        """Draw contexts of training patients. The query is another training patient, or held out if ``new``."""
         order = noise.uniform(contexts, self._known.shape[1]).argsort(-1)[..., : examples + 1]
         rows = self._rows(self._known, order)
-        asked = rows[..., 0]
+        query_rows = rows[..., 0]
         if new:
-            asked = self._rows(self._new, (HELD_OUT * noise.uniform(contexts, 1)).long())[..., 0]
-        return Context(self._x[rows[..., 1:]], self._y[rows[..., 1:]], self._x[asked], self._y[asked])
+            query_rows = self._rows(self._new, (HELD_OUT * noise.uniform(contexts, 1)).long())[..., 0]
+        return Context(self._x[rows[..., 1:]], self._y[rows[..., 1:]], self._x[query_rows], self._y[query_rows])
 
     @staticmethod
-    def _rows(of: Tensor, order: Tensor) -> Tensor:
-        return of.gather(1, order.flatten(1)).reshape(order.shape)
+    def _rows(split: Tensor, order: Tensor) -> Tensor:
+        return split.gather(1, order.flatten(1)).reshape(order.shape)

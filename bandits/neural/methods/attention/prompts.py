@@ -36,27 +36,27 @@ class Prompted(nn.Module):
         self.read = nn.Linear(body.config.hidden_size, 1)
 
     def forward(self, x: Tensor, y: Tensor, q: Tensor) -> Tensor:
-        """Predictions for C queries, (C,), from contexts x (C, n, d) and y (C, n)."""
+        """Predict the labels (C,) of C queries from contexts x (C, n, d) and y (C, n)."""
         prompts = tokens(x, y, q).to(self.write.weight.dtype)
-        seen = self.body(inputs_embeds=self.write(prompts), use_cache=False).last_hidden_state
-        return self.read(seen[:, -1])[..., 0].to(y.dtype)
+        hidden = self.body(inputs_embeds=self.write(prompts), use_cache=False).last_hidden_state
+        return self.read(hidden[:, -1])[..., 0].to(y.dtype)
 
 
 def tokens(x: Tensor, y: Tensor, q: Tensor) -> Tensor:
-    """Examples (x, y, 1) and then the query (q, 0, 0): (C, n + 1, d + 2)."""
+    """Build prompts (C, n + 1, d + 2): the examples (x, y, 1), followed by the query (q, 0, 0)."""
     examples = torch.cat([x, torch.stack([y, torch.ones_like(y)], dim=-1)], dim=-1)
     return torch.cat([examples, pad(q, (0, 2))[:, None]], dim=1)
 
 
 def small_gpt2(width: int = 32, layers: int = 2, heads: int = 2, examples: int = 299) -> Any:
-    """A GPT-2 with random weights, which reads up to so many examples.
+    """Build a GPT-2 with random weights, for prompts of up to ``examples`` examples.
 
-    Its weights start five times as large as usual: a narrow network learns nothing for long otherwise.
+    The initial weights are five times as large as usual; otherwise a narrow network is slow to start learning.
     """
     from transformers import GPT2Config, GPT2Model
 
     config = GPT2Config(
-        vocab_size=2,  # it reads no words
+        vocab_size=2,  # the token embeddings are not used
         bos_token_id=0,
         eos_token_id=0,
         n_embd=width,

@@ -3,9 +3,8 @@
     h(q) = sum_i softmax_i(x_i M q) y_i,    M = kappa I:  weights proportional to exp(-kappa |x_i - q|^2 / 2)
 
 The context holds n examples (x_i, y_i) of a function that is new every time, with x_i on the unit sphere. M is learnt
-over many contexts, and so adapts to all functions of their kind: the steeper they are and the less noise there is, the
-larger is kappa, and the narrower the window, of width kappa^(-1/2). Where functions look only at a subspace, M projects
-on it.
+over many contexts, and so adapts to the function class: steeper functions and less noise give a larger kappa, and thus
+a narrower window, of width kappa^(-1/2). If the functions depend only on a subspace, M projects on that subspace.
 
 Linear attention, h(q) = (1/n) sum_i y_i x_i M q, has no window: a larger M makes a larger output.
 
@@ -28,7 +27,7 @@ from .contexts import Context
 
 
 def attend(x: Tensor, y: Tensor, key: Tensor) -> Tensor:
-    """Mean of the labels y (..., n), weighted by the softmax of x.key, with x (..., n, d) and key = M q (..., d)."""
+    """Average the labels y (..., n), weighted by the softmax of x.key, with x (..., n, d) and key = M q (..., d)."""
     return (torch.softmax(torch.einsum("...nd,...d->...n", x, key), dim=-1) * y).sum(-1)
 
 
@@ -40,7 +39,7 @@ class Window(nn.Module):
         self.log_kappa = nn.Parameter(torch.zeros(()))
 
     def forward(self, x: Tensor, y: Tensor, q: Tensor) -> Tensor:
-        """Predictions for C queries, (C,), from contexts x (C, n, d) and y (C, n)."""
+        """Predict the labels (C,) of C queries from contexts x (C, n, d) and y (C, n)."""
         return attend(x, y, self.log_kappa.exp() * q)
 
 
@@ -52,7 +51,7 @@ class SoftmaxAttention(nn.Module):
         self.M = nn.Parameter(torch.eye(d))
 
     def forward(self, x: Tensor, y: Tensor, q: Tensor) -> Tensor:
-        """Predictions for C queries, as `Window`."""
+        """Predict the labels of C queries, with the shapes of `Window`."""
         return attend(x, y, q @ self.M.T)
 
 
@@ -60,12 +59,12 @@ class LinearAttention(SoftmaxAttention):
     """Linear attention: `SoftmaxAttention` without the softmax."""
 
     def forward(self, x: Tensor, y: Tensor, q: Tensor) -> Tensor:
-        """Predictions for C queries, as `Window`."""
+        """Predict the labels of C queries, with the shapes of `Window`."""
         return torch.einsum("cn,cnd,cd->c", y, x, q @ self.M.T) / x.shape[1]
 
 
 def learn(layers: Networks, draw: Callable[[], Context], *, steps: int, lr: float = 0.05) -> None:
-    """Minimise E[(h(q) - f(q))^2] over fresh contexts; the last third of the steps are a tenth as long."""
+    """Minimise E[(h(q) - f(q))^2] over fresh contexts; the last third of the steps use ``lr / 10``."""
 
     def loss(layer: Callable[..., Tensor], x: Tensor, y: Tensor, q: Tensor, target: Tensor) -> Tensor:
         return (layer(x, y, q) - target).square().mean()
@@ -79,10 +78,12 @@ def learn(layers: Networks, draw: Callable[[], Context], *, steps: int, lr: floa
 
 
 def projection_error(M: Tensor, basis: Tensor) -> Tensor:
-    """Error of M (B, d, d) as a projection on a subspace: largest outside over smallest inside, (B,).
+    """Return the error (B,) of M as a projection on a subspace.
+
+    The error is M's largest singular value outside the subspace over its smallest inside, and is 1 for M = I.
 
     Args:
-        M: What was learnt; 1 for M = I.
+        M: The learnt matrices, (B, d, d).
         basis: Orthonormal columns that span the subspace, (B, d, k).
     """
     outside = torch.linalg.qr(basis, mode="complete")[0][..., basis.shape[-1] :]

@@ -19,35 +19,35 @@ from scipy.special import gammaln, ive
 
 
 def flattening(d: int, kappa: float) -> float:
-    """A = I_{d/2}(kappa) / I_{d/2-1}(kappa), the mean length of von Mises and Fisher."""
+    """Return A = I_{d/2}(kappa) / I_{d/2-1}(kappa), the mean resultant length of a von Mises-Fisher distribution."""
     return float(ive(d / 2, kappa) / ive(d / 2 - 1, kappa))
 
 
 def variance(d: int, kappa: float) -> float:
-    """V: n times the sum of squared weights, for large n."""
+    """Return V, which is n times the sum of squared weights, for large n."""
     return math.exp(_log_normaliser(d, 2 * kappa) - 2 * _log_normaliser(d, kappa))
 
 
 def _log_normaliser(d: int, kappa: float) -> float:
-    """The log of E exp(kappa x.q) for x uniform on the sphere."""
+    """Return the log of E exp(kappa x.q) for x uniform on the sphere."""
     return float(gammaln(d / 2) + (d / 2 - 1) * np.log(2 / kappa) + np.log(ive(d / 2 - 1, kappa)) + kappa)
 
 
 def risk(kappa: float, *, d: int, examples: int, lipschitz: float, noise_std: float) -> float:
-    """Mean squared error on affine functions, to leading order."""
+    """Return the mean squared error on affine functions, to leading order."""
     bias = lipschitz**2 / (3 * d) * (1 - flattening(d, kappa)) ** 2
     return bias + noise_std**2 * variance(d, kappa) / examples
 
 
 def best_kappa(*, d: int, examples: int, lipschitz: float, noise_std: float) -> float:
-    """The kappa that minimises `risk`."""
+    """Return the kappa that minimises `risk`."""
 
-    def of_log(log_kappa: float) -> float:
+    def objective(log_kappa: float) -> float:
         return risk(math.exp(log_kappa), d=d, examples=examples, lipschitz=lipschitz, noise_std=noise_std)
 
-    return math.exp(minimize_scalar(of_log, bounds=(-7, 14), method="bounded", options={"xatol": 1e-8}).x)
+    return math.exp(minimize_scalar(objective, bounds=(-7, 14), method="bounded", options={"xatol": 1e-8}).x)
 
 
 def exponent(d: int) -> float:
-    """Of n L^2 / sigma^2 in the best kappa."""
+    """Return the exponent of n L^2 / sigma^2 in the optimal kappa."""
     return 2 / (d + 3)

@@ -46,7 +46,7 @@ class FineTuning(ResidualRecipe):
         blocks: The blocks that get an adapter; None trains all weights.
         rank: Rank of the adapters.
         rate: Learning rate of Adam.
-        steps: Its steps.
+        steps: Number of Adam steps.
     """
 
     base: ResidualDenoiser
@@ -63,7 +63,7 @@ class FineTuning(ResidualRecipe):
         return model
 
     def fit(self, images: Tensor, seed: int) -> ResidualDenoiser:
-        """Return the model after training on images (N, 64), on their device. Without any adapter, it is the base."""
+        """Fine-tune on images (N, 64), on their device, and return the model. Empty ``blocks`` return the base."""
         if self.blocks is not None and not self.blocks:
             return self.base
         settings = {"steps": self.steps, "batch": BATCH, "rate": self.rate, "average": AVERAGE}

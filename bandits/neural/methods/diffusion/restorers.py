@@ -40,14 +40,14 @@ PIXEL = ("dps", "mcg", "ddrm")
 CLASSICAL = ("zero_fill", "tikhonov")  # controls that need no network
 OWN: dict[str, Callable[..., Restored]] = {}  # methods of plug-ins, all on pixels
 OPERATORS = ("random", "box", "pool", "gaussian_blur", "motion_blur")
-OWN_OPERATORS: dict[str, Callable[[Tensor], Tensor]] = {}  # of plug-ins
+OWN_OPERATORS: dict[str, Callable[[Tensor], Tensor]] = {}  # registered by plug-ins
 
 
 def register_restorer(function: F) -> F:
-    """Let the trials of images call a function of yours by its name, beside the methods that they know.
+    """Register a restoration method, so that the image trials can select it by the function's name.
 
-    It is called as ``function(model, operator, y, noise, schedule, steps=100, **options)`` and returns `Restored`, as
-    `inverse.dps.dps` does. Its options are its parameters after the star.
+    The method is called as ``function(model, operator, y, noise, schedule, steps=100, **options)`` and returns
+    `Restored`, as `inverse.dps.dps` does. The options are the function's keyword-only parameters.
     """
     if function.__name__ in ("zero_fill", "codec_ceiling"):
         raise BadParameter(f"'{function.__name__}' is a control of every study: give your method another name")
@@ -58,10 +58,10 @@ def register_restorer(function: F) -> F:
 
 
 def register_operator(function: F) -> F:
-    """Let the trials of images degrade them by a linear function of yours, ``operator="its_name"``, with any method.
+    """Register a linear measurement operator, which the image trials select as ``operator="function_name"``.
 
-    It maps images (B, C, H, W) to measurements (B, ...), and must be linear. Its matrix is found by applying it to
-    every pixel, so images should be small.
+    The function maps images (B, C, H, W) to measurements (B, ...), and works with every method. Its matrix is built
+    from one evaluation per pixel, so images should be small.
     """
     if function.__name__ in OPERATORS and function.__name__ not in OWN_OPERATORS:
         warn_of_shadowing("operator", function.__name__)
@@ -70,12 +70,12 @@ def register_operator(function: F) -> F:
 
 
 def on_pixels(method: str) -> bool:
-    """Whether a method uses the network on pixels, and no codec."""
+    """Return whether a method uses the network on pixels, and no codec."""
     return method in PIXEL or method in OWN
 
 
 def options_of(method: str) -> tuple[str, ...]:
-    """The parameters of a method."""
+    """Return the parameters of a method."""
     if method not in OWN:
         return TAKES[method]
     parameters = inspect.signature(OWN[method]).parameters.values()

@@ -29,14 +29,14 @@ from .policy import play_episodes
 _FIRST_LR = 0.006
 _LR = 0.002
 _INSTANCES_PER_STEP = 96
-_COPIES = 4  # of an instance in a step: the mean of their regrets is the baseline
+_COPIES = 4  # episodes per instance and step; their mean regret is the baseline
 _ADVERSARY_EVERY = 25  # steps
 _ADVERSARY_RATE = 15.0  # losses differ by about 0.1, so an update changes a weight by a factor of about 4
-_ADVERSARY_EPISODES = 48  # of each instance, for an update
-_SUSPECTS = 4  # instances that look worst, and are measured again: the largest of noisy losses is too large
+_ADVERSARY_EPISODES = 48  # per instance and update
+_SUSPECTS = 4  # the worst-looking instances are measured again, because the maximum of noisy losses is biased
 _SUSPECT_EPISODES = 1000
-_SPECIALIST_SHARE = 0.375  # of the steps of the other stages: there are four specialists
-_AT_ONCE = 2048  # episodes without gradients: more would only take memory
+_SPECIALIST_SHARE = 0.375  # steps of each of the four specialists, relative to the other stages
+_EVALUATION_BATCH = 2048  # episodes per evaluation batch; more would only take memory
 
 
 @dataclass
@@ -70,8 +70,8 @@ class MinimaxTraining:
 
     def minimax_rule(self) -> nn.Module:
         """Return the rule of step 3."""
-        least = [self._worst_loss(*pair) for pair in zip(self.specialists, self._classes, strict=True)]
-        allowed = torch.stack(least)[smallest_class(self.pool)]
+        minimax_losses = [self._worst_loss(*pair) for pair in zip(self.specialists, self._classes, strict=True)]
+        allowed = torch.stack(minimax_losses)[smallest_class(self.pool)]
         return self._train(self.first_rule, self.pool, self.steps, allowed=allowed)
 
     def average_rule(self) -> nn.Module:
@@ -87,17 +87,20 @@ class MinimaxTraining:
     def _train(
         self, start: nn.Module, pool: Tensor, steps: int, *, lr: float = _LR, allowed: Tensor | float | None = None
     ) -> nn.Module:
-        """Train a copy of a network. With the loss that is ``allowed`` on each instance, there is an adversary."""
+        """Train a copy of a network. If ``allowed`` is given, an adversary favours instances whose loss exceeds it."""
         net = deepcopy(start)
         adam = torch.optim.Adam(net.parameters(), lr)
         log_weights = pool.new_zeros(len(pool))
+
         for step in range(steps):
             adam.param_groups[0]["lr"] = lr * min(1.0, 2 - 2 * step / steps)  # falls to 0 over the second half
             if allowed is not None and step % _ADVERSARY_EVERY == 0:
                 log_weights += _ADVERSARY_RATE * (self._losses(net, pool, _ADVERSARY_EPISODES) - allowed)
+
             borders = log_weights.softmax(0).cumsum(0)[:-1]
             drawn = torch.bucketize(self.noise.uniform(_INSTANCES_PER_STEP)[0], borders)
             regret, log_probability = play_episodes(net, pool[drawn], self.budget, self.noise, _COPIES)
+
             surrogate = ((regret - regret.mean(1, keepdim=True)) * log_probability).mean()
             adam.zero_grad()
             torch.autograd.backward(surrogate)
@@ -111,7 +114,7 @@ class MinimaxTraining:
 
     def _losses(self, net: nn.Module, pool: Tensor, episodes: int) -> Tensor:
         """Estimate the loss on each instance, (N,)."""
-        parts = pool.repeat_interleave(episodes, 0).split(_AT_ONCE)
+        parts = pool.repeat_interleave(episodes, 0).split(_EVALUATION_BATCH)
         with torch.no_grad():
             regrets = [play_episodes(net, part, self.budget, self.noise)[0] for part in parts]
         return torch.cat(regrets).view(-1, episodes).mean(1)

@@ -61,6 +61,7 @@ def play_episodes(net: nn.Module, means: Tensor, budget: int, noise: Noise, copi
     means = means.repeat_interleave(copies, 0)
     episodes = torch.arange(len(means), device=means.device)
     uniforms = noise.uniform(budget, len(means))[0]
+
     successes = torch.zeros_like(means)
     pulls = torch.zeros_like(means)
     log_probability = means.new_zeros(len(means))
@@ -70,6 +71,7 @@ def play_episodes(net: nn.Module, means: Tensor, budget: int, noise: Noise, copi
         log_probability = log_probability + logits.log_softmax(1)[episodes, arm]
         successes[episodes, arm] += rewards[episodes, arm, pulls[episodes, arm].long()]
         pulls[episodes, arm] += 1
+
     estimate = posterior_means(successes, pulls)
     leads = estimate == estimate.amax(1, keepdim=True)
     regret = means.amax(1) - (means * leads).sum(1) / leads.sum(1)

@@ -1,8 +1,8 @@
 """Anchoring with count tables in place of networks (Rout et al. 2025, Proposition 4.4).
 
-A *star*: the first of five tokens decides how often each of the others comes. A model that looks at all tokens before
-a token has 6^5 - 1 = 7775 numbers to learn from counts; one that looks at the anchor alone has 125, and needs fewer
-texts for the same likelihood.
+In a *star* language, the first of five tokens determines the distributions of the other four. A model that conditions
+on all preceding tokens has 6^5 - 1 = 7775 parameters to learn from counts. A model that conditions only on the anchor
+has 125, and needs fewer texts for the same likelihood.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ class Star:
     """A language of texts with five tokens, from a vocabulary of six.
 
     Args:
-        random: Draws how often each token comes.
+        random: Draws the token distributions.
     """
 
     def __init__(self, random: np.random.Generator) -> None:
@@ -29,7 +29,7 @@ class Star:
 
     @property
     def entropy(self) -> float:
-        """In nats per text."""
+        """The entropy in nats per text."""
         return float(_entropy(self._root) + self._root @ _entropy(self._leaves).sum(0))
 
     def draw(self, random: np.random.Generator, count: int) -> IntArray:
@@ -40,14 +40,17 @@ class Star:
 
 
 def surprise_of_tables(known: IntArray, new: IntArray, *, anchored: bool) -> float:
-    """Mean ``-log p`` of new texts (n, 5) after counting known ones: by the anchor, or by all tokens before each."""
+    """Return the mean NLL of ``new`` texts (n, 5) under count tables fitted to ``known`` texts.
+
+    Each token is conditioned on the anchor if ``anchored``, and otherwise on all preceding tokens.
+    """
     total = 0.0
     for position in range(new.shape[1]):
         context = [0][:position] if anchored else list(range(position))
         counts = np.full((_TOKENS,) * (len(context) + 1), _SMOOTHING)
         np.add.at(counts, tuple(known[:, [*context, position]].T), 1)
-        chances = counts / counts.sum(-1, keepdims=True)
-        total -= float(np.log(chances[tuple(new[:, [*context, position]].T)]).mean())
+        probabilities = counts / counts.sum(-1, keepdims=True)
+        total -= float(np.log(probabilities[tuple(new[:, [*context, position]].T)]).mean())
     return total
 
 

@@ -13,7 +13,7 @@ PADDING = -1  # in place of a token, after the end of a text
 
 
 def word_tokenizer(texts: Iterable[str], most: int = 2000) -> Any:
-    """A tokenizer of the library transformers for the most frequent words."""
+    """Train a word-level tokenizer of the library transformers on the ``most`` most frequent words."""
     from tokenizers import Tokenizer, models, normalizers, pre_tokenizers, trainers
     from transformers import PreTrainedTokenizerFast
 
@@ -26,7 +26,7 @@ def word_tokenizer(texts: Iterable[str], most: int = 2000) -> Any:
 
 
 def small_transformer(tokens: int, length: int, width: int = WIDTH, layers: int = 2) -> Any:
-    """A BERT with weights from torch's generator."""
+    """Build a BERT with weights from torch's generator."""
     from transformers import BertConfig, BertModel
 
     config = BertConfig(
@@ -44,7 +44,7 @@ def small_transformer(tokens: int, length: int, width: int = WIDTH, layers: int 
 
 
 class Classifier(nn.Module):
-    """Logits (N, outputs) of passages (N, L): a last layer on the mean of what a transformer makes of the tokens."""
+    """A linear head on a transformer's mean-pooled output: maps passages (N, L) to logits (N, outputs)."""
 
     def __init__(self, transformer: nn.Module, outputs: int = 1) -> None:
         super().__init__()
@@ -54,24 +54,28 @@ class Classifier(nn.Module):
         nn.init.zeros_(self.last.bias)
 
     def forward(self, tokens: Tensor, padded: bool = False) -> Tensor:
-        """Of tokens; only ``padded`` ones may end with `PADDING`, which changes no logit. These cannot be vmapped."""
+        """Return the logits of passages.
+
+        With ``padded``, passages may end in `PADDING`, which does not affect the logits. That path cannot be vmapped.
+        """
         if padded:
             real = tokens != PADDING
             real = real[:, : max(1, int(real.sum(-1).max()))]
-            seen = self.transformer(input_ids=tokens[:, : real.shape[1]] * real, attention_mask=real.long())
-            mean = (seen.last_hidden_state * real[..., None]).sum(-2) / real.sum(-1, keepdim=True).clamp_min(1)
+            output = self.transformer(input_ids=tokens[:, : real.shape[1]] * real, attention_mask=real.long())
+            mean = (output.last_hidden_state * real[..., None]).sum(-2) / real.sum(-1, keepdim=True).clamp_min(1)
         else:
             mean = self.transformer(input_ids=tokens).last_hidden_state.mean(-2)
+
         with torch.autocast(tokens.device.type, enabled=False):  # bfloat16 would round close logits into ties
             logits: Tensor = self.last(mean.to(self.last.weight.dtype))
         return logits
 
 
 def with_lora(transformer: Any, rank: int) -> Any:
-    """The transformer, frozen, with an adapter on every linear layer, as `peft.LoraConfig` makes it."""
+    """Freeze the transformer, and add a LoRA adapter to every linear layer with `peft.LoraConfig`."""
     from peft import LoraConfig, get_peft_model
     from transformers.pytorch_utils import Conv1D
 
-    turned = any(isinstance(layer, Conv1D) for layer in transformer.modules())  # GPT-2 has its weights the other way
-    config = LoraConfig(r=rank, lora_alpha=2 * rank, target_modules="all-linear", fan_in_fan_out=turned)
+    transposed = any(isinstance(layer, Conv1D) for layer in transformer.modules())  # GPT-2 stores weights transposed
+    config = LoraConfig(r=rank, lora_alpha=2 * rank, target_modules="all-linear", fan_in_fan_out=transposed)
     return get_peft_model(transformer, config)

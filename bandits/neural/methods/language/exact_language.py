@@ -42,42 +42,43 @@ class Language:
 
     @property
     def entropy(self) -> float:
-        """In nats."""
+        """The entropy in nats."""
         return float(-(self.chances * self.chances.log()).sum())
 
     def denoise(self, z: Tensor) -> Tensor:
-        """Log-probabilities (..., L, K); where z cannot be part of any text, all tokens are as likely."""
+        """Return log-probabilities (..., L, K). If z matches no text, the hidden tokens are uniform."""
         fits = ((z[..., None, :] == self.texts) | (z[..., None, :] == self.tokens)).all(-1)
         weight = fits * self.chances  # (..., texts)
-        counted = torch.nn.functional.one_hot(self.texts, self.tokens + 1).double()
-        return substitute(torch.einsum("...n,nlk->...lk", weight, counted).clamp_min(1e-300).log(), z)
+        one_hot = torch.nn.functional.one_hot(self.texts, self.tokens + 1).double()
+        return substitute(torch.einsum("...n,nlk->...lk", weight, one_hot).clamp_min(1e-300).log(), z)
 
 
 def bound(denoise: Denoiser, x: Text, steps: int) -> float:
-    """NELBO of a text for a sampler of so many steps, with every way to hide its tokens."""
+    """Compute the exact NELBO of a text for a sampler of ``steps`` steps, by summing over all maskings."""
     return sum(
         weight * float((surprise(denoise(z), torch.tensor(x)) * hidden).sum())
-        for z, hidden, weight in _views(denoise, x, steps)
+        for z, hidden, weight in _enumerate_maskings(denoise, x, steps)
     )
 
 
 def anchored_bound(
     denoise: Denoiser, anchor: Denoiser, x: Text, steps: int, anchors: Sequence[int], gamma: float
 ) -> float:
-    """ANELBO of a text: the NELBO, and gamma times that of the anchor network at the anchors."""
+    """Compute the exact ANELBO of a text: the NELBO, plus gamma times the anchor network's NELBO at the anchors."""
     important = torch.zeros(len(x)).index_fill(0, torch.tensor(anchors), 1.0)
     return bound(denoise, x, steps) + gamma * sum(
         weight * float((surprise(anchor(z), torch.tensor(x)) * hidden * important).sum())
-        for z, hidden, weight in _views(anchor, x, steps)
+        for z, hidden, weight in _enumerate_maskings(anchor, x, steps)
     )
 
 
-def _views(denoise: Denoiser, x: Text, steps: int) -> Iterator[tuple[Tensor, Tensor, float]]:
-    """Every text with some of x hidden, what is hidden, and how much it counts."""
+def _enumerate_maskings(denoise: Denoiser, x: Text, steps: int) -> Iterator[tuple[Tensor, Tensor, float]]:
+    """Yield every masking of x as (masked text, hidden positions, weight in the NELBO)."""
     text = torch.tensor(x)
     mask = denoise(torch.zeros_like(text)).shape[-1] - 1
     if not 0 <= min(x) <= max(x) < mask:
         raise TokenError(f"the tokens of a text must lie in 0 .. {mask - 1}, got {x}: {mask} is the mask token")
+
     for pattern in product((False, True), repeat=len(x)):
         hidden = torch.tensor(pattern)
         k = sum(pattern)
@@ -88,15 +89,16 @@ def _views(denoise: Denoiser, x: Text, steps: int) -> Iterator[tuple[Tensor, Ten
 
 
 def sampled(denoise: Denoiser, length: int, tokens: int, steps: int, remask: float = 0.0) -> dict[Text, float]:
-    """Probability of every text that the sampler writes, through all that may stand there on the way."""
+    """Compute the probability that the sampler generates each text, by summing over all intermediate states."""
     states = torch.tensor(list(product(range(tokens + 1), repeat=length)))
     log_p = denoise(states).double()
-    chance = torch.zeros(len(states), dtype=torch.float64)
-    chance[-1] = 1.0  # every token is hidden
+    probabilities = torch.zeros(len(states), dtype=torch.float64)
+    probabilities[-1] = 1.0  # every token is hidden
+
     for i in range(steps, 0, -1):
-        each = earlier(log_p, states, i / steps, (i - 1) / steps, remask if i > 1 else 0.0)  # (states, L, K)
-        moves = torch.ones(len(states), len(states), dtype=torch.float64)
+        per_token = earlier(log_p, states, i / steps, (i - 1) / steps, remask if i > 1 else 0.0)  # (states, L, K)
+        transitions = torch.ones(len(states), len(states), dtype=torch.float64)
         for position in range(length):
-            moves *= each[:, position][:, states[:, position]]
-        chance = chance @ moves
-    return {tuple(text): float(p) for text, p in zip(states.tolist(), chance, strict=True) if tokens not in text}
+            transitions *= per_token[:, position][:, states[:, position]]
+        probabilities = probabilities @ transitions
+    return {tuple(text): float(p) for text, p in zip(states.tolist(), probabilities, strict=True) if tokens not in text}

@@ -16,11 +16,11 @@ from bandits.io.tables.files import read_table
 from .encoders import PADDING
 from .subjects import subjects
 
-_LEAST = 4  # texts of a label: two to train on, and one each for validation and test
+_MIN_TEXTS = 4  # texts of a label: two to train on, and one each for validation and test
 
 
 class Examples(NamedTuple):
-    """N texts with one of K labels each. Those for training come first, and the held-out ones last.
+    """N texts with one of K labels each. Training texts come first, and held-out texts last.
 
     Attributes:
         texts: The N texts.
@@ -36,7 +36,7 @@ class Examples(NamedTuple):
 
 
 def texts_by_label(location: str, text_column: str, label_column: str, words: int) -> dict[str, list[str]]:
-    """Read the texts of each label, in an order in which neighbouring parts can be held out from each other.
+    """Read the texts of each label, ordered so that contiguous slices make valid training and test splits.
 
     Args:
         location: A table, or a folder with a file or subfolder for each label; empty for the texts of `subjects`.
@@ -45,19 +45,20 @@ def texts_by_label(location: str, text_column: str, label_column: str, words: in
         words: Number of words in a passage of a folder.
 
     Raises:
-        BadParameter: It cannot be read, or has too few labels or texts.
+        BadParameter: The location cannot be read, or has too few labels or texts.
     """
     if location and Path(location).is_file():
-        grouped = _rows_by_label(location, text_column, label_column)
+        grouped = _group_rows_by_label(location, text_column, label_column)
     else:
-        grouped = {name.removesuffix(".txt"): _passages(text, words) for name, text in subjects(location).items()}
+        grouped = {name.removesuffix(".txt"): _cut_passages(text, words) for name, text in subjects(location).items()}
+
     if len(grouped) < 2:
         raise BadParameter(f"text: {location} has only the label '{next(iter(grouped))}', expected at least two")
     for name, texts in grouped.items():
-        if len(texts) < _LEAST:
+        if len(texts) < _MIN_TEXTS:
             raise BadParameter(
-                f"text: the label '{name}' has {len(texts)} different texts, expected at least {_LEAST}: add texts, or "
-                "take the label out"
+                f"text: the label '{name}' has {len(texts)} different texts, expected at least {_MIN_TEXTS}: "
+                "add texts, or take the label out"
             )
     return grouped
 
@@ -80,6 +81,7 @@ def split_examples(grouped: dict[str, list[str]], per_label: int, split: str) ->
         parts = {"validation": pairs[-2 * quarter : -quarter], "test": pairs[-quarter:]}
         train += pairs[: -2 * quarter]
         held_out += parts[split]
+
     every_text, labels = zip(*train, *held_out, strict=True)
     names = [re.sub("[_.]", " ", name) for name in grouped]
     return Examples(list(every_text), torch.tensor(labels, device="cpu"), names, len(train))
@@ -91,7 +93,7 @@ def padded_tokens(texts: list[str], tokenizer: Any, length: int) -> Tensor:
     return torch.tensor([row + [PADDING] * (length - len(row)) for row in rows], device="cpu")
 
 
-def _rows_by_label(path: str, text_column: str, label_column: str) -> dict[str, list[str]]:
+def _group_rows_by_label(path: str, text_column: str, label_column: str) -> dict[str, list[str]]:
     """Group the rows of a table, shuffled because tables are often sorted. Empty and repeated texts are left out."""
     table = read_table(path)
     names, labels = table.choices(label_column, "label")
@@ -103,8 +105,8 @@ def _rows_by_label(path: str, text_column: str, label_column: str) -> dict[str, 
     return grouped
 
 
-def _passages(text: str, words: int) -> list[str]:
-    """Cut a text into passages of so many words. They stay in order, for neighbours say the same."""
+def _cut_passages(text: str, words: int) -> list[str]:
+    """Cut a text into passages of ``words`` words. The order is kept, because neighbouring passages are similar."""
     every_word = text.split()
     starts = range(0, len(every_word) - words + 1, words)
     return list(dict.fromkeys(" ".join(every_word[start : start + words]) for start in starts))

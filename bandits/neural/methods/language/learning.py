@@ -23,8 +23,8 @@ if TYPE_CHECKING:
     from .texts import Texts
 
 
-_AT_ONCE = 2**28  # logits of a replication: 1 GiB
-_APPEARS_IN = 64  # steps, at most, in which masked diffusion writes a text
+_MAX_LOGITS = 2**28  # per replication and forward pass: 1 GiB
+_MAX_SAMPLING_STEPS = 64  # steps in which masked diffusion generates a text
 
 
 class Wanted(Protocol):
@@ -46,12 +46,12 @@ class Wanted(Protocol):
 
 
 def fit(trial: Wanted, texts: Texts, batch: Batch) -> Networks:
-    """Train one model for each replication; the last third of the steps are a tenth as long."""
+    """Train one model for each replication; the last third of the steps use a tenth of the learning rate."""
     length = texts.draw(batch.noise("language", "length"), 1).shape[-1]
-    nets = Networks(lambda: _build(trial, texts.tokens, length), batch.noise("weights"))
-    draws, masks = batch.noise("texts"), batch.noise("masks")
-    parts = 1 + trial.texts * length * texts.tokens // _AT_ONCE  # of a step, to be read one after the other
-    done = count()  # parts
+    nets = Networks(lambda: _build_network(trial, texts.tokens, length), batch.noise("weights"))
+    text_noise, mask_noise = batch.noise("texts"), batch.noise("masks")
+    parts = 1 + trial.texts * length * texts.tokens // _MAX_LOGITS  # micro-batches of a step
+    part_counter = count()
     autoregressive = trial.method == "autoregressive"
     gamma = trial.gamma if trial.method == "adlm" else 0.0
 
@@ -60,96 +60,101 @@ def fit(trial: Wanted, texts: Texts, batch: Batch) -> Networks:
             return surprise(net(x).log_softmax(-1), x).mean()
         output = net(z)
         logits, y = output if isinstance(output, tuple) else (output, output)
-        weighs = warmed(gamma, next(done) // parts, trial.steps) if trial.released else gamma
-        return anchored_loss(logits, y, x, weight, anchors, weighs, hidden_only=not trial.released)
+        current_gamma = warmed(gamma, next(part_counter) // parts, trial.steps) if trial.released else gamma
+        return anchored_loss(logits, y, x, weight, anchors, current_gamma, hidden_only=not trial.released)
 
-    def now() -> Tensor:
-        x = texts.draw(draws, -(-trial.texts // parts))
-        z, weight = _hidden(x, texts.tokens - 1, masks)
-        each: Tensor = nets.each(loss, x, z, weight, _anchors(trial, x, masks))
-        return each
+    def compute_batch_loss() -> Tensor:
+        x = texts.draw(text_noise, -(-trial.texts // parts))
+        z, weight = _hide_tokens(x, texts.tokens - 1, mask_noise)
+        losses: Tensor = nets.each(loss, x, z, weight, _select_anchors(trial, x, mask_noise))
+        return losses
 
     optimiser = Adam(nets.parameters(), lr=trial.lr, fused=True)
-    last = trial.steps // 3
-    for rate, steps in ((trial.lr, trial.steps - last), (trial.lr / 10, last)):
+    slow_steps = trial.steps // 3
+    for rate, steps in ((trial.lr, trial.steps - slow_steps), (trial.lr / 10, slow_steps)):
         optimiser.param_groups[0]["lr"] = rate
         if steps:
-            descend(now, optimiser, steps, parts)
+            descend(compute_batch_loss, optimiser, steps, parts)
     return nets
 
 
 def judge(method: str, nets: Networks, x: Tensor, masks: Noise) -> Tensor:
-    """Nats per token of texts x (B, N, L), (B,): exact if autoregressive, else the NELBO, an upper bound."""
-    some = 1 + _AT_ONCE // (8 * x.shape[-1] * (_mask(nets) + 1))  # texts at once
+    """Return the NLL per token (B,) of texts x (B, N, L): exact if autoregressive, else the NELBO, an upper bound."""
+    batch_size = 1 + _MAX_LOGITS // (8 * x.shape[-1] * (_get_mask_token(nets) + 1))
     if method == "autoregressive":
-        return torch.cat([surprise(nets(x).double().log_softmax(-1), x) for x in x.split(some, 1)], 1).mean((-2, -1))
-    surprises = []
+        losses = [surprise(nets(part).double().log_softmax(-1), part) for part in x.split(batch_size, 1)]
+        return torch.cat(losses, 1).mean((-2, -1))
+
+    estimates = []
     for _ in range(4):
-        z, weight = _hidden(x, _mask(nets), masks)
-        parts = zip(z.split(some, 1), x.split(some, 1), strict=True)
-        each = torch.cat([surprise(without_mask(_logits(nets, z).double()), x) for z, x in parts], 1)
-        surprises.append((each * weight).mean((-2, -1)))
-    return torch.stack(surprises).mean(0)
+        z, weight = _hide_tokens(x, _get_mask_token(nets), masks)
+        parts = zip(z.split(batch_size, 1), x.split(batch_size, 1), strict=True)
+        token_nll = torch.cat([surprise(without_mask(_compute_logits(nets, z).double()), x) for z, x in parts], 1)
+        estimates.append((token_nll * weight).mean((-2, -1)))
+    return torch.stack(estimates).mean(0)
 
 
 def write(method: str, nets: Networks, length: int, noise: Noise) -> tuple[Tensor, Tensor]:
-    """A text of each network, (B, L), and the step in which each of its tokens appeared, from 1."""
-    mask = _mask(nets)
+    """Generate one text per network, (B, L). Also return the step, from 1, in which each token appeared."""
+    mask = _get_mask_token(nets)
     z = torch.full((len(nets), length), mask, device=noise.device)
     appeared = torch.zeros_like(z)
     uniforms = (noise.uniform(length).double() for _ in range(length))
-    steps = min(length, _APPEARS_IN)
+    steps = min(length, _MAX_SAMPLING_STEPS)
+
     if method == "autoregressive":
-        states = _from_left_to_right(nets, z, uniforms)
+        states = _generate_left_to_right(nets, z, uniforms)
     else:
-        states = unmask(lambda z: substitute(_logits(nets, z[:, None])[:, 0], z), z, steps, uniforms)
+        states = unmask(lambda z: substitute(_compute_logits(nets, z[:, None])[:, 0], z), z, steps, uniforms)
+
     for step, z in enumerate(states, start=1):
         appeared = torch.where((appeared == 0) & (z != mask), step, appeared)
     return z, appeared
 
 
-def _from_left_to_right(nets: Networks, z: Tensor, uniforms: Iterator[Tensor]) -> Iterator[Tensor]:
-    mask = _mask(nets)
+def _generate_left_to_right(nets: Networks, z: Tensor, uniforms: Iterator[Tensor]) -> Iterator[Tensor]:
+    mask = _get_mask_token(nets)
     for position, uniform in enumerate(uniforms):
-        chance = nets(z[:, None])[:, 0, position, :mask].double().softmax(-1)
-        z = z.index_copy(1, torch.tensor([position], device=z.device), drawn(chance, uniform[:, position])[:, None])
+        probabilities = nets(z[:, None])[:, 0, position, :mask].double().softmax(-1)
+        token = drawn(probabilities, uniform[:, position])
+        z = z.index_copy(1, torch.tensor([position], device=z.device), token[:, None])
         yield z
 
 
-def _logits(nets: Networks, z: Tensor) -> Tensor:
-    """Of the last network, for texts with masks (B, N, L)."""
+def _compute_logits(nets: Networks, z: Tensor) -> Tensor:
+    """Return the last network's logits for masked texts of shape (B, N, L)."""
     output = nets(z)
     logits: Tensor = output[0] if isinstance(output, tuple) else output
     return logits
 
 
-def _mask(nets: Networks) -> int:
+def _get_mask_token(nets: Networks) -> int:
     return int(nets.weights["words.weight"].shape[1]) - 1
 
 
-def _build(trial: Wanted, tokens: int, length: int) -> torch.nn.Module:
-    near = trial.data != "rare_word"  # in the made-up language the order of common words means nothing
+def _build_network(trial: Wanted, tokens: int, length: int) -> torch.nn.Module:
+    near = trial.data != "rare_word"  # in the synthetic language, word order carries no information
     attention = {"near": near, "heads": trial.heads}
     if trial.method in ("mdlm", "autoregressive"):
-        kind = Denoising if trial.method == "mdlm" else Autoregressive
-        return kind(tokens, length, trial.width, trial.blocks, **attention)
-    second = trial.blocks // 3 or 1  # 12 and 6 blocks in the paper
-    return Anchored(tokens, length, trial.width, trial.blocks - second, second, **attention)
+        network_class = Denoising if trial.method == "mdlm" else Autoregressive
+        return network_class(tokens, length, trial.width, trial.blocks, **attention)
+    denoiser_blocks = trial.blocks // 3 or 1  # 12 and 6 blocks in the paper
+    return Anchored(tokens, length, trial.width, trial.blocks - denoiser_blocks, denoiser_blocks, **attention)
 
 
-def _hidden(x: Tensor, mask: int, noise: Noise) -> tuple[Tensor, Tensor]:
+def _hide_tokens(x: Tensor, mask: int, noise: Noise) -> tuple[Tensor, Tensor]:
     """Hide 1 .. L tokens of texts x (B, N, L), each number equally often (nearly, where L does not divide N)."""
     count = 1 + noise.permutation(max(x.shape[1:]))[:, : x.shape[1]] % x.shape[-1]
     return hide(x, noise.uniform(*x.shape[1:]), count, mask)
 
 
-def _anchors(trial: Wanted, x: Tensor, noise: Noise) -> Tensor:
+def _select_anchors(trial: Wanted, x: Tensor, noise: Noise) -> Tensor:
     if trial.anchors == "deciding":
         return x < trial.words
     rare = rare_tokens(x, trial.most)
     if trial.anchors == "all":
         return torch.ones_like(rare)
-    if trial.anchors == "common":  # as many of the others, so that only their choice differs
+    if trial.anchors == "common":  # as many common tokens as there are rare tokens, so that only the choice differs
         order = torch.where(rare, 2.0, noise.uniform(*x.shape[1:])).argsort(-1).argsort(-1)
         return order < rare.sum(-1, keepdim=True)
     return rare

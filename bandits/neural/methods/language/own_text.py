@@ -16,23 +16,23 @@ from .texts import Tokens, characters, manual
 
 @lru_cache(maxsize=2)
 def tokens_of(text: str, text_digest: str, model: str, weights: str) -> Tokens:
-    """The tokens of a text.
+    """Read and tokenise a text.
 
     Args:
-        text: A file, or a folder whose files are joined. Without it, the language reference that comes with Python.
-        text_digest: Of the text, so that a changed one is read again.
-        model: Folder of the model whose tokenizer to take. Without it, every character is a token.
-        weights: Digest of the model.
+        text: A file, or a folder whose files are joined. If empty, the language reference that comes with Python.
+        text_digest: Hash of the text, used only as a cache key, so that a changed text is read again.
+        model: Folder of the model whose tokenizer is used. If empty, every character is a token.
+        weights: Hash of the model, used only as a cache key.
     """
-    whole = whole_text(text) if text else manual()
+    content = whole_text(text) if text else manual()
     if not model:
-        return characters(whole)
+        return characters(content)
     tokenizer = load_tokenizer(model)
-    numbers = tokenizer(whole, add_special_tokens=False, verbose=False)["input_ids"]
-    return Tokens(np.array(numbers, dtype=np.int64), len(tokenizer), partial(_spell, tokenizer))
+    token_ids = tokenizer(content, add_special_tokens=False, verbose=False)["input_ids"]
+    return Tokens(np.array(token_ids, dtype=np.int64), len(tokenizer), partial(_decode_tokens, tokenizer))
 
 
-def _spell(tokenizer: Any, part: Sequence[int]) -> list[str]:
-    """The text that each token adds: blanks and ends of words are written by rules of each tokenizer."""
-    so_far = [tokenizer.decode(part[:end], clean_up_tokenization_spaces=False) for end in range(len(part) + 1)]
-    return [now[len(before) :] for before, now in pairwise(so_far)]
+def _decode_tokens(tokenizer: Any, part: Sequence[int]) -> list[str]:
+    """Return the text that each token adds. Prefixes are decoded, because spacing rules differ by tokenizer."""
+    prefixes = [tokenizer.decode(part[:end], clean_up_tokenization_spaces=False) for end in range(len(part) + 1)]
+    return [after[len(before) :] for before, after in pairwise(prefixes)]

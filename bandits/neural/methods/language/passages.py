@@ -18,8 +18,8 @@ class Passages(NamedTuple):
     """N passages of L tokens.
 
     Attributes:
-        tokens: (N, L).
-        subject: Number of the subject of each, (N,).
+        tokens: Token ids, (N, L).
+        subject: Index of each passage's subject, (N,).
     """
 
     tokens: Tensor
@@ -27,7 +27,7 @@ class Passages(NamedTuple):
 
 
 def cut(texts: Mapping[str, str], tokenizer: Any, length: int) -> list[Tensor]:
-    """Cut the text of each subject into passages of so many tokens, (N, length). What is left at the end is dropped.
+    """Cut the text of each subject into passages (N, length). An incomplete last passage is dropped.
 
     Raises:
         BadParameter: A subject has fewer than four passages.
@@ -45,28 +45,28 @@ def cut(texts: Mapping[str, str], tokenizer: Any, length: int) -> list[Tensor]:
 
 
 def split(subjects: list[Tensor], noise: Noise) -> tuple[Passages, Passages, Passages]:
-    """Half of each subject to learn from, a quarter to choose settings by, and a quarter to judge by.
+    """Split each subject into a half for training, a quarter for validation and a quarter for testing.
 
-    Each part is in one piece, for neighbours say the same; where the first begins is drawn.
+    Each split is contiguous, because neighbouring passages are similar. The starting point is random.
     """
     parts: tuple[list[Tensor], ...] = ([], [], [])
     for passages, start in zip(subjects, noise.uniform(len(subjects))[0].tolist(), strict=True):
-        turned = passages.roll(int(start * len(passages)), 0)
+        rotated = passages.roll(int(start * len(passages)), 0)
         quarter = len(passages) // 4
-        pieces = torch.split(turned, [len(passages) - 2 * quarter, quarter, quarter])
+        pieces = torch.split(rotated, [len(passages) - 2 * quarter, quarter, quarter])
         for part, piece in zip(parts, pieces, strict=True):
             part.append(piece)
-    learn, choose, judge = (_together(part, noise) for part in parts)
-    return learn, choose, judge
+    train, validation, test = (_join_subjects(part, noise) for part in parts)
+    return train, validation, test
 
 
 def draw(passages: Passages, count: int, noise: Noise) -> tuple[Passages, Passages]:
-    """Draw so many of them, or all if there are fewer; return them and the rest."""
+    """Draw up to ``count`` passages without replacement, and return the drawn passages and the rest."""
     order = noise.permutation(len(passages.subject))[0]
     first, rest = (Passages(passages.tokens[rows], passages.subject[rows]) for rows in (order[:count], order[count:]))
     return first, rest
 
 
-def _together(subjects: list[Tensor], noise: Noise) -> Passages:
-    number = torch.cat([torch.full((len(passages),), k) for k, passages in enumerate(subjects)])
-    return Passages(torch.cat(subjects).to(noise.device), number.to(noise.device))
+def _join_subjects(subjects: list[Tensor], noise: Noise) -> Passages:
+    labels = torch.cat([torch.full((len(passages),), k) for k, passages in enumerate(subjects)])
+    return Passages(torch.cat(subjects).to(noise.device), labels.to(noise.device))

@@ -20,15 +20,15 @@ from .encoders import WIDTH, word_tokenizer
 from .passages import cut
 from .subjects import subjects
 
-_APART = 4  # of every so many tokens one is hidden
+_MASK_STRIDE = 4  # one token in this many is masked
 
 
 class Predictor(nn.Module):
     """A language model of the library transformers as a function of tokens, which answers `questions`.
 
     Args:
-        model: It predicts the next token, or hidden ones.
-        mask: The token that hides others; None if the model predicts the next one.
+        model: A causal or masked language model.
+        mask: The mask token; None for a causal model.
     """
 
     def __init__(self, model: nn.Module, mask: int | None = None) -> None:
@@ -37,54 +37,55 @@ class Predictor(nn.Module):
         self.mask = mask
 
     def forward(self, tokens: Tensor) -> Tensor:
-        """Logits of the tokens asked for, (N, K, vocabulary)."""
+        """Return the logits at the K target positions, (N, K, vocabulary)."""
         if self.mask is None:
             return self.model(input_ids=tokens, use_cache=False).logits
-        logits: Tensor = self.model(input_ids=tokens).logits.unflatten(1, (-1, _APART))
+        logits: Tensor = self.model(input_ids=tokens).logits.unflatten(1, (-1, _MASK_STRIDE))
         first = (tokens == self.mask).int().argmax(-1)
         return logits.take_along_dim(first[:, None, None, None], 2)[:, :, 0]
 
 
 def questions(passages: Tensor, mask: int | None = None) -> tuple[Tensor, Tensor]:
-    """Queries to a model about passages (..., N, L): tokens, and the right ones, (..., N, K, 1).
+    """Turn passages (..., N, L) into a model's input tokens, and the targets (..., N, K, 1).
 
-    Where a mask hides tokens, there are four questions for each passage, each about another quarter of its tokens; up
-    to three tokens at the end are left out.
+    For a masked model each passage gives four inputs, and each input masks a different quarter of the tokens. Up to
+    three tokens at the end are dropped.
     """
     if mask is None:
         return passages[..., :-1], passages[..., 1:, None]
-    passages = passages[..., : passages.shape[-1] // _APART * _APART]
-    position = torch.arange(passages.shape[-1], device=passages.device) % _APART
-    hidden = position == torch.arange(_APART, device=passages.device)[:, None]
-    asked = torch.where(hidden, mask, passages[..., None, :])
-    targets = passages.reshape(*passages.shape[:-1], -1, _APART).mT
-    return asked.flatten(-3, -2), targets.flatten(-3, -2)[..., None]
+
+    passages = passages[..., : passages.shape[-1] // _MASK_STRIDE * _MASK_STRIDE]
+    position = torch.arange(passages.shape[-1], device=passages.device) % _MASK_STRIDE
+    hidden = position == torch.arange(_MASK_STRIDE, device=passages.device)[:, None]
+    inputs = torch.where(hidden, mask, passages[..., None, :])
+    targets = passages.reshape(*passages.shape[:-1], -1, _MASK_STRIDE).mT
+    return inputs.flatten(-3, -2), targets.flatten(-3, -2)[..., None]
 
 
 def finds_hidden_words(config: Any) -> bool:
-    """Whether a model predicts hidden tokens, and not the next one."""
+    """Return whether a configuration describes a masked language model."""
     return any(name.endswith("MaskedLM") for name in config.architectures or ())
 
 
 def check_predicts(folder: str) -> None:
-    """Refuse a transformer that has no layer to predict tokens with, such as one that only embeds text.
+    """Check that a transformer has a language-model head, which an embedding model lacks.
 
     Raises:
-        BadParameter: With what it is.
+        BadParameter: The model has no such head, or cannot be loaded.
     """
     try:
-        known = from_transformers("AutoConfig", folder).architectures or ["transformer"]
-    except Exception as error:  # whatever the library makes of a file that is no configuration of its own
+        architectures = from_transformers("AutoConfig", folder).architectures or ["transformer"]
+    except Exception as error:  # the library raises many different errors for an invalid configuration
         raise BadParameter(f"the model in {folder} cannot be loaded: {in_one_line(error, 200)}") from error
-    if not any(name.endswith(("MaskedLM", "CausalLM", "LMHeadModel")) for name in known):
+    if not any(name.endswith(("MaskedLM", "CausalLM", "LMHeadModel")) for name in architectures):
         raise BadParameter(
-            f"the model in {folder} is a {known[0]}, which has no language-model head: give a causal or masked "
+            f"the model in {folder} is a {architectures[0]}, which has no language-model head: give a causal or masked "
             "language model"
         )
 
 
 def check_tokens(passage: Sequence[int], tokenizer: Any, config: Any, around: int = 0) -> None:
-    """Refuse what a model would fail at, or take for a hidden word; ``around`` more tokens stand around a passage.
+    """Check that a model can read a passage, together with ``around`` special tokens.
 
     Raises:
         TokenError: The passage is empty or too long, or has a token that the model does not know, or the mask.
@@ -103,14 +104,14 @@ def check_tokens(passage: Sequence[int], tokenizer: Any, config: Any, around: in
 
 @lru_cache(maxsize=1)
 def read_passages(text: str, digest: str, model: str, length: int, words: int) -> tuple[Any, Tensor]:
-    """A tokenizer, and the different passages of a text (N, length).
+    """Return a tokenizer, and the distinct passages (N, length) of a text.
 
     Args:
         text: Folder, as for `subjects`.
-        digest: Of the text, so that a changed one is read again.
-        model: Folder of the model whose tokenizer to take. Without it, one is made for the most frequent words.
+        digest: Hash of the text, used only as a cache key, so that a changed text is read again.
+        model: Folder of the model whose tokenizer is used. If empty, a word-level tokenizer is trained.
         length: Tokens of a passage.
-        words: How many words that is.
+        words: Vocabulary size of the word-level tokenizer.
     """
     texts = subjects(text)
     tokenizer = load_tokenizer(model) if model else word_tokenizer(texts.values(), words)
@@ -123,7 +124,7 @@ def read_passages(text: str, digest: str, model: str, length: int, words: int) -
 
 
 def small_model(passages: Tensor, tokens: int, *, steps: int = 200, width: int = WIDTH) -> Any:
-    """A GPT-2 of one layer that has learnt passages (N, L) for a few seconds, with torch's random numbers."""
+    """Train a one-layer GPT-2 on passages (N, L) for a few seconds, using torch's global generator."""
     from transformers import GPT2Config, GPT2LMHeadModel
 
     config = GPT2Config(
@@ -142,27 +143,27 @@ def small_model(passages: Tensor, tokens: int, *, steps: int = 200, width: int =
     model = Predictor(GPT2LMHeadModel(config)).to(passages.device)
 
     def loss() -> Tensor:
-        asked, targets = questions(passages[torch.randint(len(passages), (32,), device=passages.device)])
-        return nn.functional.cross_entropy(model(asked).flatten(0, 1), targets.flatten())
+        inputs, targets = questions(passages[torch.randint(len(passages), (32,), device=passages.device)])
+        return nn.functional.cross_entropy(model(inputs).flatten(0, 1), targets.flatten())
 
     descend(loss, AdamW(model.parameters(), lr=5e-3), steps)
     return model.model.eval()
 
 
 def load_model(folder: str) -> Any:
-    """The model that ``save_pretrained`` has written."""
+    """Load a language model that ``save_pretrained`` has written."""
     kind = "MaskedLM" if finds_hidden_words(from_transformers("AutoConfig", folder)) else "CausalLM"
     with quiet():
         return from_transformers(f"AutoModelFor{kind}", folder, dtype=torch.float32)
 
 
 def load_tokenizer(folder: str) -> Any:
-    """Its tokenizer.
+    """Load the tokenizer from a model's folder.
 
     Raises:
-        AdapterError: There is none, or it cannot be used.
+        AdapterError: The tokenizer is missing or unusable.
     """
     try:
         return from_transformers("AutoTokenizer", folder)
-    except Exception as error:  # whatever the library makes of files that are missing or do not fit together
+    except Exception as error:  # the library raises many different errors for missing or inconsistent files
         raise AdapterError(f"the tokenizer in {folder} cannot be loaded: {in_one_line(error, 300)}") from error

@@ -23,20 +23,20 @@ MODULES = (
     "scipy.stats",
     "xml",
 )
-_ENOUGH = 12_000  # characters of each module
+_MAX_CHARACTERS = 12_000  # characters of each module
 _FIRST_PARAGRAPH = re.compile(r':\n\s+r?"""(.+?)(?:\n\s*\n|""")', re.DOTALL)  # of a string that begins a block
 
 
 def subjects(folder: str = "") -> dict[str, str]:
-    """The text of each subject: of each file or subfolder, or, without a folder, of each of `MODULES`.
+    """Read the text of each subject. A subject is a file or subfolder, or without a folder one of `MODULES`.
 
-    Of a module these are the first sentences of its documentation. They differ between versions.
+    A module's text consists of the first paragraphs of its docstrings, and so depends on the installed version.
 
     Raises:
         BadParameter: There is no such folder, it has fewer than two subjects, or a file is not text.
     """
     if not folder:
-        return {module: _documentation(module) for module in MODULES}
+        return {module: _collect_documentation(module) for module in MODULES}
     if Path(folder).is_file():
         raise BadParameter(f"text: {folder} is a file: give a folder with a file for each subject, at least two")
     if not Path(folder).is_dir():
@@ -48,10 +48,10 @@ def subjects(folder: str = "") -> dict[str, str]:
 
 
 def whole_text(location: str) -> str:
-    """The text of a file, or of all files in a folder.
+    """Read the text of a file, or of all files in a folder.
 
     Raises:
-        BadParameter: There is nothing, or a file is not text.
+        BadParameter: The location does not exist, or a file is not text.
     """
     if not Path(location).exists():
         raise BadParameter(f"text: there is no file or folder {location}")
@@ -59,19 +59,19 @@ def whole_text(location: str) -> str:
 
 
 def digest_of(text: str | Sequence[tuple[str, str]]) -> str:
-    """Hash of a text, or of subjects with their texts, 16 hexadecimal digits."""
+    """Return the hash of a text, or of subjects with their texts, 16 hexadecimal digits."""
     return hashlib.sha256(repr(text).encode()).hexdigest()[:16]
 
 
 def digest_of_text(location: str) -> str:
-    """Hash of the text of a file, or of a folder by subject."""
+    """Return the hash of the text of a file, or of a folder by subject."""
     if Path(location).is_file():
         return digest_of(whole_text(location))
     return digest_of(list(subjects(location).items()))
 
 
 def texts_in(location: str) -> list[str]:
-    """The text of a file, or of each subject in a folder."""
+    """Read the text of a file, or of each subject in a folder."""
     if location and Path(location).is_file():
         return [whole_text(location)]
     return list(subjects(location).values())
@@ -86,17 +86,17 @@ def _read(entry: Path) -> str:
 
 
 @cache
-def _documentation(module: str) -> str:
+def _collect_documentation(module: str) -> str:
     text = ""
-    for sentence in dict.fromkeys(_first_paragraphs(module)):  # some are written twice
+    for sentence in dict.fromkeys(_iter_first_paragraphs(module)):  # skips duplicates
         text += f"{sentence} "
-        if len(text) > _ENOUGH:
+        if len(text) > _MAX_CHARACTERS:
             break
     return text
 
 
-def _first_paragraphs(module: str) -> Iterator[str]:
-    """Of the documentation of each function and class, whose code is read and not run."""
+def _iter_first_paragraphs(module: str) -> Iterator[str]:
+    """Yield the first paragraph of each function's and class's docstring, without importing the module."""
     package, *parts = module.split(".")
     spec = importlib.util.find_spec(package)
     assert spec is not None and spec.submodule_search_locations, f"{package} is no package"

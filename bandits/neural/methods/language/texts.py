@@ -15,15 +15,15 @@ from torch import Tensor
 
 from bandits.neural.noise import Noise
 
-_AT_ONCE = 2**24  # counts of pairs
+_MAX_BIGRAM_COUNTS = 2**24  # entries of the count table that are in memory at once
 
 
 class Texts(Protocol):
     """A source of texts for each of B replications.
 
     Attributes:
-        tokens: How many tokens there are, K, with the mask, which is the last.
-        spell: How each token of a text is written.
+        tokens: Vocabulary size K, including the mask, which is the last token.
+        spell: Maps token ids to their strings.
         entropy: Nats per token, (B,); the least that any model can reach. NaN where it is unknown.
     """
 
@@ -38,14 +38,14 @@ class Texts(Protocol):
         """Draw held-out texts, (B, count, L)."""
 
     def by_pairs(self, x: Tensor) -> Tensor | None:
-        """Nats per token of texts x (B, N, L), (B,), by counts of pairs of neighbours; None if these say nothing."""
+        """Return a bigram model's NLL per token (B,) of texts x (B, N, L); None if bigrams are uninformative."""
 
 
 class RareWord:
-    """A language in which one rare word decides how often each common word comes.
+    """A language in which one rare word determines the distribution of the common words.
 
-    A text has one rare word, anywhere, and else common ones, drawn from the table that belongs to the rare word. Every
-    replication has a language of its own.
+    A text has one rare word at a random position. All other words are common words, drawn from the rare word's table.
+    Every replication has its own language.
 
     Args:
         length: Tokens of a text, L.
@@ -59,34 +59,35 @@ class RareWord:
         self.tokens = 2 * words + 1
         letters = ascii_uppercase[:words] + ascii_lowercase[:words]
         self.spell = lambda text: [letters[token] for token in text]
+
         draws = np.stack([np.random.default_rng(seed).dirichlet([0.15] * words, words) for seed in noise.seeds()])
         self._table = torch.from_numpy((draws + 1e-4) / (1 + 1e-4 * words)).to(noise.device)  # (B, rare, common)
-        each = -(self._table * self._table.log()).sum(-1).mean(-1)
-        self.entropy = (math.log(words) + math.log(length) + (length - 1) * each) / length
+        common_entropy = -(self._table * self._table.log()).sum(-1).mean(-1)
+        self.entropy = (math.log(words) + math.log(length) + (length - 1) * common_entropy) / length
 
     def draw(self, noise: Noise, count: int) -> Tensor:
         """Draw texts for each replication, (B, count, L)."""
         uniforms = noise.uniform(count, self.length).double()
-        others = noise.uniform(count, 2).double()
-        rare = (others[..., 0] * self.words).long()
-        reached = self._table.cumsum(-1).gather(1, rare[..., None].expand(*rare.shape, self.words))
-        common = (uniforms[..., None] > reached[..., None, :]).sum(-1).clamp_max(self.words - 1)
-        position = (others[..., 1] * self.length).long()
+        rare_uniforms = noise.uniform(count, 2).double()
+        rare = (rare_uniforms[..., 0] * self.words).long()
+        cumulative = self._table.cumsum(-1).gather(1, rare[..., None].expand(*rare.shape, self.words))
+        common = (uniforms[..., None] > cumulative[..., None, :]).sum(-1).clamp_max(self.words - 1)
+        position = (rare_uniforms[..., 1] * self.length).long()
         return (self.words + common).scatter(-1, position[..., None], rare[..., None])
 
     held_out = draw
 
     def by_pairs(self, x: Tensor) -> None:
-        """Common words do not depend on their neighbours."""
+        """Return None, because common words do not depend on their neighbours."""
 
 
 class Tokens(NamedTuple):
     """A long text.
 
     Attributes:
-        text: The number of each token.
-        different: How many different tokens there are.
-        spell: How each token of a part is written.
+        text: Token ids.
+        different: Vocabulary size.
+        spell: Maps token ids to their strings.
     """
 
     text: NDArray[np.int64]
@@ -100,16 +101,16 @@ class Pieces:
     Args:
         long: The text.
         length: Tokens of a piece, L.
-        noise: Says how many replications there are, and where.
+        noise: Gives the number of replications and the device.
     """
 
     def __init__(self, long: Tokens, length: int, noise: Noise) -> None:
         count = len(long.text) // length
         texts = torch.from_numpy(long.text[: count * length].reshape(count, length))
         texts = texts[np.random.default_rng(0).permutation(count)]
-        cut = count // 10
-        self._test = texts[:cut].to(noise.device)
-        self._train = texts[cut:].to(noise.device)
+        n_test = count // 10
+        self._test = texts[:n_test].to(noise.device)
+        self._train = texts[n_test:].to(noise.device)
         self.tokens = long.different + 1
         self.spell = long.spell
         self.entropy = torch.full((len(noise),), math.nan, device=noise.device)
@@ -123,37 +124,40 @@ class Pieces:
         return self._test[(noise.uniform(count).double() * len(self._test)).long()]
 
     def by_pairs(self, x: Tensor) -> Tensor:
-        """Nats per token of texts x (B, N, L) by the token before, as often as it was seen in training texts.
+        """Return the NLL per token of texts x (B, N, L) under a bigram model of the training texts.
 
-        Rare pairs are mixed with single tokens. The first of a text has no other before it.
+        Bigram counts are smoothed with the unigram model, which also predicts the first token of a text.
         """
         tokens = self.tokens - 1
-        alone = torch.bincount(self._train.reshape(-1), minlength=tokens).double()
-        alone = (alone + 0.5) / (alone + 0.5).sum()
+        unigram = torch.bincount(self._train.reshape(-1), minlength=tokens).double()
+        unigram = (unigram + 0.5) / (unigram + 0.5).sum()
+
         before = x[..., :-1]
         after = x[..., 1:]
-        log_p = x.new_zeros(x[..., 1:].shape, dtype=alone.dtype)
-        for some in before.unique().split(_AT_ONCE // tokens + 1):  # a table of all pairs may be too large
+        log_p = x.new_zeros(x[..., 1:].shape, dtype=unigram.dtype)
+        for chunk in before.unique().split(_MAX_BIGRAM_COUNTS // tokens + 1):  # a table of all pairs may be too large
             row = torch.full((tokens,), -1, device=x.device)
-            row[some] = torch.arange(len(some), device=x.device)
+            row[chunk] = torch.arange(len(chunk), device=x.device)
             first = row[self._train[:, :-1]]
             second = self._train[:, 1:]
-            seen = (first * tokens + second)[first >= 0]
-            pairs = torch.bincount(seen, minlength=len(some) * tokens).double().reshape(-1, tokens) + 5 * alone
-            asked = row[before] >= 0
-            log_p[asked] = (pairs / pairs.sum(-1, keepdim=True)).log()[row[before][asked], after[asked]]
-        return -(alone.log()[x[..., 0]].sum(-1) + log_p.sum((-2, -1))) / x[0].numel()
+            pair_ids = (first * tokens + second)[first >= 0]
+            pairs = torch.bincount(pair_ids, minlength=len(chunk) * tokens).double().reshape(-1, tokens) + 5 * unigram
+
+            in_chunk = row[before] >= 0
+            log_p[in_chunk] = (pairs / pairs.sum(-1, keepdim=True)).log()[row[before][in_chunk], after[in_chunk]]
+
+        return -(unigram.log()[x[..., 0]].sum(-1) + log_p.sum((-2, -1))) / x[0].numel()
 
 
 def characters(text: str) -> Tokens:
-    """A text whose tokens are its characters."""
+    """Tokenise a text by character."""
     letters, numbers = np.unique(np.frombuffer(text.encode("utf-32-le"), dtype="<u4"), return_inverse=True)
     return Tokens(numbers, len(letters), lambda part: [chr(letters[token]) for token in part])
 
 
 @cache
 def manual() -> str:
-    """Python's language reference as `help` shows it, in lower case and with single spaces."""
+    """Return Python's language reference as `help` shows it, in lower case and with single spaces."""
     from pydoc_data.topics import topics
 
     return " ".join(" ".join(topics.values()).lower().encode("ascii", "ignore").decode().split())

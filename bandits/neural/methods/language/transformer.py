@@ -8,7 +8,7 @@ from typing import Any
 import torch
 from torch import Tensor, nn
 
-HEADS = 4  # of attention in small networks
+HEADS = 4  # attention heads of the small networks
 
 
 class Block(nn.Module):
@@ -16,7 +16,7 @@ class Block(nn.Module):
 
     Args:
         width: Width of the stream.
-        heads: Number of attention heads; the width is a multiple of them.
+        heads: Number of attention heads, which must divide the width.
     """
 
     def __init__(self, width: int, heads: int = HEADS) -> None:
@@ -31,12 +31,12 @@ class Block(nn.Module):
         nn.init.zeros_(self.out.bias)
 
     def forward(self, h: Tensor, weights: Tensor | None) -> Tensor:
-        """The next stream (N, L, width); ``weights`` (heads or 1, L, L) are added to the scores of attention."""
+        """Update the residual stream h (N, L, width). ``weights`` (heads or 1, L, L) is an attention bias."""
         parts = self.qkv(self.norms[0](h)).unflatten(-1, (3, self.heads, -1)).movedim(1, -2)  # (N, 3, heads, L, d)
         query, key, value = parts.unbind(1)
         scores = query @ key.mT / math.sqrt(query.shape[-1])
-        shares = (scores if weights is None else scores + weights).softmax(-1)
-        h = h + self.out((shares @ value).transpose(1, 2).flatten(2))
+        attention = (scores if weights is None else scores + weights).softmax(-1)
+        h = h + self.out((attention @ value).transpose(1, 2).flatten(2))
         added: Tensor = self.perceptron(self.norms[1](h))
         return h + added
 
@@ -49,9 +49,9 @@ class Blocks(nn.Module):
         width: Width of the stream between blocks.
         blocks: Number of blocks.
         tokens: Outputs for each position, K.
-        backwards_only: Whether a position sees only those before it, and itself.
+        backwards_only: Whether attention is causal.
         near: Whether attention also learns a weight for each distance between positions (Raffel et al. 2020).
-            Small networks find out about neighbours much sooner with it.
+            This relative position bias lets small networks learn local structure much sooner.
         heads: Number of attention heads.
     """
 
@@ -77,21 +77,21 @@ class Blocks(nn.Module):
         self.distances = nn.Parameter(torch.zeros(blocks, heads, 2 * length - 1)) if near else None
 
     def forward(self, h: Tensor) -> Tensor:
-        """Logits (N, L, K) from vectors h (N, L, width)."""
+        """Return the logits (N, L, K) from vectors h (N, L, width)."""
         h = h + self.positions
         for i, block in enumerate(self.blocks):
             h = block(h, self.barred if self.distances is None else self._weights(self.distances[i]))
         return self.out(h)
 
     def _weights(self, distances: Tensor) -> Tensor:
-        """The bias of the attention between positions, (heads, L, L)."""
+        """Return the bias of the attention between positions, (heads, L, L)."""
         position = torch.arange(len(self.positions), device=distances.device)
         weights = distances[:, position[:, None] - position + len(position) - 1]
         return weights if self.barred is None else weights + self.barred
 
 
 class Denoising(nn.Module):
-    """The network of MDLM: logits (N, L, K) for texts with masks (N, L). ``attention`` is for `Blocks`."""
+    """The network of MDLM: logits (N, L, K) for texts with masks (N, L). ``attention`` goes to `Blocks`."""
 
     def __init__(self, tokens: int, length: int, width: int, blocks: int, **attention: Any) -> None:
         super().__init__()
@@ -99,14 +99,14 @@ class Denoising(nn.Module):
         self.blocks = Blocks(length, width, blocks, tokens, **attention)
 
     def forward(self, z: Tensor) -> Tensor:
-        """Logits for z."""
+        """Return the logits for z."""
         return self.blocks(self.words(z))
 
 
 class Autoregressive(nn.Module):
     """Predicts each token from those before it: logits (N, L, K) for texts x (N, L), whose last token it does not use.
 
-    The mask stands for the beginning. ``attention`` is for `Blocks`.
+    The mask serves as the start token. ``attention`` goes to `Blocks`.
     """
 
     def __init__(self, tokens: int, length: int, width: int, blocks: int, **attention: Any) -> None:
@@ -116,6 +116,6 @@ class Autoregressive(nn.Module):
         self.blocks = Blocks(length, width, blocks, tokens, backwards_only=True, **attention)
 
     def forward(self, x: Tensor) -> Tensor:
-        """Logits for x."""
+        """Return the logits for x."""
         before = torch.cat([torch.full_like(x[:, :1], self.begin), x[:, :-1]], dim=1)
         return self.blocks(self.words(before))

@@ -25,13 +25,13 @@ from bandits.neural.noise import Noise
 from .personas import Turn, read_speakers
 from .readers import Readers
 
-_HELD_OUT = 4  # one in so many questions
-_LEAST = 2 * _HELD_OUT  # questions to a speaker
-_ASKED = 16  # of those that were held out
+_HELD_OUT = 4  # one question in this many is held out
+_MIN_QUESTIONS = 2 * _HELD_OUT  # per speaker
+_MAX_TEST_QUESTIONS = 16  # held-out questions per speaker
 
 
 class Questions(NamedTuple):
-    """Questions to each speaker, (n, C, length), and a line on what was shortened or left out; empty if nothing was."""
+    """Each speaker's questions (n, C, length), and a note on any turns that were shortened or dropped."""
 
     tokens: list[Tensor]
     note: str
@@ -42,50 +42,50 @@ class Replies:
     """T speakers, with questions of C replies each, the right one first.
 
     Attributes:
-        learn: Of each speaker, (n, C, L).
-        asked: Held-out ones, (T, N, C, L).
+        learn: Training questions of each speaker, (n, C, L).
+        asked: Held-out questions, (T, N, C, L).
     """
 
     learn: list[Tensor]
     asked: Tensor
 
     def __len__(self) -> int:
-        """The number of speakers."""
+        """Return the number of speakers."""
         return len(self.learn)
 
     def draw(self) -> tuple[Tensor, Tensor]:
-        """A question to each speaker: the replies (T, C, L), and which is right, (T, C)."""
+        """Draw one question per speaker: the candidate replies (T, C, L), and one-hot labels (T, C)."""
         tokens = torch.stack([questions[int(torch.randint(len(questions), (1,)))] for questions in self.learn])
         right = torch.zeros(tokens.shape[:2], device=tokens.device)
         right[:, 0] = 1
         return tokens, right
 
     def known(self, readers: Readers) -> float:
-        """Share of held-out questions where the right reply looks better than every other."""
+        """Return the fraction of held-out questions in which the right reply has the strictly highest score."""
         with torch.no_grad():
             scores = torch.stack([readers(turn) for turn in self.asked.unbind(1)], 1)
         return float((scores[..., 0] > scores[..., 1:].amax(-1)).double().mean())
 
 
 def speakers(text: str) -> list[list[Turn]]:
-    """The turns of each speaker in a file, those with the most turns first.
+    """Read the turns of each speaker from a file. Speakers with the most turns come first.
 
     Raises:
-        BadParameter: There are none, or a line is none of such a file.
+        BadParameter: The file has no speakers, or a malformed line.
     """
-    return [[turn for dialogue in own for turn in dialogue.turns] for own in read_speakers(text).dialogues]
+    return [[turn for dialogue in speaker for turn in dialogue.turns] for speaker in read_speakers(text).dialogues]
 
 
 def questions(text: str, tokenizer: Any, length: int, count: int) -> list[Tensor]:
-    """The tokens of `read_questions`."""
+    """Return the tokens of `read_questions`."""
     return read_questions(text, tokenizer, length, count).tokens
 
 
 def read_questions(text: str, tokenizer: Any, length: int, count: int) -> Questions:
-    """Questions to the speakers with the most turns, with the right reply first.
+    """Read and tokenise the questions of the speakers with the most turns, with the right reply first.
 
-    Long turns lose their oldest context; short ones end with `PADDING`. Of a conversation between two of the speakers,
-    only one side is taken: its context holds the answers to the other.
+    Long turns lose their oldest context; short turns end with `PADDING`. If two chosen speakers share a conversation,
+    only one side is used, because each side's context contains the other side's answers.
 
     Args:
         text: File of dialogues.
@@ -94,38 +94,43 @@ def read_questions(text: str, tokenizer: Any, length: int, count: int) -> Questi
         count: Number of speakers.
 
     Raises:
-        BadParameter: There are not so many with enough turns.
+        BadParameter: Fewer than ``count`` speakers have enough turns.
     """
-    dialogues, unknown = read_speakers(text)
-    sizes = Counter(len(turn.replies) for own in dialogues for dialogue in own for turn in dialogue.turns)
+    dialogues, n_unassigned = read_speakers(text)
+    sizes = Counter(len(turn.replies) for speaker in dialogues for dialogue in speaker for turn in dialogue.turns)
     candidates = sizes.most_common(1)[0][0]
+
     chosen: list[list[Turn]] = []
     taken: set[tuple[tuple[str, ...], bool]] = set()
-    mirrored = fewer = 0
-    for own in dialogues:
-        unseen = [dialogue for dialogue in own if (dialogue.opening, not dialogue.begins) not in taken]
+    n_mirrored = n_incomplete = 0
+    for speaker in dialogues:
+        unseen = [dialogue for dialogue in speaker if (dialogue.opening, not dialogue.begins) not in taken]
         turns = [turn for dialogue in unseen for turn in dialogue.turns]
-        full = [Turn(before, replies[:candidates]) for before, replies in turns if len(replies) >= candidates]
-        if len(full) >= _LEAST and len(chosen) < count:
-            chosen.append(full)
+        complete = [Turn(before, replies[:candidates]) for before, replies in turns if len(replies) >= candidates]
+        if len(complete) >= _MIN_QUESTIONS and len(chosen) < count:
+            chosen.append(complete)
             taken |= {(dialogue.opening, dialogue.begins) for dialogue in unseen}
-            mirrored = mirrored + len(own) - len(unseen)
-            fewer = fewer + len(turns) - len(full)
+            n_mirrored = n_mirrored + len(speaker) - len(unseen)
+            n_incomplete = n_incomplete + len(turns) - len(complete)
     if len(chosen) < count:
         raise BadParameter(
-            f"text: {len(chosen)} speakers have {_LEAST} turns or more, expected {count} of them: lower readers or new"
+            f"text: {len(chosen)} speakers have {_MIN_QUESTIONS} turns or more, expected {count} of them: "
+            "lower readers or new"
         )
-    encoded = [[_encode(turn, tokenizer, length) for turn in turns] for turns in chosen]
-    every = [turn for turns in encoded for turn in turns]
-    losses = {
-        f"turns shortened to length={length}": sum(turn.shortened for turn in every),
-        "of these, turns with a reply that does not fit": sum(turn.reply_cut for turn in every),
-        f"turns left out for fewer than {candidates} candidates": fewer,
-        "dialogues left out as the other side of one in use": mirrored,
-        "dialogues left out for a persona that is missing or fits several speakers": unknown,
+
+    encoded = [[_encode_turn(turn, tokenizer, length) for turn in turns] for turns in chosen]
+    all_turns = [turn for turns in encoded for turn in turns]
+    omissions = {
+        f"turns shortened to length={length}": sum(turn.shortened for turn in all_turns),
+        "of these, turns with a reply that does not fit": sum(turn.reply_cut for turn in all_turns),
+        f"turns left out for fewer than {candidates} candidates": n_incomplete,
+        "dialogues left out as the other side of one in use": n_mirrored,
+        "dialogues left out for a persona that is missing or fits several speakers": n_unassigned,
     }
-    lost = "; ".join(f"{what}: {number:,}" for what, number in losses.items() if number)
-    note = lost and f"{len(every):,} turns of {count} of the {len(dialogues):,} speakers are used; {lost}"
+    summary = "; ".join(f"{reason}: {number:,}" for reason, number in omissions.items() if number)
+    note = ""
+    if summary:
+        note = f"{len(all_turns):,} turns of {count} of the {len(dialogues):,} speakers are used; {summary}"
     return Questions([torch.tensor([turn.rows for turn in turns]) for turns in encoded], note)
 
 
@@ -135,29 +140,31 @@ class _Encoded(NamedTuple):
     reply_cut: bool
 
 
-def _encode(turn: Turn, tokenizer: Any, length: int) -> _Encoded:
-    """A row for each candidate: the model's first token, recent context, a separator, the reply, padding."""
-    first = [] if tokenizer.cls_token_id is None else [tokenizer.cls_token_id]
-    between = [end for end in (tokenizer.sep_token_id, tokenizer.eos_token_id) if end is not None][:1]
-    words = [turn.before, *(f" {reply}" for reply in turn.replies)]
-    before, *replies = tokenizer(words, add_special_tokens=False, verbose=False)["input_ids"]
-    room = length - len(first) - len(between)
+def _encode_turn(turn: Turn, tokenizer: Any, length: int) -> _Encoded:
+    """Encode one row for each candidate: the model's first token, recent context, a separator, the reply, padding."""
+    prefix = [] if tokenizer.cls_token_id is None else [tokenizer.cls_token_id]
+    separator = [end for end in (tokenizer.sep_token_id, tokenizer.eos_token_id) if end is not None][:1]
+    texts = [turn.before, *(f" {reply}" for reply in turn.replies)]
+    context, *replies = tokenizer(texts, add_special_tokens=False, verbose=False)["input_ids"]
+
+    room = length - len(prefix) - len(separator)
     rows = []
     for reply in replies:
-        recent = before[max(0, len(before) + len(reply) - room) :]
-        row = first + recent + between + reply[:room]
+        recent = context[max(0, len(context) + len(reply) - room) :]
+        row = prefix + recent + separator + reply[:room]
         rows.append(row + [PADDING] * (length - len(row)))
     longest = max(map(len, replies))
-    return _Encoded(rows, len(before) + longest > room, longest > room)
+    return _Encoded(rows, len(context) + longest > room, longest > room)
 
 
 def draw_speakers(noise: Noise, speakers: list[Tensor], groups: Sequence[tuple[int, int]]) -> list[Replies]:
-    """Divide speakers by lot into groups of so many, each of whom has answered so many questions."""
+    """Divide the speakers at random into groups, given as (number of speakers, training questions per speaker)."""
     order = iter(noise.permutation(len(speakers))[0].tolist())
     parts = []
     for count, answered in groups:
-        own = [speakers[next(order)].to(noise.device) for _ in range(count)]
-        held_out = min(_ASKED, *(len(turns) // _HELD_OUT for turns in own))
-        asked = torch.stack([turns[-held_out:] for turns in own])  # the last: others of the same dialogue say the same
-        parts.append(Replies([turns[: -(len(turns) // _HELD_OUT)][:answered] for turns in own], asked))
+        members = [speakers[next(order)].to(noise.device) for _ in range(count)]
+        held_out = min(_MAX_TEST_QUESTIONS, *(len(turns) // _HELD_OUT for turns in members))
+        # Hold out the last turns rather than random turns, because the turns of one dialogue are similar.
+        asked = torch.stack([turns[-held_out:] for turns in members])
+        parts.append(Replies([turns[: -(len(turns) // _HELD_OUT)][:answered] for turns in members], asked))
     return parts

@@ -5,7 +5,7 @@ know, and estimates the derivative along it from two forward passes on its own d
 
     g_i = (loss(w + eps z_i) - loss(w - eps z_i)) / (2 eps)
 
-It sends this *projected gradient*, one number, to the others. Each draws the directions again, and takes the step
+The worker sends this *projected gradient*, one number, to the others. Each worker redraws the directions and steps:
 
     w -= lr / sqrt(n) * sum of g_j z_j, over the n gradients that it has
 
@@ -57,7 +57,7 @@ def projected_gradient(loss: Callable[[Tensor], float], weights: Tensor, directi
 
 
 class Workers:
-    """N replicas of a vector of weights, which learn of each other through a network only.
+    """N replicas of a vector of weights, which communicate only through a network.
 
     Args:
         initial: Weights that every replica starts from, (d,).
@@ -88,7 +88,7 @@ class Workers:
         self._stale: set[int] = set()  # workers that have had an outage, and no weights since
 
     def step(self, t: int, gradients: Sequence[float], directions: Sequence[Tensor]) -> None:
-        """Exchange the projected gradients of step t, and update every replica with those that reach it.
+        """Exchange the projected gradients of step t, and update every replica with the gradients it receives.
 
         Args:
             t: Step, from 1.
@@ -98,27 +98,28 @@ class Workers:
         sent = self._encode(np.array(gradients))
         self._network.send(t, sent[:, None])
         (arrived,) = self._network.received(t)
+
         for worker, replica in enumerate(self.replicas):
             inbox = dict(zip(arrived.sender[worker, :, 0].tolist(), arrived.values[worker, :, 0], strict=True))
             inbox.pop(-1, None)  # messages that did not arrive
-            inbox[worker] = sent[worker]  # as rounded for the others, or the replicas would differ
+            inbox[worker] = sent[worker]  # use the rounded value, as the others do, or replicas would differ
             step_size = self._lr / math.sqrt(len(inbox))
-            for sender in sorted(inbox):  # all add in one order, and so round alike
+            for sender in sorted(inbox):  # a fixed order gives all replicas the same rounding
                 replica -= step_size * self._decode(inbox[sender]) * directions[sender]
 
         self._stale |= {worker for worker, first, last in self._rejoin if first <= t <= last}
         for worker in sorted(self._stale):
-            # Prefer a peer that has missed nothing. If all have, the first copy settles whose weights go on.
+            # Prefer an up-to-date peer. If all peers are stale, the first copy decides whose weights survive.
             if peers := [sender for sender in arrived.sender[worker, :, 0].tolist() if sender >= 0]:
                 self._fetch_weights(t, worker, min(peers, key=lambda peer: peer in self._stale))
 
     def drift(self) -> float:
         """Return the largest distance between two replicas, as a share of their mean distance from the start."""
         replicas = torch.stack(self.replicas)
-        apart = max(float((replicas - replica).norm(dim=1).max()) for replica in replicas)
-        if apart == 0:
+        max_distance = max(float((replicas - replica).norm(dim=1).max()) for replica in replicas)
+        if max_distance == 0:
             return 0.0
-        return apart / float((replicas - self._initial).norm(dim=1).mean())
+        return max_distance / float((replicas - self._initial).norm(dim=1).mean())
 
     def _encode(self, gradients: FloatArray) -> NDArray[Any]:
         if self._one_byte:

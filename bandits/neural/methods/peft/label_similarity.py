@@ -43,7 +43,7 @@ class Encoded(NamedTuple):
 
 @torch.no_grad()
 def encode(transformer: Any, tokens: Tensor, names: Tensor, layers: int) -> Encoded:
-    """Run the frozen part of a transformer on all texts, and the whole on the names of the labels.
+    """Run the frozen part of a transformer on all texts, and the whole model on the names of the labels.
 
     Args:
         transformer: A model of the library transformers, without an adapter.
@@ -57,9 +57,10 @@ def encode(transformer: Any, tokens: Tensor, names: Tensor, layers: int) -> Enco
     labels = _embed(transformer, names)
     # Some models embed all texts in nearly one direction. Centring leaves what tells the labels apart.
     labels = normalize(labels - labels.mean(0), dim=-1)
+
     hidden = labels.new_zeros((*tokens.shape, labels.shape[-1]))
-    for rows in _chunks(tokens):
-        inputs = _input_of_top_layers(transformer, layers, tokens[rows])
+    for rows in _batch_by_length(tokens):
+        inputs = _capture_top_layer_input(transformer, layers, tokens[rows])
         hidden[rows.to(hidden.device), : inputs.shape[1]] = inputs
 
     with _top_layers_only(transformer, layers, hidden[:2]):
@@ -91,7 +92,7 @@ class LabelSimilarity:
 
         # Other trials read the same model, so peft changes a copy of its modules, which shares the frozen weights.
         transformer = deepcopy(transformer, {id(weight): weight for weight in transformer.parameters()})
-        top = set(transformer.get_submodule(_path_of_layers(transformer))[-layers:].modules())
+        top = set(transformer.get_submodule(_find_layer_list(transformer))[-layers:].modules())
         targets = {
             name: module
             for name, module in transformer.named_modules()
@@ -101,6 +102,7 @@ class LabelSimilarity:
             raise BadParameter(
                 f"{type(transformer).__name__} has no attention to adapt: give a model like BERT or GPT-2"
             )
+
         transposed = any(isinstance(module, Conv1D) for module in targets.values())  # as in GPT-2
         config = LoraConfig(r=rank, lora_alpha=2 * rank, target_modules=list(targets), fan_in_fan_out=transposed)
         self._peft = get_peft_model(transformer, config).eval().requires_grad_(False)
@@ -118,7 +120,7 @@ class LabelSimilarity:
     def evaluate(self, weights: Tensor, rows: Tensor, labels: Tensor) -> tuple[float, float]:
         """Return the mean cross-entropy and the accuracy, for any number of texts."""
         self._load(weights)
-        chunks = _chunks(self._encoded.tokens[rows])
+        chunks = _batch_by_length(self._encoded.tokens[rows])
         logits = torch.cat([self._logits(rows[chunk]) for chunk in chunks])
         labels = labels[torch.cat(chunks)]
         return float(cross_entropy(logits, labels)), float((logits.argmax(-1) == labels).double().mean())
@@ -134,7 +136,7 @@ class LabelSimilarity:
             parameter.copy_(part.view_as(parameter))
 
     def _logits(self, rows: Tensor) -> Tensor:
-        """Logits (n, K), on the CPU, where rows and labels are."""
+        """Return the logits (n, K) of the texts in ``rows``, on the CPU."""
         tokens, hidden, labels = self._encoded
         with _top_layers_only(self._transformer, self._layers, hidden[rows.to(hidden.device)]):
             embeddings = _embed(self._transformer, tokens[rows])
@@ -142,7 +144,7 @@ class LabelSimilarity:
 
 
 def _embed(transformer: Any, tokens: Tensor) -> Tensor:
-    """Mean of the last hidden states over the tokens of each text, scaled to length 1, (n, width)."""
+    """Embed each text as its mean last hidden state, normalised to length 1: (n, width)."""
     longest = int((tokens != PADDING).sum(-1).max())
     tokens = tokens[:, :longest].to(transformer.device)
     real = tokens != PADDING
@@ -150,23 +152,23 @@ def _embed(transformer: Any, tokens: Tensor) -> Tensor:
     return normalize((states * real[..., None]).sum(1), dim=-1)
 
 
-def _chunks(tokens: Tensor) -> tuple[Tensor, ...]:
+def _batch_by_length(tokens: Tensor) -> tuple[Tensor, ...]:
     """Group the row numbers of texts by length, so that little padding is computed."""
     return (tokens != PADDING).sum(-1).argsort(stable=True).cpu().split(_CHUNK)
 
 
-def _path_of_layers(transformer: Any) -> str:
-    """Name of the list of layers, such as "encoder.layer" in BERT or "h" in GPT-2."""
+def _find_layer_list(transformer: Any) -> str:
+    """Return the name of the list of layers, such as "encoder.layer" in BERT or "h" in GPT-2."""
     for name, module in transformer.named_modules():
         if isinstance(module, nn.ModuleList) and len(module) == transformer.config.num_hidden_layers:
             return str(name)
     raise BadParameter(f"{type(transformer).__name__} has no list of separate layers: give a model like BERT or GPT-2")
 
 
-def _input_of_top_layers(transformer: Any, layers: int, tokens: Tensor) -> Tensor:
-    """Hidden states that enter the lowest of the top layers, (n, longest text, width)."""
+def _capture_top_layer_input(transformer: Any, layers: int, tokens: Tensor) -> Tensor:
+    """Return the hidden states that enter the lowest of the top layers, (n, longest text, width)."""
     inputs: list[Tensor] = []
-    lowest = transformer.get_submodule(_path_of_layers(transformer))[-layers]
+    lowest = transformer.get_submodule(_find_layer_list(transformer))[-layers]
     with lowest.register_forward_pre_hook(lambda _, arguments: inputs.append(arguments[0])):
         _embed(transformer, tokens)
     return inputs[0]
@@ -179,11 +181,11 @@ def _top_layers_only(transformer: Any, layers: int, hidden: Tensor) -> Iterator[
     def replace_input(_: nn.Module, arguments: tuple[Any, ...]) -> tuple[Any, ...]:
         return (hidden[:, : arguments[0].shape[1]], *arguments[1:])
 
-    path = _path_of_layers(transformer)
-    whole = transformer.get_submodule(path)
-    transformer.set_submodule(path, whole[-layers:])
+    path = _find_layer_list(transformer)
+    all_layers = transformer.get_submodule(path)
+    transformer.set_submodule(path, all_layers[-layers:])
     try:
-        with whole[-layers].register_forward_pre_hook(replace_input):
+        with all_layers[-layers].register_forward_pre_hook(replace_input):
             yield
     finally:
-        transformer.set_submodule(path, whole)
+        transformer.set_submodule(path, all_layers)

@@ -5,7 +5,7 @@ constants are those of the authors' released code.
 
     LoRA-ML               min over A of  sum_t  min over U_t of  L_t(A + U_t U_t^T)
     standard retraining   min over A of  sum_t  L_t(A)
-    fine-tuning           min over U, V of L_new(A + U V^T), A kept
+    fine-tuning           min over U, V of L_new(A + U V^T), A frozen
 
 LoRA-ML is plain joint descent: no derivative goes through inner steps. Axes: B replications, R restarts, T tasks.
 """
@@ -44,24 +44,24 @@ class Retrained:
 
 
 def remarks(*, d: int, k: int, tasks: int) -> list[str]:
-    """Warnings about what the theory does not promise for this setting; empty where it promises recovery."""
-    doubts = []
+    """Return a warning for each way in which this setting falls outside the theory's recovery guarantee."""
+    messages = []
     if tasks == 1:
-        doubts.append("tasks=1: the base is not identifiable from one task; use at least 3 tasks")
+        messages.append("tasks=1: the base is not identifiable from one task; use at least 3 tasks")
     if tasks == 2:
-        doubts.append(
+        messages.append(
             f"tasks=2: the base is found up to a matrix of rank {2 * k} only; fine-tune at rank 3k = {3 * k}, where "
             "standard retraining does as well"
         )
     if d < 3 * k:
-        doubts.append(
+        messages.append(
             f"d={d} is less than 3k = {3 * k}: the tasks' own parts cannot be independent, so no guarantee holds"
         )
-    return doubts
+    return messages
 
 
 def fine_tuning_rank(*, k: int, tasks: int) -> int:
-    """Rank that the new task's adapter needs after LoRA-ML: k, but 3k after two tasks."""
+    """Return the rank that the new task's adapter needs after LoRA-ML: k, but 3k after two tasks."""
     return 3 * k if tasks == 2 else k
 
 
@@ -82,14 +82,14 @@ def lora_ml(
 
     Args:
         data: The tasks, (B, T, d, d).
-        noise: Draws the starts of the adapters.
+        noise: Draws the initial values of the adapters.
         k: Rank of an adapter.
         outer: Steps of the base.
-        inner: Steps of the adapters before each of them.
+        inner: Steps of the adapters before each step of the base.
         inner_lr: Learning rate of the adapters.
         outer_lr: Learning rate of the base.
-        init: Standard deviation of the adapters' starts; the base starts at 0.
-        restarts: Starts, of which the one of least loss is kept. Spurious minima are rare, but exist.
+        init: Standard deviation of the adapters' initial values; the base starts at 0.
+        restarts: Number of random restarts, of which the best is kept. Spurious minima are rare, but exist.
 
     Raises:
         NumericalError: A replication diverged in every restart.
@@ -100,6 +100,7 @@ def lora_ml(
     B, T, d, _ = data.C.shape
     for remark in remarks(d=d, k=k, tasks=T):
         warnings.warn(remark, stacklevel=2)
+
     S, C = data.S[:, None], data.C[:, None]
     A = S.new_zeros(B, restarts, 1, d, d)
     U = init * noise.normal(restarts, T, d, k)
@@ -109,11 +110,12 @@ def lora_ml(
             U = U - inner_lr * (E + E.mT) @ U
         E = (A + U @ U.mT) @ S - C
         A = A - outer_lr * E.mean(2, keepdim=True)
+
     loss = Statistics(S, C, data.power[:, None]).loss(A + U @ U.mT).sum(-1)
     best = loss.nan_to_num(nan=torch.inf).argmin(1)
-    each = torch.arange(B, device=best.device)
-    _check_finite(loss[each, best], "LoRA-ML", "inner_lr and outer_lr")
-    return Retrained(A[each, best, 0], U[each, best], loss)
+    rows = torch.arange(B, device=best.device)
+    _check_finite(loss[rows, best], "LoRA-ML", "inner_lr and outer_lr")
+    return Retrained(A[rows, best, 0], U[rows, best], loss)
 
 
 def standard_retraining(data: Statistics) -> Tensor:
@@ -138,17 +140,17 @@ def fine_tune(
     init: float = 0.1,
     record: Sequence[int] = (),
 ) -> tuple[Tensor, dict[int, Tensor]]:
-    """Learn an adapter U V^T for one new task by gradient descent, with the base A kept.
+    """Learn an adapter U V^T for one new task by gradient descent, with the base A frozen.
 
     Args:
         A: Base, (B, d, d).
         data: The new task, (B, d, d).
-        noise: Draws the starts of U and V.
+        noise: Draws the initial values of U and V.
         rank: Rank of the adapter.
         steps: Gradient steps.
         lr: Learning rate.
-        init: Standard deviation of the starts; 0 would stay 0 for ever.
-        record: Numbers of steps after which the matrix is wanted.
+        init: Standard deviation of the initial values. Must be positive, because 0 is a stationary point.
+        record: Numbers of steps after which the matrix is recorded.
 
     Returns:
         A + U V^T, (B, d, d), at the end, and after each number of steps in ``record``.
@@ -160,6 +162,7 @@ def fine_tune(
     checks.positive("init", init, most=checks.FLOAT32_MAX)
     checks.count("steps", steps, 1)
     tensor_checks.finite("A", A)
+
     U = init * noise.normal(d, rank)
     V = init * noise.normal(d, rank)
     path = {0: A + U @ V.mT} if 0 in record else {}
@@ -168,13 +171,14 @@ def fine_tune(
         U, V = U - lr * E @ V, V - lr * E.mT @ U
         if step in record:
             path[step] = A + U @ V.mT
+
     M = A + U @ V.mT
     _check_finite(M.sum((-2, -1)), "fine-tuning", "lr")
     return M, path
 
 
 def _right_solve(C: Tensor, S: Tensor) -> Tensor:
-    """C S^-1 for symmetric S."""
+    """Return C S^-1 for symmetric S."""
     if not bool((torch.linalg.matrix_rank(S, hermitian=True) == S.shape[-1]).all()):
         raise BadParameter(
             f"samples: too few for least squares in d = {S.shape[-1]} dimensions; give at least d of them"

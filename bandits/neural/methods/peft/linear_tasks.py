@@ -6,7 +6,7 @@ Methods see a task through its sufficient statistics S_t = X_t X_t^T / N and C_t
 does not depend on N. The authors' released generator draws eps with standard deviation sigma^2 (0.01 for
 sigma = 0.1); here ``noise_std`` is the standard deviation itself.
 
-Axes: B replications, T tasks, d dimensions, k the rank of what is a task's own.
+Axes: B replications, T tasks, d dimensions, k the rank of the task-specific part.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ class Statistics:
     power: Tensor
 
     def loss(self, M: Tensor) -> Tensor:
-        """Mean of |y - M x|^2 / 2 over the samples, (B, ...), for matrices M (B, ..., d, d)."""
+        """Return the mean of |y - M x|^2 / 2 over the samples, (B, ...), for matrices M (B, ..., d, d)."""
         fit = ((M @ self.S - 2 * self.C) * M).sum((-2, -1))
         return (fit + self.power) / 2
 
@@ -77,6 +77,7 @@ def observe(noise: Noise, targets: Tensor, *, samples: int, noise_std: float = 0
     checks.count("samples", samples, 1, "a task without samples cannot be learnt")
     checks.at_least("noise_std", noise_std, 0, most=checks.FLOAT32_MAX)
     tensor_checks.finite("targets", targets)
+
     *tasks, d = targets.shape[1:-1]
     S, C = torch.zeros_like(targets), torch.zeros_like(targets)
     power = torch.zeros_like(targets[..., 0, 0])
@@ -91,6 +92,6 @@ def observe(noise: Noise, targets: Tensor, *, samples: int, noise_std: float = 0
 
 
 def population(targets: Tensor) -> Statistics:
-    """The statistics of infinitely many samples without noise: S = I, C = the matrix itself."""
+    """Return the statistics of infinitely many samples without noise: S = I, C = the matrix itself."""
     S = torch.eye(targets.shape[-1], dtype=targets.dtype, device=targets.device).expand(targets.shape)
     return Statistics(S, targets, targets.square().sum((-2, -1)))

@@ -17,20 +17,20 @@ if TYPE_CHECKING:
     from .readers import Readers
 
 
-_AT_ONCE = 8  # passages of each user in a step
+_BATCH_SIZE = 8  # passages of each user in a step
 
 
 class Group(Protocol):
     """T users, with their labels of texts."""
 
     def __len__(self) -> int:
-        """The number of users."""
+        """Return the number of users."""
 
     def draw(self) -> tuple[Tensor, Tensor]:
-        """A few texts for each, (T, N, L), and whether they said yes, (T, N)."""
+        """Draw a minibatch of texts (T, N, L) and binary labels (T, N) for each user."""
 
     def known(self, readers: Readers) -> float:
-        """Accuracy of these users' models on held-out texts."""
+        """Return the accuracy of these users' models on held-out texts."""
 
 
 class Marks(NamedTuple):
@@ -38,21 +38,21 @@ class Marks(NamedTuple):
 
     Attributes:
         likes: 1 for each subject that a user likes, else 0: (T, K).
-        marked: The passages that each has marked, by number, (T, n).
+        marked: Indices of the passages that each user has labelled, (T, n).
     """
 
     likes: Tensor
     marked: Tensor
 
     def answers(self, subject: Tensor) -> Tensor:
-        """Whether each user likes passages of these subjects (T, N) or (N,): 1 or 0, (T, N)."""
+        """Return whether each user likes passages of these subjects (T, N) or (N,): 1 or 0, (T, N)."""
         return self.likes.gather(1, subject.expand(len(self.likes), subject.shape[-1]))
 
     def some(self, passages: Passages) -> Callable[[], tuple[Tensor, Tensor]]:
-        """A function that draws a few of the marked passages for each user, (T, N, L), with the labels, (T, N)."""
+        """Return a function that draws a minibatch of passages (T, N, L) and labels (T, N) for each user."""
 
         def draw() -> tuple[Tensor, Tensor]:
-            order = torch.rand(self.marked.shape, device="cpu").argsort(1)[:, :_AT_ONCE]
+            order = torch.rand(self.marked.shape, device="cpu").argsort(1)[:, :_BATCH_SIZE]
             chosen = self.marked.gather(1, order.to(self.marked.device))
             return passages.tokens[chosen], self.answers(passages.subject[chosen])
 
@@ -64,9 +64,9 @@ class Likes:
     """Users who like some subjects.
 
     Attributes:
-        marks: What they think.
-        learn: Passages that they have marked, among others.
-        asked: Held-out ones.
+        marks: The users' preferences and labelled passages.
+        learn: The pool of training passages.
+        asked: Held-out passages.
     """
 
     marks: Marks
@@ -74,43 +74,45 @@ class Likes:
     asked: Passages
 
     def __len__(self) -> int:
-        """The number of users."""
+        """Return the number of users."""
         return len(self.marks.likes)
 
     def draw(self) -> tuple[Tensor, Tensor]:
-        """A few of the marked passages for each user."""
+        """Draw a minibatch of labelled passages for each user."""
         return self.marks.some(self.learn)()
 
     def known(self, readers: Readers) -> float:
-        """Share of the held-out passages for which it is known whether they like them."""
+        """Return the accuracy of the users' models on the held-out passages."""
         with torch.no_grad():
-            yes = readers(self.asked.tokens.expand(len(self), *self.asked.tokens.shape)) > 0
-        return float((yes == self.marks.answers(self.asked.subject).bool()).double().mean())
+            predicted = readers(self.asked.tokens.expand(len(self), *self.asked.tokens.shape)) > 0
+        return float((predicted == self.marks.answers(self.asked.subject).bool()).double().mean())
 
 
 def draw_readers(noise: Noise, subjects: int, passages: int, groups: Sequence[tuple[int, int]]) -> list[Marks]:
-    """Draw groups of users, and what each of them has marked.
+    """Draw groups of users, and the passages that each user has labelled.
 
-    No two groups have a user who likes the same subjects. If there are fewer halves than users, they repeat within a
-    group.
+    Each user likes a random half of the subjects, and users of different groups like different halves. If there are
+    fewer distinct halves than users, halves repeat within a group.
 
     Args:
         noise: One stream.
         subjects: Number of subjects K, at least 4.
-        passages: How many there are to mark.
-        groups: Number of users, and of the passages that each marks; all of them at most.
+        passages: Number of passages in the pool.
+        groups: Pairs (number of users, labelled passages per user). The second number is capped at ``passages``.
     """
-    wanted = sum(count for count, _ in groups)
-    halves = [tuple(sorted(noise.permutation(subjects)[0, : subjects // 2].tolist())) for _ in range(20 * wanted)]
-    different = list(dict.fromkeys(halves))
+    n_users = sum(count for count, _ in groups)
+    halves = [tuple(sorted(noise.permutation(subjects)[0, : subjects // 2].tolist())) for _ in range(20 * n_users)]
+    distinct = list(dict.fromkeys(halves))
+
     counts = [count for count, _ in groups]
     shares = [1] * len(groups)
-    for _ in range(min(wanted, len(different)) - len(groups)):  # the next half goes where users have the fewest each
+    for _ in range(min(n_users, len(distinct)) - len(groups)):  # serve the group with the fewest halves per user
         shares[min(range(len(groups)), key=lambda group: shares[group] / counts[group])] += 1
-    unused = cycle(different)
+    unused = cycle(distinct)
     pools = [list(islice(unused, share)) for share in shares]
     liked = [half for pool, count in zip(pools, counts, strict=True) for half in islice(cycle(pool), count)]
-    likes = torch.zeros(wanted, subjects, device=noise.device)
+
+    likes = torch.zeros(n_users, subjects, device=noise.device)
     for row, half in zip(likes, liked, strict=True):
         row[list(half)] = 1
     return [

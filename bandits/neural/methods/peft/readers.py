@@ -1,10 +1,10 @@
 """Fine-tuning of one transformer for T users ("readers"): shared weights, and weights of each user.
 
-What adapts, and to whom, is all that the methods of `meta_lora_text` differ in:
+The methods of `meta_lora_text` differ only in which weights are shared and which belong to each user:
 
     LoRA-ML:                min over W of sum_t min over theta_t of L_t(W, theta_t)
     standard retraining:    min over W of sum_t L_t(W)
-    then, for a new user:   min over theta of L(W, theta), with W kept
+    then, for a new user:   min over theta of L(W, theta), with W frozen
 
 W are the weights of the transformer; theta_t is an adapter of the library ``peft`` and a last layer, for user t.
 """
@@ -31,14 +31,14 @@ PARTS = ("transformer", "adapter", "last layer")
 
 
 class Readers:
-    """T users, each of whom says yes or no to passages.
+    """Binary classifiers of passages for T users, built on one transformer.
 
     Args:
         transformer: A model of the library transformers, which is copied.
         count: Number of users T.
-        own: Which of `PARTS` each user has alone.
-        rank: Of the adapters.
-        precision: Of matrix products: "float32", or "bfloat16" for mixed precision. Weights stay as they are.
+        own: The `PARTS` of which each user has a separate copy.
+        rank: Rank of the adapters.
+        precision: Precision of matrix products, "float32" or "bfloat16". The dtype of the weights does not change.
     """
 
     def __init__(
@@ -50,17 +50,21 @@ class Readers:
         self._mixed = precision == "bfloat16"
         self._model = Classifier(with_lora(body, rank) if self._adapted else body).to(transformer.device)
         self._model.requires_grad_(False)
-        self.own = {name: _copies(name, w, count) for name, w in self._model.named_parameters() if _part(name) in own}
+        self.own = {
+            name: _copy_per_user(name, w, count)
+            for name, w in self._model.named_parameters()
+            if _identify_part(name) in own
+        }
 
     def __call__(self, passages: Tensor) -> Tensor:
-        """Each user's logits (T, N) for its own passages (T, N, L)."""
+        """Return each user's logits (T, N) for that user's passages (T, N, L)."""
         with torch.autocast(passages.device.type, torch.bfloat16, enabled=self._mixed):
-            if (passages == PADDING).any():  # one user at a time, each only as far as its longest text
-                each = [({name: w[user] for name, w in self.own.items()}, x) for user, x in enumerate(passages)]
-                logits = torch.stack([functional_call(self._model, own, (x, True)) for own, x in each])
+            if (passages == PADDING).any():  # one user at a time, truncated to that user's longest text
+                per_user = [({name: w[user] for name, w in self.own.items()}, x) for user, x in enumerate(passages)]
+                logits = torch.stack([functional_call(self._model, weights, (x, True)) for weights, x in per_user])
             else:
-                with sdpa_kernel(SDPBackend.MATH):  # the faster kernels of attention know no vmap
-                    logits = vmap(lambda own, x: functional_call(self._model, own, (x,)))(self.own, passages)
+                with sdpa_kernel(SDPBackend.MATH):  # the faster attention kernels do not support vmap
+                    logits = vmap(lambda weights, x: functional_call(self._model, weights, (x,)))(self.own, passages)
         return logits[..., 0]
 
     def fit(
@@ -77,17 +81,20 @@ class Readers:
         Args:
             draw: Called at each step.
             steps: Number of steps.
-            lr: Learning rate of what each user has alone; with 0 it stays as it is.
-            shared_lr: Learning rate of what all share; with 0 it stays as it is.
-            head_lr: Learning rate of the last layer, own or shared, in place of these.
+            lr: Learning rate of the per-user weights; 0 freezes them.
+            shared_lr: Learning rate of the shared weights; 0 freezes them.
+            head_lr: Learning rate of the last layer, which overrides ``lr`` and ``shared_lr``.
         """
         trained = [(name, w, lr) for name, w in self.own.items()]
         if shared_lr:
             shared = [(name, w) for name, w in self._model.named_parameters() if name not in self.own]
             trained += [(name, w.requires_grad_(), shared_lr) for name, w in shared]
+
         by_rate = defaultdict(list)
         for name, w, rate in trained:
-            by_rate[rate if head_lr is None or _part(name) != "last layer" else head_lr].append(w)
+            if head_lr is not None and _identify_part(name) == "last layer":
+                rate = head_lr
+            by_rate[rate].append(w)
         groups = [{"params": weights, "lr": rate} for rate, weights in by_rate.items()]
 
         def loss() -> Tensor:
@@ -98,12 +105,12 @@ class Readers:
         descend(loss, AdamW(groups, weight_decay=0, fused=fused), steps)
 
     def transformer(self) -> Any:
-        """The transformer that they share. Adapters and last layers are thrown away."""
+        """Return the shared transformer. Adapters and last layers are thrown away."""
         body: Any = self._model.transformer
         return (body.unload() if self._adapted else body).requires_grad_(False)
 
 
-def _part(name: str) -> str:
+def _identify_part(name: str) -> str:
     if "lora_" in name:
         return "adapter"
     if name.startswith("last"):
@@ -111,8 +118,8 @@ def _part(name: str) -> str:
     return "transformer"
 
 
-def _copies(name: str, weight: Tensor, count: int) -> Tensor:
-    """A copy for each user; adapters start from random directions of their own, drawn as ``peft`` does."""
+def _copy_per_user(name: str, weight: Tensor, count: int) -> Tensor:
+    """Copy a weight for each user. LoRA's A matrices are drawn afresh, with the initialisation of ``peft``."""
     copies = weight.detach().expand(count, *weight.shape).clone()
     if "lora_A" in name:
         for copy in copies:

@@ -1,9 +1,9 @@
-"""LoRA-ML on shallow networks with a shared matrix and low-rank parts of the tasks' own.
+"""LoRA-ML on shallow networks with a shared matrix and task-specific low-rank parts.
 
     y = c*^T sigmoid((A* + U_t* U_t*^T) x) + eps,   x ~ N(0, I_d),   eps ~ N(0, noise_std^2)
 
 The paper's synthetic study. Sizes and AdamW's rate are those of the released code; how c* is drawn (standard normal)
-and how A and c start are this project's choice. c is trained in retraining and kept in fine-tuning.
+and how A and c start are this project's choice. c is trained in retraining and frozen in fine-tuning.
 
 Axes: B replications, T tasks, N samples, d dimensions.
 """
@@ -28,13 +28,13 @@ from .linear_tasks import LinearTasks, draw_tasks
 
 @dataclass(frozen=True)
 class ShallowNet:
-    """A (B, d, d) and c (B, d)."""
+    """The network ``c^T sigmoid(A x)``, with A (B, d, d) and c (B, d)."""
 
     A: Tensor
     c: Tensor
 
     def __call__(self, x: Tensor, low_rank: Tensor | None = None) -> Tensor:
-        """Outputs (B, T, N) for inputs (B, T, N, d); ``low_rank`` (B, T, d, d) is added to A."""
+        """Return the outputs (B, T, N) for inputs (B, T, N, d); ``low_rank`` (B, T, d, d) is added to A."""
         W = self.A[:, None] if low_rank is None else self.A[:, None] + low_rank
         return ((x @ W.mT).sigmoid() @ self.c[:, None, :, None])[..., 0]
 
@@ -47,13 +47,13 @@ class ShallowTasks:
     c: Tensor
 
     def __call__(self, x: Tensor, which: slice) -> Tensor:
-        """Outputs without noise of the tasks ``which``."""
+        """Return the noiseless outputs of the tasks ``which``."""
         return ShallowNet(self.hidden.A, self.c)(x, (self.hidden.U @ self.hidden.U.mT)[:, which])
 
 
 @dataclass(frozen=True)
 class Samples:
-    """x (B, T, N, d) and y (B, T, N)."""
+    """Inputs x (B, T, N, d) and targets y (B, T, N)."""
 
     x: Tensor
     y: Tensor
@@ -75,7 +75,7 @@ def observe(noise: Noise, truth: ShallowTasks, which: slice, *, samples: int, no
 
 
 def init_net(noise: Noise, d: int) -> ShallowNet:
-    """A network to start from: A of entries N(0, 1/d), c of entries N(0, 1)."""
+    """Draw an initial network: A has entries N(0, 1/d), and c has entries N(0, 1)."""
     checks.count("d", d, 1)
     return ShallowNet(noise.normal(d, d) / math.sqrt(d), noise.normal(d))
 
@@ -91,28 +91,29 @@ def retrain(
     init: float = 0.1,
     symmetric: bool = True,
 ) -> ShallowNet:
-    """Fit A and c to all tasks, with an adapter U_t U_t^T of rank k per task (LoRA-ML) or, k None, without (standard).
+    """Fit A and c to all tasks, by LoRA-ML with adapters U_t U_t^T of rank k, or by standard retraining if k is None.
 
-    Full batches; the adapters are thrown away. With ``symmetric=False`` they are B_t C_t, from B_t = 0, as in the
-    released code; the theory is about the others.
+    Training uses full batches, and the adapters are discarded. With ``symmetric=False`` the adapters are B_t C_t,
+    starting from B_t = 0, as in the released code. The theory covers the symmetric adapters.
     """
-    _check(data, lr, init)
+    _check_inputs(data, lr, init)
     checks.count("epochs", epochs, 1)
     checks.yes_or_no("symmetric", symmetric)
+
     T, _, d = data.x.shape[1:]
     A, c = (p.detach().clone().requires_grad_(True) for p in (net.A, net.c))
-    learnt = [A, c]
+    parameters = [A, c]
     if k is not None:
         tensor_checks.rank(k, d, d, field="k")
-        drawn = init * noise.normal(T, d, k)
-        factors = [drawn] if symmetric else [torch.zeros_like(drawn), drawn]
-        learnt += [factor.requires_grad_(True) for factor in factors]
+        initial = init * noise.normal(T, d, k)
+        factors = [initial] if symmetric else [torch.zeros_like(initial), initial]
+        parameters += [factor.requires_grad_(True) for factor in factors]
 
     def loss() -> Tensor:
-        low_rank = learnt[2] @ learnt[-1].mT if k is not None else None
+        low_rank = parameters[2] @ parameters[-1].mT if k is not None else None
         return (ShallowNet(A, c)(data.x, low_rank) - data.y).square().mean(-1)
 
-    descend(loss, AdamW(learnt, lr=lr), epochs)
+    descend(loss, AdamW(parameters, lr=lr), epochs)
     return ShallowNet(A.detach(), c.detach())
 
 
@@ -128,23 +129,23 @@ def fine_tune(
     record: Sequence[int] = (),
     measure: Callable[[Tensor], Tensor] = torch.clone,
 ) -> tuple[Tensor, dict[int, Tensor]]:
-    """Learn an adapter U V^T for each new task, with A and c kept.
+    """Learn an adapter U V^T for each new task, with A and c frozen.
 
     Args:
         net: The base.
         data: The new tasks, (B, T, N, d).
-        noise: Draws the starts.
+        noise: Draws the initial values of U and V.
         rank: Rank of the adapter.
         steps: Steps of AdamW.
         lr: Learning rate.
-        init: Standard deviation of the starts; 0 would stay 0 for ever.
-        record: Numbers of steps after which ``measure`` of U V^T is wanted.
+        init: Standard deviation of the initial values. Must be positive, because 0 is a stationary point.
+        record: Numbers of steps after which ``measure`` of U V^T is recorded.
         measure: What to record, such as an error on test samples.
 
     Returns:
         U V^T, (B, T, d, d), and what was recorded.
     """
-    _check(data, lr, init)
+    _check_inputs(data, lr, init)
     T, _, d = data.x.shape[1:]
     tensor_checks.rank(rank, d, d)
     U, V = ((init * noise.normal(T, d, rank)).requires_grad_(True) for _ in range(2))
@@ -158,7 +159,7 @@ def fine_tune(
     return (U @ V.mT).detach(), path
 
 
-def _check(data: Samples, lr: float, init: float) -> None:
+def _check_inputs(data: Samples, lr: float, init: float) -> None:
     checks.count("tasks", data.x.shape[1], 1, "the list of tasks is empty")
     checks.count("samples", data.x.shape[2], 1, "a task without samples cannot be learnt")
     tensor_checks.same_batch(x=data.x, y=data.y)

@@ -10,15 +10,15 @@ from bandits.numerics.arrays import FloatArray, IntArray
 
 
 def code_of(z: Tensor) -> Tensor:
-    """The signs of an embedding (B, N, m) as whole numbers below 2^m, (B, N)."""
+    """Encode the signs of embeddings (B, N, m) as integers below 2^m, (B, N)."""
     return sum((z[..., i] > 0).long() << i for i in range(z.shape[-1]))  # type: ignore[return-value]  # never the 0 of an empty sum
 
 
 def homogeneity(code: Tensor, clusters: int) -> Tensor:
-    """Mean over clusters of the share of the most frequent code, (B,).
+    """Return the fraction of a cluster's samples that have its most frequent code, averaged over clusters: (B,).
 
     Args:
-        code: Codes from 0, (B, N); samples of a cluster stand together, and all clusters are equally large.
+        code: Codes from 0, (B, N); samples of a cluster are contiguous, and all clusters are equally large.
         clusters: Number of clusters.
     """
     counts = one_hot(code.reshape(len(code), clusters, -1)).sum(2)
@@ -26,7 +26,7 @@ def homogeneity(code: Tensor, clusters: int) -> Tensor:
 
 
 def agreement_with(labels: IntArray, z: Tensor) -> FloatArray:
-    """Normalised mutual information of the labels with what k-means finds in each embedding (B, N, m): (B,)."""
+    """Return the normalised mutual information (B,) of the labels and k-means clusters of embeddings (B, N, m)."""
     from sklearn.cluster import KMeans
     from sklearn.metrics import normalized_mutual_info_score
 

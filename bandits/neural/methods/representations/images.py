@@ -18,7 +18,7 @@ _TURN, _ZOOM, _SHIFT = 0.3, 0.2, 1.0  # radians, a share of the size, pixels; at
 
 @cache
 def images(data: str) -> tuple[Tensor, IntArray]:
-    """All images of a set, (N, side, side) in [0, 1], and their digits: "digits" (side 8), or "mnist" (side 16).
+    """Load all images of a set, (N, side, side) in [0, 1], and their digits: "digits" (side 8), or "mnist" (side 16).
 
     MNIST's pixels are means of 2 x 2.
     """
@@ -30,7 +30,7 @@ def images(data: str) -> tuple[Tensor, IntArray]:
 
 
 def warped(x: Tensor, noise: Noise, strength: float) -> Tensor:
-    """Each image (B, N, side, side) turned, zoomed, sheared and moved a little by itself, with noise of 0.15."""
+    """Randomly rotate, zoom, shear and shift each image (B, N, side, side), and add noise with sd 0.15."""
     B, N, side, _ = x.shape
     turn, zoom, shear, right, down = (strength * (2 * noise.uniform(5, N) - 1)).unbind(1)
     angle = _TURN * turn
@@ -39,6 +39,7 @@ def warped(x: Tensor, noise: Noise, strength: float) -> Tensor:
         (size * angle.cos(), _ZOOM * shear - size * angle.sin(), 2 * _SHIFT / side * right),
         (size * angle.sin(), size * angle.cos(), 2 * _SHIFT / side * down),
     )
+
     maps = torch.stack([torch.stack(row, -1) for row in rows], -2).flatten(0, 1)
     grid = functional.affine_grid(maps, [B * N, 1, side, side], align_corners=False)
     moved = functional.grid_sample(x.reshape(-1, 1, side, side), grid, align_corners=False)

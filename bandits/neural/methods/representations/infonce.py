@@ -3,9 +3,9 @@
     L(f) = E[ -beta f(x).f(x+) + log( exp(beta f(x).f(x+)) + sum_i exp(beta f(x).f(x_i-)) ) ]
 
 x and x+ are two augmentations of one sample, and x_i- are l augmentations of others. The loss rewards an f that does
-not change under augmentations and spreads what is left. Nothing in it asks that f keep the *clusters* of the data. It
-does so if the augmentations of a cluster's samples are close and intertwined, relative to what f can tell apart: then
-an f that splits the cluster also cuts through the augmentations of some point, which costs.
+not change under augmentations and spreads different samples apart. The loss does not ask f to preserve the *clusters*
+of the data. A minimiser preserves them if the augmentations of a cluster's samples are close and intertwined, relative
+to what f can tell apart: an f that splits the cluster then also splits some point's augmentations, raising the loss.
 
 Embeddings have norm 1 here: points of the sphere, or corners of the cube {-1, 1}^m / sqrt(m). A paper that writes
 beta f(x).f(x+) for {-1, 1}^m has m times our product.
@@ -30,10 +30,10 @@ from bandits.neural.training.networks import Networks, descend
 
 
 def info_nce(x: Tensor, positive: Tensor, beta: float) -> Tensor:
-    """Mean loss of N pairs of embeddings, (N, m) each; the negatives of a pair are the positives of the others.
+    """Return the mean loss of N pairs of embeddings, (N, m) each. A pair's negatives are the other positives.
 
     Raises:
-        BadParameter: There is one pair only, whose loss is 0 whatever it is.
+        BadParameter: There is one pair only, whose loss is always 0.
     """
     checks.count("the number of pairs", len(x), 2, "one pair has no negatives")
     return nn.functional.cross_entropy(beta * x @ positive.T, torch.arange(len(x), device=x.device))
@@ -64,7 +64,7 @@ class Sphere(nn.Module):
     """The last layer of an encoder into the unit sphere."""
 
     def forward(self, h: Tensor) -> Tensor:
-        """The direction of each row, (N, m)."""
+        """Normalise each row of h (N, m) to length 1."""
         return nn.functional.normalize(h, dim=-1)
 
 
@@ -72,7 +72,7 @@ class Cube(nn.Module):
     """The last layer of an encoder into the cube; the signs are the code."""
 
     def forward(self, h: Tensor) -> Tensor:
-        """Rows of norm 1 at most, (N, m)."""
+        """Squash each row of h (N, m) into the cube, so that its norm is at most 1."""
         return torch.tanh(h) / math.sqrt(h.shape[-1])
 
 
@@ -94,5 +94,5 @@ class Waves(nn.Module):
         self.register_buffer("b", 2 * math.pi * torch.rand(waves))
 
     def forward(self, x: Tensor) -> Tensor:
-        """Of each row its waves, (N, waves), of mean square 1."""
+        """Return the features (N, waves) of the rows of x, scaled to a mean square of 1."""
         return math.sqrt(2) * torch.cos(x @ self.w + self.b)

@@ -34,13 +34,13 @@ Draw = Callable[[], tuple[Tensor, Tensor]]  # fresh samples of a task: x (B, n, 
 
 
 def learn_features(W: Tensor, tasks: Iterable[Draw]) -> Tensor:
-    """The step G of all features W (B, m, d) after each head took its own."""
-    steps = [_step(W, draw) for draw in tasks]
+    """Return the update G of the features W (B, m, d), after one step of each task's head."""
+    steps = [_compute_task_update(W, draw) for draw in tasks]
     checks.count("tasks", len(steps), 1, "features are learnt from tasks")
     return torch.stack(steps).mean(0)
 
 
-def _step(W: Tensor, draw: Draw) -> Tensor:
+def _compute_task_update(W: Tensor, draw: Draw) -> Tensor:
     x, y = draw()
     head = (y[..., None] * torch.relu(x @ W.mT)).mean(1)
     x, y = draw()
@@ -49,24 +49,24 @@ def _step(W: Tensor, draw: Draw) -> Tensor:
 
 
 def alignment(W: Tensor, M: Tensor) -> Tensor:
-    """Norm of the features inside the span of M's orthonormal rows over the norm outside, (B,)."""
+    """Return the ratio (B,) of the features' norms inside and outside the span of M's orthonormal rows."""
     inside: Tensor = torch.linalg.matrix_norm(W @ M.mT)
     outside: Tensor = (torch.linalg.matrix_norm(W).square() - inside.square()).clamp(min=0).sqrt()
     return inside / outside
 
 
 def relu_features(W: Tensor, bias: Tensor, x: Tensor) -> Tensor:
-    """relu(w.x + b) of inputs (B, n, d), with the rows of W (B, m, d) scaled to norm 1: (B, n, m)."""
+    """Return relu(w.x + b) of inputs (B, n, d), with the rows of W (B, m, d) scaled to norm 1: (B, n, m)."""
     return torch.relu(x @ normalize(W, dim=-1).mT + bias[:, None])
 
 
 def probe(features: Tensor, y: Tensor, new: Tensor) -> Tensor:
     """Fit a linear head by ridge regression, and return its outputs for the features of new inputs.
 
-    Of five penalties each replication takes the one that predicts its labelled samples best, each from the others.
+    Each replication chooses among the five `PENALTIES` by leave-one-out error.
 
     Args:
-        features: Of the labelled samples, (B, n, m).
+        features: Features of the labelled samples, (B, n, m).
         y: Their labels, a column for each output, (B, n, outputs).
         new: Features to predict from, (B, N, m).
     """
@@ -78,5 +78,6 @@ def probe(features: Tensor, y: Tensor, new: Tensor) -> Tensor:
         weights = inverse @ y
         errors.append((weights / inverse.diagonal(dim1=-2, dim2=-1)[..., None]).square().mean((1, 2)))
         heads.append(features.mT @ weights)
+
     best = torch.stack(errors).argmin(0)
     return new @ torch.stack(heads)[best, torch.arange(len(best), device=best.device)]

@@ -27,9 +27,9 @@ class DrawnDigits:
     """Images for each replication, (B, N, pixels) in [0, 1], and the digits, or other classes, that they show, (B, N).
 
     Attributes:
-        x, digit: To learn from.
-        test, test_digit: To judge by.
-        classes: How many there are.
+        x, digit: The training set.
+        test, test_digit: The test set.
+        classes: Number of classes.
     """
 
     x: Tensor
@@ -46,31 +46,31 @@ def draw_digits(noise: Noise, learnt: int, tested: int) -> DrawnDigits:
 
 
 def divide(pixels: Tensor, label: Tensor, noise: Noise, learnt: int, tested: int, classes: int = 10) -> DrawnDigits:
-    """Draw for each replication which images (N, pixels) are learnt, and which of the others test what was."""
+    """Split images (N, pixels) at random into ``learnt`` training and ``tested`` test images per replication."""
     x = pixels.to(noise.device, noise.dtype)
     label = label.to(noise.device)
     order = noise.permutation(len(x))
-    first = order[:, :learnt]
-    rest = order[:, learnt : learnt + tested]
-    return DrawnDigits(x[first], label[first], x[rest], label[rest], classes)
+    train = order[:, :learnt]
+    test = order[:, learnt : learnt + tested]
+    return DrawnDigits(x[train], label[train], x[test], label[test], classes)
 
 
 def coloured(x: Tensor, colour: Tensor | int) -> Tensor:
-    """Images (..., pixels) in colours of `PALETTE`, or grey, as three channels side by side: (..., 3 pixels)."""
+    """Paint images (..., pixels) in grey or colours of `PALETTE`, with channels side by side: (..., 3 pixels)."""
     palette = torch.tensor([*PALETTE, (1.0, 1.0, 1.0)], dtype=x.dtype, device=x.device)
     return (palette[colour][..., None] * x[..., None, :]).flatten(-2)
 
 
 def some(samples: Samples, noise: Noise, count: int) -> Samples:
-    """Random samples of each replication; one may come twice."""
+    """Draw ``count`` samples of each replication, with replacement."""
     x, y = samples
-    which = (noise.uniform(count) * x.shape[1]).long()
+    indices = (noise.uniform(count) * x.shape[1]).long()
     rows = torch.arange(len(x), device=x.device)[:, None]
-    return x[rows, which], y[rows, which]
+    return x[rows, indices], y[rows, indices]
 
 
 def perceptron(inputs: int, width: int, outputs: int) -> nn.Module:
-    """Two hidden layers."""
+    """Build a perceptron with two hidden layers."""
     return nn.Sequential(
         nn.Linear(inputs, width), nn.ReLU(), nn.Linear(width, width), nn.ReLU(), nn.Linear(width, outputs)
     )

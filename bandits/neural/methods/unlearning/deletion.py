@@ -1,13 +1,13 @@
 """Deletion requests for a LoRA adapter of a language model: passages to forget, and metrics of forgetting.
 
-Two adapters that never saw a passage predict it differently, so one passage says little. Two groups are compared,
-divided by lot: passages to forget, and new ones, which no adapter has seen. Let J be the mean loss on a group, less
-that of a reference adapter which never saw what is to be forgotten:
+Two adapters that never saw a passage predict it differently, so one passage says little. Two randomly assigned groups
+are compared: passages to forget, and new passages, which no adapter has seen. Let J be the mean loss on a group, minus
+the loss of a reference adapter that never saw the forget set:
 
-    memory = J(new) - J(forgotten)      above 0: known better than new passages; below 0: worse, which shows, too
+    memory = J(new) - J(forgotten)      above 0: known better than new passages; below 0: worse, which also leaks
     harm   = J(kept)                    what forgetting has cost elsewhere
 
-Both are 0, but for chance, for another adapter that never saw the passages.
+Both are 0 in expectation for another adapter that never saw the passages.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ class Left(NamedTuple):
 
     @property
     def distance(self) -> Tensor:
-        """From an adapter that never saw the passages; to know the kept ones better than it does is no fault."""
+        """Distance from an adapter that never saw the passages. A lower loss on the retain set is not penalised."""
         return torch.hypot(self.memory, self.harm.clamp(min=0))
 
 
@@ -43,13 +43,13 @@ class Deletion:
 
     Args:
         base: Language models with adapters.
-        kept: Questions about passages to keep, with the right tokens.
-        forgotten: About those to forget.
-        new: About others, which no adapter sees.
+        kept: Input and target tokens of the passages to keep.
+        forgotten: Input and target tokens of the passages to forget.
+        new: Input and target tokens of passages that no adapter sees.
         vocabulary: Number of tokens.
-        noise: For the first weights of adapters.
+        noise: Draws the initial weights of the adapters.
         training: Steps of AdamW for each adapter.
-        lr: Its learning rate.
+        lr: Learning rate of AdamW.
     """
 
     def __init__(
@@ -73,26 +73,29 @@ class Deletion:
         self._noise = noise
         self._steps = training
         self._lr = lr
-        self.learnt = self._trained(everything)
-        self._expected = self._losses(self._trained(kept))
+        self.learnt = self._train_adapters(everything)
+        self._expected = self._losses(self._train_adapters(kept))
 
     @cached_property
     def never(self) -> Networks:
-        """Other adapters that never saw what is to be forgotten."""
-        return self._trained(self.kept)
+        """Oracle adapters, trained on the retain set alone, independently of the reference adapters."""
+        return self._train_adapters(self.kept)
 
     def after(self, method: Method, noise: Noise, steps: int) -> Left:
-        """The state of the model after these steps of an unlearning method."""
+        """Run ``steps`` steps of an unlearning method, and measure the remaining memory and the harm."""
         if method.name == "retrain":
-            nets = fresh(self.base, noise)
+            nets = initialise_adapters(self.base, noise)
+        elif method.name == "oracle":
+            nets = self.never.copy()
         else:
-            nets = (self.never if method.name == "oracle" else self.learnt).copy()
+            nets = self.learnt.copy()
+
         method(Request(nets, self.kept, self.forgotten, self.readout, noise, steps=steps))
         kept, forgotten, new = self._losses(nets) - self._expected
         return Left(new - forgotten, kept)
 
-    def _trained(self, samples: Samples) -> Networks:
-        return learn(fresh(self.base, self._noise), samples, self.readout, steps=self._steps, lr=self._lr)
+    def _train_adapters(self, samples: Samples) -> Networks:
+        return learn(initialise_adapters(self.base, self._noise), samples, self.readout, steps=self._steps, lr=self._lr)
 
     def _losses(self, nets: Networks) -> Tensor:
         with torch.no_grad():
@@ -100,8 +103,8 @@ class Deletion:
             return torch.stack([nets.each(lambda net, x, y: self.readout.loss(net(x), y), *group) for group in groups])
 
 
-def fresh(base: Networks, noise: Noise) -> Networks:
-    """Adapters that change nothing yet, each with random directions of its own, drawn as ``peft`` does."""
+def initialise_adapters(base: Networks, noise: Noise) -> Networks:
+    """Copy the untrained adapters, and draw new A matrices with the initialisation of ``peft``."""
     nets = base.copy()
     with torch.no_grad():
         for name, weight in nets.weights.items():

@@ -50,19 +50,19 @@ def forget_documents(
     mask: int | None = None,
     **options: float,
 ) -> None:
-    """Let the weights of a model that are trained, such as those of its adapter, forget documents.
+    """Unlearn documents by changing a model's trainable weights, such as its adapter, in place.
 
     Args:
-        model: A language model of the library transformers, or of ``peft``; its other weights stay.
+        model: A language model of the library transformers, or of ``peft``. Frozen weights do not change.
         kept: Documents to keep, each a list of tokens. All are read in every step: with a vocabulary of 50,000 tokens,
             100 passages take about 2 GB.
         forgotten: Documents to forget.
         method: One of `methods.CLASSIFICATION` but "retrain".
-        length: Tokens that are read at once.
+        length: Number of tokens per passage.
         steps: Steps of AdamW.
-        seed: Of what the method draws.
-        mask: The token that hides others, for a model such as BERT; without it, the model predicts the next token.
-        options: Of the method, such as ``lr=0.001``.
+        seed: Seed of the method's random draws.
+        mask: The mask token of a model such as BERT; None for a causal model.
+        options: Options of the method, such as ``lr=0.001``.
 
     Raises:
         BadParameter: A document to forget is shorter than a passage, or shares one with a document to keep, or there is
@@ -76,21 +76,25 @@ def forget_documents(
             )
         if any(tuple(passage) in passages for passage in windows([document], length).tolist()):
             raise BadParameter(f"document {number} to forget shares a passage with one to keep: take it out of one")
-    known = [name for name in CLASSIFICATION if name != "retrain"]
+
+    supported = [name for name in CLASSIFICATION if name != "retrain"]
     defaults = {"samples": 8} if method == "minnorm_og" else {}
-    chosen = Method(method, known, {**defaults, **options}, "documents")
+    unlearn = Method(method, supported, {**defaults, **options}, "documents")
+
     weight = next((parameter for parameter in model.parameters() if parameter.requires_grad), next(model.parameters()))
     noise = Noise(seed, [0], weight.device, weight.dtype)
-    keep, forget = (questions(windows(some, length).to(weight.device)[None], mask) for some in (kept, forgotten))
+    keep, forget = (questions(windows(group, length).to(weight.device)[None], mask) for group in (kept, forgotten))
     checks.count("the passages to keep", keep[0].shape[1], 1, "give at least one document that is longer")
-    training = model.training
-    own_types = {parameter.dtype for parameter in model.parameters()}
-    learner = model if len(own_types) == 1 else copy.deepcopy(model)  # here all weights get the type of the adapter
-    nets = Networks(lambda: Predictor(learner.eval(), mask), noise)  # dropout draws numbers of its own
-    learner.train(training)
-    readout = Labels(len(model.get_output_embeddings().weight))  # type: ignore[operator]  # every one of transformers has it
-    chosen(Request(nets, keep, forget, readout, noise, steps=steps))
+
+    was_training = model.training
+    dtypes = {parameter.dtype for parameter in model.parameters()}
+    learner = model if len(dtypes) == 1 else copy.deepcopy(model)  # Networks casts all weights to the adapter's dtype
+    nets = Networks(lambda: Predictor(learner.eval(), mask), noise)  # vmap rejects dropout
+    learner.train(was_training)
+
+    readout = Labels(len(model.get_output_embeddings().weight))  # type: ignore[operator]  # all models of transformers have this method
+    unlearn(Request(nets, keep, forget, readout, noise, steps=steps))
     with torch.no_grad():
-        for name, own in model.named_parameters():
-            if own.requires_grad:
-                own.copy_(nets.weights[f"model.{name}"][0])
+        for name, parameter in model.named_parameters():
+            if parameter.requires_grad:
+                parameter.copy_(nets.weights[f"model.{name}"][0])

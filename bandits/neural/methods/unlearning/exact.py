@@ -14,15 +14,15 @@ from bandits.numerics.arrays import FloatArray
 
 
 def smallest_interpolator(x: FloatArray, y: FloatArray) -> FloatArray:
-    """The smallest theta (d,) with x theta = y, for x (n, d)."""
+    """Return the minimum-norm theta (d,) with x theta = y, for x (n, d)."""
     return pinv(x) @ y
 
 
 def forget_in_first_layer(layers: list[FloatArray], kept: FloatArray) -> FloatArray:
-    """Change of the first layer A_1 that makes a linear network the smallest one that fits what is kept.
+    """Return the change of A_1 that makes a linear network the minimum-norm predictor that fits the retain set.
 
-    The network is w.x with w = A_1^T ... A_{L-1}^T c. A change of all layers would not do: some keep all first-order
-    conditions, and yet make w = 0.
+    The network is w.x with w = A_1^T ... A_{L-1}^T c. Only the first layer changes, because some changes of all layers
+    satisfy all first-order conditions and yet make w = 0.
 
     Args:
         layers: A_1, ..., A_{L-1} and the vector c.
@@ -37,7 +37,7 @@ def forget_in_first_layer(layers: list[FloatArray], kept: FloatArray) -> FloatAr
 
 
 def smallest_layers(w: FloatArray, depth: int) -> list[FloatArray]:
-    """Of all linear networks w.x with so many layers one with the smallest weights: rho = |w|, |theta|^2 = L rho^(2/L).
+    """Return a linear network w.x of L = ``depth`` layers with the smallest weights, |theta|^2 = L |w|^(2/L).
 
     All layers have rank one and the same norm.
     """
@@ -48,13 +48,15 @@ def smallest_layers(w: FloatArray, depth: int) -> list[FloatArray]:
 
 
 def fewest_neurons(features: FloatArray, c: FloatArray) -> FloatArray:
-    """Last layer c (m,) with the same outputs, features c, and at most as many neurons as the features' rank.
+    """Return a last layer (m,) that keeps the outputs ``features @ c``, with at most rank(features) neurons.
 
     Args:
-        features: What the m neurons give for the inputs to keep, (n, m).
+        features: Activations of the m neurons on the inputs to keep, (n, m).
         c: Last layer, (m,).
     """
     free = null_space(features).T  # changes of c that change no output
+
+    # Gauss-Jordan elimination: each pivot is a neuron whose weight can be set to 0.
     pivots: list[int] = []
     for column in range(len(c)):
         row = len(pivots)
@@ -67,5 +69,6 @@ def fewest_neurons(features: FloatArray, c: FloatArray) -> FloatArray:
             rest = np.arange(len(free)) != row
             free[rest] -= np.outer(free[rest, column], free[row])
             pivots.append(column)
+
     fewest: FloatArray = c - c[pivots] @ free
     return fewest

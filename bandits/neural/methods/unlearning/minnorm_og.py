@@ -13,8 +13,8 @@ part of the way there, and then repairs what the first order leaves out:
     theta <- theta - g (theta - P theta),    g <- decay g
     theta <- theta after a step of AdamW on the loss of what is kept
 
-The released code computes the outputs before the projection, and leads their error back through the weights after it,
-with the old hidden values: a gradient of neither. ``stale=True`` does the same.
+The released code runs the forward pass before the projection and the backward pass after it, mixing old activations
+with new weights. The result is the gradient at neither point. ``stale=True`` reproduces this.
 
 References:
     [1] Block, Mokhtari and Shakkottai, "Machine Unlearning under Overparameterization", 2025, arXiv:2505.22601.
@@ -46,25 +46,26 @@ def minnorm_og(
     samples: int = 50,
     stale: bool = False,
 ) -> Tensor:
-    """Simplify the networks, and return their loss on what is kept, computed anew after that.
+    """Take a projection step if one is due, and return the networks' loss on the retain set.
 
     Args:
         request: Networks and data.
         t: Number of the step, from 0.
-        g: How far to go at first; 1 is all the way, which is exact for linear models.
-        decay: What g is multiplied by each time.
+        g: Initial step size of the projection; 1 is the full projection, which is exact for linear models.
+        decay: Factor on g after each projection.
         every: Steps from one projection to the next.
         last: Share of the steps, at the end, without projections.
-        samples: Of what is kept, whose gradients are taken.
+        samples: Number of retained samples whose output gradients are used.
         stale: Follow the gradient of the released code.
     """
     checks.within("g", g, "[0, 1]")
     checks.within("decay", decay, "(0, 1]", "it is a fraction of g")
-    answered = request.loss(request.kept) if stale else None
+
+    stale_loss = request.loss(request.kept) if stale else None
     if t < steps_before(last, request.steps) and t % every == 0:
         gradients = output_gradients(request, request.some_kept(samples))
         request.move_to(simplify(request.theta().detach(), gradients, g * decay ** (t // every)), unseen=stale)
-    return request.loss(request.kept) if answered is None else answered
+    return request.loss(request.kept) if stale_loss is None else stale_loss
 
 
 def simplify(theta: Tensor, gradients: Tensor, g: float) -> Tensor:
@@ -72,49 +73,50 @@ def simplify(theta: Tensor, gradients: Tensor, g: float) -> Tensor:
 
     Args:
         theta: Weights, (B, p).
-        gradients: Columns (B, p, K), which may depend on each other.
-        g: Share of the way, in [0, 1].
+        gradients: Columns (B, p, K), which may be linearly dependent.
+        g: Step size, in [0, 1].
     """
     checks.within("g", g, "[0, 1]")
 
-    def parts(*tensors: Tensor) -> Iterator[list[Tensor]]:
+    def iter_blocks(*tensors: Tensor) -> Iterator[list[Tensor]]:
         """Yield blocks of rows in double precision: all gradients of a large adapter would need too much memory."""
         for rows in zip(*(tensor.split(_ROWS, 1) for tensor in tensors), strict=True):
             yield [part.double() for part in rows]
 
-    products = sum((part.mT @ part for (part,) in parts(gradients)), gradients.new_zeros(()))
-    scale = 1 / products.diagonal(dim1=1, dim2=2).sqrt().clamp(min=1e-12)  # as if columns had length 1
-    size, directions = torch.linalg.eigh(scale[:, :, None] * products * scale[:, None])
-    inverse = torch.where(size > 1e-11, 1 / size, 0)  # what is smaller is rounding
+    gram = sum((part.mT @ part for (part,) in iter_blocks(gradients)), gradients.new_zeros(()))
+    scale = 1 / gram.diagonal(dim1=1, dim2=2).sqrt().clamp(min=1e-12)  # as if columns had length 1
+    eigenvalues, directions = torch.linalg.eigh(scale[:, :, None] * gram * scale[:, None])
+    inverse = torch.where(eigenvalues > 1e-11, 1 / eigenvalues, 0)  # smaller eigenvalues are rounding errors
 
     def project(theta: Tensor) -> Tensor:
-        along = scale[..., None] * sum(part.mT @ rows for part, rows in parts(gradients, theta))
-        along = scale[..., None] * (directions @ (inverse[..., None] * (directions.mT @ along)))
-        return torch.cat([part @ along for (part,) in parts(gradients)], 1)
+        coefficients = scale[..., None] * sum(part.mT @ rows for part, rows in iter_blocks(gradients, theta))
+        coefficients = scale[..., None] * (directions @ (inverse[..., None] * (directions.mT @ coefficients)))
+        return torch.cat([part @ coefficients for (part,) in iter_blocks(gradients)], 1)
 
     old = theta.double()[..., None]
     fitted = project(old)
-    fitted = fitted + project(old - fitted)  # takes out the rounding of the first time
+    fitted = fitted + project(old - fitted)  # removes the rounding error of the first projection
     return (old - g * (old - fitted))[..., 0].to(theta.dtype)
 
 
 def output_gradients(request: Request, x: Tensor) -> Tensor:
-    """Gradients of the outputs for x (B, N, ...) with respect to all weights that are trained, (B, p, K)."""
+    """Return the gradients (B, p, K) of the outputs for x (B, N, ...) with respect to all trainable weights."""
     B, N = x.shape[:2]
     if not N:
         return request.theta().detach()[..., None][..., :0]
-    own = {  # a copy for each sample, so that one pass back gives all gradients apart
+
+    copies = {  # one copy per sample, so that one backward pass gives per-sample gradients
         name: weight.detach()[:, None].expand(B, N, *weight.shape[1:]).requires_grad_()
         for name, weight in request.nets.weights.items()
         if weight.requires_grad
     }
 
-    def outputs(net: Callable[..., Tensor], own: Mapping[str, Tensor], x: Tensor) -> Tensor:
-        y: Tensor = vmap(lambda weights, row: request.readout.outputs(net(row[None], weights=weights)))(own, x)
+    def outputs(net: Callable[..., Tensor], copies: Mapping[str, Tensor], x: Tensor) -> Tensor:
+        y: Tensor = vmap(lambda weights, row: request.readout.outputs(net(row[None], weights=weights)))(copies, x)
         return y
 
     columns = []
-    for output in request.nets.each(outputs, own, x).unbind(2):
-        parts = torch.autograd.grad(output.sum(), list(own.values()), retain_graph=True)
+    for output in request.nets.each(outputs, copies, x).unbind(2):
+        parts = torch.autograd.grad(output.sum(), list(copies.values()), retain_graph=True)
         columns.append(torch.cat([part.reshape(B, N, -1) for part in parts], 2).mT)
     return torch.cat(columns, 2)

@@ -15,7 +15,7 @@ from bandits.errors import BadParameter
 from .colours import PALETTE
 
 SIDE = 32
-_LEAST = 20  # images of each class
+_MIN_IMAGES = 20  # images of each class
 
 
 class Classified(NamedTuple):
@@ -23,8 +23,8 @@ class Classified(NamedTuple):
 
     Attributes:
         pixels: Grey images (N, 1024) in [0, 1].
-        label: Number of the class of each, (N,).
-        classes: How many there are.
+        label: Class index of each image, (N,).
+        classes: Number of classes.
         digest: Hash of images and classes, 16 hexadecimal digits.
     """
 
@@ -35,10 +35,10 @@ class Classified(NamedTuple):
 
 
 def classified(folder: str) -> Classified:
-    """Read the images of a folder, in grey and scaled to 32 x 32: the studies give them colours of their own.
+    """Read the images of a folder, in grey and scaled to 32 x 32: the studies add their own colours.
 
     Raises:
-        BadParameter: There is no such folder, a file is no image, or there are too few images or classes.
+        BadParameter: There is no such folder, a file is not an image, or there are too few images or classes.
     """
     if not Path(folder).is_dir():
         raise BadParameter(f"images: there is no folder {folder}")
@@ -49,23 +49,24 @@ def classified(folder: str) -> Classified:
 @lru_cache(maxsize=1)
 def _read(folder: str, state: int) -> Classified:
     """Read a folder of classified images, cached as long as no file changes."""
-    named = {entry.name: _images(entry) for entry in sorted(Path(folder).iterdir()) if entry.is_dir()}
-    if not 2 <= len(named) <= len(PALETTE):
+    by_class = {entry.name: _read_class(entry) for entry in sorted(Path(folder).iterdir()) if entry.is_dir()}
+    if not 2 <= len(by_class) <= len(PALETTE):
         raise BadParameter(
-            f"images: {folder} has {len(named)} subfolders, expected 2 to {len(PALETTE)}: make one for each class"
+            f"images: {folder} has {len(by_class)} subfolders, expected 2 to {len(PALETTE)}: make one for each class"
         )
-    for name, images in named.items():
-        if len(images) < _LEAST:
-            raise BadParameter(f"images: the class '{name}' has {len(images)} images, expected at least {_LEAST}")
-    pixels = np.concatenate([*named.values()])
-    sizes = [len(images) for images in named.values()]
-    label = np.repeat(np.arange(len(named)), sizes)
-    digest = hashlib.sha256(repr(list(named)).encode() + label.tobytes() + pixels.tobytes()).hexdigest()[:16]
-    return Classified((pixels / 255).astype(np.float32), label, len(named), digest)
+    for name, images in by_class.items():
+        if len(images) < _MIN_IMAGES:
+            raise BadParameter(f"images: the class '{name}' has {len(images)} images, expected at least {_MIN_IMAGES}")
+
+    pixels = np.concatenate([*by_class.values()])
+    sizes = [len(images) for images in by_class.values()]
+    label = np.repeat(np.arange(len(by_class)), sizes)
+    digest = hashlib.sha256(repr(list(by_class)).encode() + label.tobytes() + pixels.tobytes()).hexdigest()[:16]
+    return Classified((pixels / 255).astype(np.float32), label, len(by_class), digest)
 
 
-def _images(folder: Path) -> NDArray[np.uint8]:
-    """The images of a class, (n, 1024)."""
+def _read_class(folder: Path) -> NDArray[np.uint8]:
+    """Read the images of a class, (n, 1024)."""
     from PIL import Image, UnidentifiedImageError
 
     pixels = []

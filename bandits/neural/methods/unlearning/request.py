@@ -27,26 +27,26 @@ class Readout(Protocol):
     """Interpretation of a network's outputs for N inputs."""
 
     def loss(self, output: Tensor, y: Tensor) -> Tensor:
-        """Mean loss."""
+        """Return the mean loss."""
 
     def outputs(self, output: Tensor) -> Tensor:
-        """The numbers that decide the predictions, (K,)."""
+        """Return the numbers that decide the predictions, (K,)."""
 
 
 class Numbers:
-    """Regression."""
+    """The `Readout` of regression."""
 
     def loss(self, output: Tensor, y: Tensor) -> Tensor:
-        """Mean squared error."""
+        """Return the mean squared error."""
         return (output - y).square().mean()
 
     def outputs(self, output: Tensor) -> Tensor:
-        """Every number."""
+        """Return all outputs, flattened."""
         return output.flatten()
 
 
 class Labels:
-    """Classification, of one question or several.
+    """The `Readout` of classification. A sample may have several labels, one per question, such as digit and colour.
 
     Args:
         sizes: Number of classes of each question. A network gives the logits of all questions side by side.
@@ -58,25 +58,25 @@ class Labels:
         self.sizes = list(sizes)
 
     def loss(self, output: Tensor, y: Tensor) -> Tensor:
-        """Mean cross-entropy, summed over questions."""
+        """Return the mean cross-entropy, summed over questions."""
         return -self.log_likelihood(output, y).mean()
 
     def outputs(self, output: Tensor) -> Tensor:
-        """The largest logit of each question."""
+        """Return the largest logit of each question."""
         return torch.cat([logits.max(-1).values.flatten() for logits in torch.split(output, self.sizes, -1)])
 
     def log_likelihood(self, output: Tensor, y: Tensor) -> Tensor:
-        """Logarithm of the probability of the labels, (N,), or of each token, (N, L)."""
+        """Return the log-probability of each sample's labels, (N,), or of each token, (N, L)."""
         parts = [log_p.gather(-1, y[..., i, None]) for i, log_p in enumerate(self.log_probabilities(output))]
         return torch.cat(parts, -1).sum(-1)
 
     def divergence(self, old: Tensor, output: Tensor) -> Tensor:
-        """Mean KL(old || found), summed over questions."""
+        """Return the mean KL(old || output), summed over questions."""
         pairs = zip(self.log_probabilities(old), self.log_probabilities(output), strict=True)
         return torch.stack([(p.exp() * (p - q)).sum(-1).mean() for p, q in pairs]).sum()
 
     def log_probabilities(self, output: Tensor) -> list[Tensor]:
-        """Of each question, (..., classes)."""
+        """Return the log-probabilities (..., classes) of each question."""
         return [logits.log_softmax(-1) for logits in torch.split(output, self.sizes, -1)]
 
 
@@ -88,7 +88,7 @@ class Request:
         kept: The part of the retain set that is still available.
         forgotten: The data to forget.
         readout: How to read the networks' outputs.
-        noise: For methods that draw.
+        noise: Random streams for randomised methods.
         steps: Number of steps that a method may take.
 
     Raises:
@@ -101,6 +101,7 @@ class Request:
         checks.count("steps", steps, 1)
         for name, (x, _) in {"kept": kept, "forgotten": forgotten}.items():
             tensor_checks.finite(name, x)
+
         self.nets = nets
         self.kept = kept
         self.forgotten = forgotten
@@ -112,69 +113,72 @@ class Request:
         self._known: dict[int, Tensor] = {}
 
     def loss(self, samples: Samples) -> Tensor:
-        """Mean loss of each network, (B,); 0 where there are no samples."""
+        """Return the mean loss of each network, (B,); 0 where there are no samples."""
         if not samples[0].shape[1]:
             return 0 * self.theta().sum(1)
         return self.nets.each(lambda net, x, y: self.readout.loss(net(x), y), *samples)
 
     def loss_gradient(self) -> Tensor:
-        """Norm of the gradients of both losses together, which is all that most methods see, (B,)."""
+        """Return the joint norm (B,) of the retain and forget gradients, which are all that most methods use."""
         losses = self.loss(self.kept), self.loss(self.forgotten)
         gradients = [torch.autograd.grad(loss.sum(), self.nets.parameters()) for loss in losses]
         norm: Tensor = torch.cat([part.flatten(1) for parts in gradients for part in parts], 1).norm(dim=1)
         return norm
 
     def theta(self) -> Tensor:
-        """All weights that are trained, (B, p)."""
+        """Return all trainable weights, flattened to (B, p)."""
         return torch.cat([weight.flatten(1) for weight in self.nets.parameters()], 1)
 
     def move_to(self, theta: Tensor, *, unseen: bool = False) -> None:
-        """Replace the weights; ``unseen`` by a loss that was computed before, which then goes back through new ones."""
+        """Set the trainable weights to theta (B, p).
+
+        ``unseen`` hides the change from autograd, so that an earlier loss backpropagates through the new weights.
+        """
         weights = self.nets.parameters()
         with torch.no_grad():
             for weight, part in zip(weights, torch.split(theta, [w[0].numel() for w in weights], 1), strict=True):
                 (weight.data if unseen else weight).copy_(part.reshape(weight.shape))
 
     def original(self, samples: Samples) -> Tensor:
-        """The outputs of the networks before unlearning."""
+        """Return the outputs of the networks before unlearning."""
         if id(samples) not in self._known:
             with torch.no_grad():
                 self._known[id(samples)] = self._before(samples[0])
         return self._known[id(samples)]
 
     def some_kept(self, most: int) -> Tensor:
-        """Random inputs of what is kept, as many of each class where there are classes, (B, N, ...)."""
+        """Draw up to ``most`` inputs (B, N, ...) from the retain set, balanced by class if there are classes."""
         x, y = self.kept
         order = self.noise.permutation(x.shape[1])
         if isinstance(self.readout, Labels) and y.ndim == 3:
-            same = one_hot(y[..., 0].gather(1, order), self.readout.sizes[0])
-            number = (same.cumsum(1) * same).sum(-1)  # within its class: the first of all classes come first
-            order = order.gather(1, number.argsort(dim=1, stable=True))
+            in_class = one_hot(y[..., 0].gather(1, order), self.readout.sizes[0])
+            rank = (in_class.cumsum(1) * in_class).sum(-1)  # sorting by the rank within a class interleaves the classes
+            order = order.gather(1, rank.argsort(dim=1, stable=True))
         return x[torch.arange(len(x), device=x.device)[:, None], order[:, :most]]
 
     def _refuse_overlap(self) -> None:
         kept, forgotten = (
-            (torch.cat([x.flatten(2), y.flatten(2)], 2) + 0.0).cpu().numpy()  # +0.0 and -0.0 are one number
+            (torch.cat([x.flatten(2), y.flatten(2)], 2) + 0.0).cpu().numpy()  # adding 0.0 turns -0.0 into 0.0
             for x, y in (self.kept, self.forgotten)
         )
-        for mine, gone in zip(kept, forgotten, strict=True):
-            known = {row.tobytes() for row in mine}
-            for i, row in enumerate(gone):
-                if row.tobytes() in known:
+        for kept_rows, forgotten_rows in zip(kept, forgotten, strict=True):
+            retained = {row.tobytes() for row in kept_rows}
+            for i, row in enumerate(forgotten_rows):
+                if row.tobytes() in retained:
                     raise BadParameter(
                         f"sample {i} of the forget set is also in the retain set: remove it from one of them"
                     )
 
 
 def steps_before(last: float, steps: int) -> int:
-    """The number of steps before the ``last`` share of them, at least one unless that is all."""
+    """Return the number of steps before the final fraction ``last``: at least one, unless ``last`` is 1."""
     return math.ceil(round(steps * (1 - last), 9))
 
 
 def unlearn(
     request: Request, method: Callable[..., Tensor], *, lr: float, weight_decay: float = 0.0, **options: float
 ) -> None:
-    """Let a method change the networks by steps of AdamW on the loss that it gives for each.
+    """Run an unlearning method: take AdamW steps on the loss that the method returns for each step.
 
     AdamW's own decay is off, though the authors of MinNorm-OG leave it at 0.01: it would make weights smaller whatever
     the method is.
@@ -184,12 +188,13 @@ def unlearn(
         method: Takes the request, the number t of the step, from 0, and its options; returns a loss, (B,).
         lr: Learning rate.
         weight_decay: Weight decay of AdamW.
-        options: Of the method.
+        options: Options of the method.
     """
     checks.positive("lr", lr, most=checks.FLOAT32_MAX)
     if not request.forgotten[0].shape[1]:
         warnings.warn("there is nothing to forget: the networks stay as they are", stacklevel=2)
         return
+
     step = count()
     optimiser = AdamW(request.nets.parameters(), lr=lr, weight_decay=weight_decay, fused=True)
     descend(lambda: method(request, next(step), **options), optimiser, request.steps)

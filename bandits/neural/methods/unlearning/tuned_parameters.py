@@ -1,7 +1,7 @@
 """Hyperparameters that `unlearning_tuning` chose for each method and study, with their measured scores.
 
-From 4 networks of the quick size, the best of twenty: ``distance``, ``mean_error``, ``distance`` and ``by_colour``, of
-which more is better.
+Each entry is the best of twenty candidates, on 4 networks of the quick size. The scores of the four studies are
+``distance``, ``mean_error``, ``distance`` and ``by_colour``. Higher is better only for ``by_colour``.
 """
 
 from __future__ import annotations

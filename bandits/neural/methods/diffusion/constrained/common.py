@@ -19,8 +19,8 @@ from ..models.sampler import Diffusion, Restored
 from .projection import Constraints
 
 
-class _Cast:
-    """Plays a model of some precision on states of float64."""
+class _Float64Model:
+    """Wrapper that evaluates a model of any precision on float64 states."""
 
     def __init__(self, model: EpsModel, dtype: torch.dtype) -> None:
         self.model = model
@@ -37,7 +37,7 @@ def begin(
 
     Args:
         model: Noise model, in the precision of ``noise``.
-        constraints: Of the batch.
+        constraints: Constraints of the batch.
         noise: One stream per sample.
         schedule: Schedule of the model.
         sampler: steps, offset, eta_d, cond, uncond, scale: see ``Diffusion``.
@@ -48,10 +48,10 @@ def begin(
     """
     constraints.require_batch(len(noise))
     constraints.require_feasible()
-    diffusion = Diffusion(_Cast(model, noise.dtype), schedule, noise, **sampler)
+    diffusion = Diffusion(_Float64Model(model, noise.dtype), schedule, noise, **sampler)
     return diffusion, noise.normal(*constraints.shape).double()
 
 
 def finish(diffusion: Diffusion, z: Tensor, **flags: Any) -> Restored:
-    """The result of a sampler: the series, and the counts of its work."""
+    """Return a sampler's result: the series, and the numbers of network evaluations."""
     return Restored(z, z, diffusion.forward, diffusion.backward, flags)

@@ -1,8 +1,8 @@
 """Projection on any convex set with cvxpy, sample by sample, and diagnosis of infeasible constraints.
 
 One parametrised problem serves a whole structure: the point and the numbers that differ between samples are parameters
-(disciplined parametrised programming), so that cvxpy compiles it once. CLARABEL solves; what it does not bring to
-``optimal`` goes to OSQP and then to SCS. A solution counts only if it satisfies the constraints within 1e-6.
+(disciplined parametrised programming), so that cvxpy compiles the problem once. CLARABEL, OSQP and SCS are tried in
+turn until one reports ``optimal``. A solution counts only if it satisfies the constraints within 1e-6.
 """
 
 from __future__ import annotations
@@ -54,33 +54,35 @@ class ConvexProgram:
         self._rows = None if shared or m == 0 else cp.Parameter((m, constraints.size))
         self._bounds = cp.Parameter(m) if m else None
         self._balls = [(cp.Parameter(constraints.size), cp.Parameter(nonneg=True)) for _ in constraints.balls]
-        hold: list[Any] = []
+
+        conditions: list[Any] = []
         if m:
             rows = csr_array(constraints.rows[0].cpu().numpy()) if self._rows is None else self._rows
             excess = rows @ flat - self._bounds
             equal = constraints.equal.cpu().numpy()
-            for which in (equal.nonzero()[0], (~equal).nonzero()[0]):
-                if len(which):
-                    part = excess[which]
-                    hold.append(part == 0 if equal[which[0]] else part <= 0)
+            for indices in (equal.nonzero()[0], (~equal).nonzero()[0]):
+                if len(indices):
+                    part = excess[indices]
+                    conditions.append(part == 0 if equal[indices[0]] else part <= 0)
         for centre, radius in self._balls:
-            hold.append(cp.norm(flat - centre) <= radius)
-        self._built = [_build(member, self._x) for member in constraints.convex]
-        self._hold = hold + [constraint for built in self._built for constraint in built]
+            conditions.append(cp.norm(flat - centre) <= radius)
+        self._built = [_build_constraints(member, self._x) for member in constraints.convex]
+        self._hold = conditions + [constraint for built in self._built for constraint in built]
+
         self._point = cp.Parameter(constraints.size)
         self._problem = cp.Problem(cp.Minimize(cp.sum_squares(flat - self._point)), self._hold)
         assert self._problem.is_dcp(dpp=True), "compiled once for all samples"
 
     def solve(self, flat: Tensor, lanes: Sequence[int] | None = None) -> Tensor:
-        """Nearest points of some samples of a batch, all by default: (B', n) of ``flat`` (B, n).
+        """Project B' of the samples in ``flat`` (B, n), by default all. The result is (B', n).
 
         Args:
             flat: Points, in the order of the batch that the constraints are for.
             lanes: Positions in the batch of the samples to project.
 
         Raises:
-            InfeasibleError: A sample has no point to be projected on.
-            ProjectionError: No solver answered.
+            InfeasibleError: The feasible set of a sample is empty.
+            ProjectionError: All solvers failed.
         """
         points = flat.detach().cpu().numpy()
         solutions = []
@@ -88,9 +90,10 @@ class ConvexProgram:
             if not np.isfinite(points[lane]).all():
                 solutions.append(points[lane])
                 continue
+
             self._set(lane)
             self._point.value = points[lane]
-            status = _run(self._problem, self._excess)
+            status = _try_solvers(self._problem, self._excess)
             if status != cp.OPTIMAL:
                 if conflict := explain_conflict(self._owner, lane):
                     raise InfeasibleError(conflict)
@@ -99,10 +102,11 @@ class ConvexProgram:
                     f"sample {lane}: none of {tried} solved the projection; the last status was '{status}'"
                 )
             solutions.append(np.asarray(self._x.value).reshape(-1))
+
         return torch.from_numpy(np.array(solutions).reshape(-1, points.shape[1])).to(flat.device)
 
     def violations(self, flat: Tensor) -> Tensor:
-        """Violation of each convex member, by cvxpy's measure: (B, number of convex members)."""
+        """Return the violation of each convex member, by cvxpy's measure: (B, number of convex members)."""
         points = flat.detach().cpu().numpy()
         table = np.zeros((len(points), len(self._built)))
         for lane, point in enumerate(points):
@@ -112,7 +116,7 @@ class ConvexProgram:
         return torch.from_numpy(table).to(flat.device)
 
     def _set(self, lane: int) -> None:
-        """Give the parameters what belongs to one sample."""
+        """Set the cvxpy parameters to the constraints of one sample."""
         owner = self._owner
         if self._rows is not None:
             self._rows.value = owner.rows[lane].cpu().numpy()
@@ -123,29 +127,31 @@ class ConvexProgram:
             radius.value = float(ball.radius[lane] if ball.radius.dim() == 1 else ball.radius)
 
     def _excess(self) -> float:
-        """Largest violation of the solution that a solver left."""
+        """Return the largest constraint violation of the latest solution."""
         return max(float(np.max(constraint.violation())) for constraint in self._hold)
 
 
 def explain_conflict(constraints: System, lane: int) -> str | None:
-    """Say which constraints of a sample exclude each other, and by how much they must be broken together at least.
+    """Describe the conflicting constraints of a sample, and their least possible total violation.
 
-    The sum of the violations is minimised; constraints without a multiplier there take no part. What is left is thinned
-    out one by one while it still has no common point, so that leaving out any of those named would let the rest hold.
+    Minimise the total violation, and drop the constraints whose multiplier is zero. Then drop further constraints one
+    by one while the rest stay infeasible. The result is an irreducible infeasible subset.
 
     Returns:
         The message; None if the constraints can hold together.
     """
     phase_one = _PhaseOne(constraints, lane)
     everything = list(range(len(constraints.names)))
-    total, pulling = phase_one.least_violation(everything)
+    total, binding = phase_one.least_violation(everything)
     if total <= _TOLERANCE:
         return None
-    subset = pulling if phase_one.least_violation(pulling)[0] > _TOLERANCE else everything
+
+    subset = binding if phase_one.least_violation(binding)[0] > _TOLERANCE else everything
     for item in list(subset):
         rest = [other for other in subset if other != item]
         if rest and phase_one.least_violation(rest)[0] > _TOLERANCE:
             subset = rest
+
     names = "; ".join(constraints.names[item] for item in subset)
     return (
         f"sample {lane}: no point satisfies all constraints; these exclude each other: {names}. "
@@ -163,6 +169,7 @@ class _PhaseOne:
         rows = constraints.rows[lane if len(constraints.rows) > 1 else 0].cpu().numpy()
         bounds = constraints.bounds[lane if len(constraints.bounds) > 1 else 0].cpu().numpy()
         equal = constraints.equal.cpu().numpy()
+
         self._excesses = []
         for row, bound, two_sided in zip(rows, bounds, equal, strict=True):
             excess = row @ flat - bound
@@ -172,25 +179,26 @@ class _PhaseOne:
             radius = float(ball.radius[lane] if ball.radius.dim() == 1 else ball.radius)
             self._excesses.append([cp.norm(flat - centre) - radius])
         for member in constraints.convex:
-            self._excesses.append([_excess_of(constraint) for constraint in _build(member, self._x)])
+            self._excesses.append([_build_violation(constraint) for constraint in _build_constraints(member, self._x)])
 
     def least_violation(self, items: Sequence[int]) -> tuple[float, list[int]]:
-        """Least sum of violations of some constraints, and those of them that pull at the solution."""
+        """Return the least total violation of the constraints ``items``, and the items with non-zero multipliers."""
         slack = cp.Variable(len(items), nonneg=True)
         bounds = [[excess <= slack[k] for excess in self._excesses[item]] for k, item in enumerate(items)]
         problem = cp.Problem(cp.Minimize(cp.sum(slack)), [bound for group in bounds for bound in group])
-        if _run(problem, lambda: 0.0) != cp.OPTIMAL:
+        if _try_solvers(problem, lambda: 0.0) != cp.OPTIMAL:
             return math.inf, list(items)
-        pulling = [
+
+        binding = [
             item
             for item, group in zip(items, bounds, strict=True)
             if max(float(np.max(np.abs(bound.dual_value))) for bound in group) > _TOLERANCE
         ]
-        return float(problem.value), pulling
+        return float(problem.value), binding
 
 
-def _build(member: Convex, x: Any) -> list[Any]:
-    """Constraints of a member on the variable."""
+def _build_constraints(member: Convex, x: Any) -> list[Any]:
+    """Build and validate a member's cvxpy constraints on the variable x."""
     built = member.build(x)
     constraints = list(built) if isinstance(built, list | tuple) else [built]
     for constraint in constraints:
@@ -208,8 +216,8 @@ def _build(member: Convex, x: Any) -> list[Any]:
     return constraints
 
 
-def _excess_of(constraint: Any) -> Any:
-    """The expression by which a constraint of cvxpy is violated, entry by entry."""
+def _build_violation(constraint: Any) -> Any:
+    """Return the expression by which a constraint of cvxpy is violated, entry by entry."""
     if isinstance(constraint, cp.constraints.Inequality):
         return cp.pos(constraint.expr)
     if isinstance(constraint, cp.constraints.Equality | cp.constraints.Zero):
@@ -219,8 +227,8 @@ def _excess_of(constraint: Any) -> Any:
     )
 
 
-def _run(problem: Any, excess: Callable[[], float]) -> str:
-    """Solve with each solver until one decides: ``optimal``, ``infeasible``, or what the last one said."""
+def _try_solvers(problem: Any, excess: Callable[[], float]) -> str:
+    """Try the solvers in turn, and return ``optimal``, ``infeasible``, or else the last solver's status."""
     status = "not tried"
     for name, options in SOLVERS:
         try:
@@ -230,6 +238,7 @@ def _run(problem: Any, excess: Callable[[], float]) -> str:
         except (cp.SolverError, ValueError) as error:
             status = str(error)
             continue
+
         status = str(problem.status)
         if status in (cp.OPTIMAL, cp.OPTIMAL_INACCURATE) and excess() < _TOLERANCE:
             return str(cp.OPTIMAL)

@@ -4,8 +4,8 @@
     COP-FT    minimise  +mean (x - seed)^2 - realism * critic(x)   over  x in C,   from a generated one
 
 So COP makes new series out of real ones by moving away from them (``away``), and COP-FT repairs generated ones. The
-authors' critic is a discriminator that was trained with their generator. Without one, it is the model's own here: minus
-how much its denoiser changes x at a low noise level, which leaves likely series alone.
+authors' critic is a discriminator that was trained with their generator. The default critic here uses the model: the
+score is minus the squared change that denoising makes to x at a low noise level, which is small for likely series.
 
 Solved by projected gradient descent with Nesterov's momentum, restarted whenever it points uphill (O'Donoghue and
 Candes, 2015), for each sample on its own.
@@ -40,9 +40,9 @@ Critic: TypeAlias = Callable[[Tensor], Tensor]  # series (B, ...) -> how real th
 
 
 def objective(x: Tensor, seeds: Tensor, liked: Tensor, realism: float, away: bool) -> Tensor:
-    """The objective of the module's docstring, (B,); ``liked`` is the critic's score of x."""
-    apart = (x - seeds).square().flatten(1).mean(1)
-    return (-apart if away else apart) - realism * liked
+    """Return the objective of the module's docstring, (B,); ``liked`` is the critic's score of x."""
+    distance = (x - seeds).square().flatten(1).mean(1)
+    return (-distance if away else distance) - realism * liked
 
 
 def cop(
@@ -60,19 +60,19 @@ def cop(
     iterations: int = 100,
     **sampler: Any,
 ) -> Restored:
-    """Change series as little as the constraints and the model ask for.
+    """Optimise the seed series under the constraints, trading distance from the seeds against realism.
 
     Args:
         model: Noise model of series, differentiable.
-        constraints: What must hold.
+        constraints: The constraints to satisfy.
         noise: One stream per sample; only its precision is used.
         schedule: Schedule of the model.
         seeds: Series to start from, (B, *shape).
         away: Move away from the seeds, instead of staying near.
-        critic: Says how real series look; the model's denoiser if not given.
+        critic: Scores the realism of series; by default the model's denoiser.
         realism: Weight of the critic.
         level: Index of the schedule at which the model denoises; a tenth of the schedule if not given.
-        rate: Step size; too large a one diverges.
+        rate: Step size. The descent diverges if the step is too large.
         iterations: Steps of the descent.
         sampler: cond, uncond, scale: see ``Diffusion``.
     """
@@ -83,30 +83,35 @@ def cop(
         checks.whole("level", level, 0, len(schedule) - 1, "an index of the schedule")
     if not isinstance(seeds, Tensor):
         raise BadParameter(f"seeds must be a tensor of series (B, *shape), got {seeds!r}")
-    diffusion, first = begin(model, constraints, noise, schedule, steps=1, **sampler)
-    if seeds.shape != first.shape:
-        raise ShapeError(f"seeds have shape {tuple(seeds.shape)}, expected {tuple(first.shape)}")
+
+    diffusion, initial = begin(model, constraints, noise, schedule, steps=1, **sampler)
+    if seeds.shape != initial.shape:
+        raise ShapeError(f"seeds have shape {tuple(seeds.shape)}, expected {tuple(initial.shape)}")
+
     t = len(schedule) // 10 if level is None else level
     scale = math.sqrt(schedule.alpha(t))
     seeds = seeds.double()
-    x = ahead = constraints.project(seeds)
-    half = x[0].numel() / 2  # steps are as long as if squares were summed, and halved
+    x = lookahead = constraints.project(seeds)
+    loss_scale = x[0].numel() / 2  # turns a mean of squares into half their sum
 
-    def liked(x: Tensor) -> Tensor:
+    def score_realism(x: Tensor) -> Tensor:
         if critic is not None:
             return critic(x)
         return -(x - diffusion.denoise(scale * x, t)[1]).square().flatten(1).mean(1)
 
     momentum = torch.ones(len(x), dtype=x.dtype, device=x.device)
     for _ in range(iterations):
-        ahead = ahead.detach().requires_grad_()
-        gradient = diffusion.gradient(half * objective(ahead, seeds, liked(ahead), realism, away), ahead)
-        new = constraints.project(ahead.detach() - rate * gradient)
-        uphill = ((ahead.detach() - new) * (new - x)).flatten(1).sum(1) > 0
+        lookahead = lookahead.detach().requires_grad_()
+        gradient = diffusion.gradient(
+            loss_scale * objective(lookahead, seeds, score_realism(lookahead), realism, away), lookahead
+        )
+        new = constraints.project(lookahead.detach() - rate * gradient)
+
+        uphill = ((lookahead.detach() - new) * (new - x)).flatten(1).sum(1) > 0
         momentum = torch.where(uphill, 1.0, momentum)
-        later = (1 + (1 + 4 * momentum**2).sqrt()) / 2
-        share = torch.where(uphill, 0.0, (momentum - 1) / later).reshape(-1, *[1] * (x.dim() - 1))
-        ahead = new + share * (new - x)
+        next_momentum = (1 + (1 + 4 * momentum**2).sqrt()) / 2
+        extrapolation = torch.where(uphill, 0.0, (momentum - 1) / next_momentum).reshape(-1, *[1] * (x.dim() - 1))
+        lookahead = new + extrapolation * (new - x)
         x = new
-        momentum = later
+        momentum = next_momentum
     return finish(diffusion, x)

@@ -8,8 +8,8 @@ again:
     z    = sqrt(alpha_p) w + sqrt(1 - alpha_p - sig^2) e + sig xi       (e of the unprojected z)
 
 Penalty, weights and steps are those of the authors' code. There, the index of the last step wraps round to the noisiest
-alpha, so that its weight is small and constraints are met but nearly: ``exact=False`` does so, and by default the last
-step projects, so that what comes out satisfies them to rounding.
+alpha, so the last weight is small and the constraints hold only approximately. ``exact=False`` reproduces that. By
+default the last step projects, so that the samples satisfy the constraints up to rounding.
 
 ``hard`` (projection at every step) and ``final_only`` (projection of an unconstrained sample) are the baselines that
 differ from CPS by gamma alone.
@@ -38,7 +38,7 @@ from ..models.sampler import Diffusion, Restored, play
 from .common import begin, finish
 from .projection import Constraints
 
-MOST = 1e5  # weight of the penalty, of the authors
+MAX_WEIGHT = 1e5  # the authors' cap on the penalty weight
 
 GammaSchedule: TypeAlias = Literal["exp", "linear_k", "quadratic", "from_zero", "hard", "final_only"]
 
@@ -60,7 +60,7 @@ def cps(
 
     Args:
         model: Noise model of series.
-        constraints: What must hold, the same for all samples or each its own.
+        constraints: The constraints to satisfy, shared or per sample.
         noise: One stream per sample.
         schedule: Schedule of the model.
         gamma_schedule: Weight of the penalty at each step, see `gamma_weights`.
@@ -87,11 +87,13 @@ def gamma_weights(
     schedule: Schedule,
     times: Sequence[tuple[int, int]],
     k: float = 1.0,
-    cap: float = MOST,
+    cap: float = MAX_WEIGHT,
     *,
     exact: bool = True,
 ) -> list[float]:
-    """Weight of the penalty at each step (index, earlier index), at most ``cap``; at the last step infinite if `exact`.
+    """Return the penalty weight of each step (index, earlier index), at most ``cap``.
+
+    The last weight is infinite if ``exact``. The schedules are:
 
     - ``exp``: ``exp(1 / (1 - alpha))`` with the alpha that the step leads to. It begins near e.
     - ``from_zero``: ``exp(1 / (1 - alpha)) - e``, which begins at 0.
@@ -100,22 +102,24 @@ def gamma_weights(
     """
     checks.positive("k", k, most=checks.FLOAT32_MAX)
     checks.choice("gamma_schedule", name, get_args(GammaSchedule))
+
     if name in ("exp", "from_zero"):
-        led_to = [schedule.alpha(earlier) if earlier >= 0 else schedule.alphas[-1] for _, earlier in times]
-        least = math.e if name == "from_zero" else 0.0
-        weights = [math.exp(min(1 / (1 - alpha), 700.0)) - least for alpha in led_to]
+        next_alphas = [schedule.alpha(earlier) if earlier >= 0 else schedule.alphas[-1] for _, earlier in times]
+        offset = math.e if name == "from_zero" else 0.0
+        weights = [math.exp(min(1 / (1 - alpha), 700.0)) - offset for alpha in next_alphas]
     elif name in ("linear_k", "quadratic"):
         alphas = [schedule.alpha(t) for t, _ in times]
         weights = [cap * (k * alpha if name == "linear_k" else alpha**2) for alpha in alphas]
     else:
         weights = [math.inf if name == "hard" else 0.0] * len(times)
         return [*weights[:-1], math.inf]
+
     weights = [min(weight, cap) for weight in weights]
     return [*weights[:-1], math.inf] if exact else weights
 
 
 def penalised_steps(diffusion: Diffusion, constraints: Constraints, z: Tensor, weights: Sequence[float]) -> Tensor:
-    """The loop of CPS, with one weight for each step."""
+    """Run the sampling loop of CPS, with one weight for each step."""
     gamma = dict(zip(diffusion.times, weights, strict=True))
 
     def update(z: Tensor, t: int, earlier: int) -> Tensor:

@@ -3,13 +3,13 @@
     eps <- eps(z, t) + rho sqrt(1 - alpha) grad_z V(zhat0(z, t)),    then the step, then the known values
 
 V is the misfit: squared errors of equalities, and what lies beyond each bound. Its gradient goes back through the
-network, and is cut to +-1000. After each step, values that the constraints name are written into the series.
+network, and is clipped to +-1000. After each step, the values that equalities fix are written into the series.
 
 The released code [2] has the other sign, which leads away from the constraints; with its weight, 1e-5, that hardly
-shows. A negative ``rho`` does so.
+shows. A negative ``rho`` reproduces that sign.
 
-The constraints are only ever approached: the result breaks them, unless its last act is a projection
-(``project_last``), which is the control that tells what guidance adds to a projection at the end.
+Guidance only approaches the constraints, so the result violates them unless ``project_last`` adds a final projection.
+That variant is the control that shows what guidance adds to a final projection.
 
 References:
     [1] Coletta et al., "On the Constrained Time-Series Generation Problem", NeurIPS 2023.
@@ -33,7 +33,7 @@ from ..models.sampler import Restored, play
 from .common import begin, finish
 from .projection import Constraints
 
-STEEPEST = 1000.0  # entry of a gradient
+MAX_GRADIENT = 1000.0  # gradient entries are clipped to this size
 
 
 def diff_time(
@@ -53,12 +53,12 @@ def diff_time(
 
     Args:
         model: Noise model of series, differentiable.
-        constraints: What should hold.
+        constraints: The constraints to approach.
         noise: One stream per sample.
         schedule: Schedule of the model.
         rho: Weight of the gradient.
         known: Write known values into the series after each step.
-        project_last: Whether to project what comes out.
+        project_last: Whether to project the final samples.
         steps: Steps of the sampler.
         eta_d: Share of fresh noise in each step.
         sampler: offset, cond, uncond, scale: see ``Diffusion``.
@@ -72,7 +72,7 @@ def diff_time(
         z = z.detach().requires_grad_()
         alpha = schedule.alpha(t)
         eps, clean = diffusion.denoise(z, t)
-        gradient = diffusion.gradient(constraints.misfit(clean), z).clamp(-STEEPEST, STEEPEST)
+        gradient = diffusion.gradient(constraints.misfit(clean), z).clamp(-MAX_GRADIENT, MAX_GRADIENT)
         eps = (eps + rho * math.sqrt(1 - alpha) * gradient).detach()
         stepped = diffusion.step(tweedie(z.detach(), eps, alpha), eps, t, earlier)
         return constraints.with_known_values(stepped) if known else stepped

@@ -2,10 +2,10 @@
 
     argmin_w  |w - x|^2 + weight * sum of violations
 
-An equality is broken by how far it is off, less a tolerance. Rows of inequalities that say one thing, such as the place
-of an extreme, are broken together by the largest excess of any. It is a quadratic program in w and one slack for each
-violation, which the library daqp solves for each sample on its own, on the CPU. For one box, and for equalities that
-are orthogonal to each other, a formula solves it for the whole batch, on any device.
+The violation of an equality is its absolute error minus a tolerance. Inequalities that express one condition, such as
+the position of a maximum, share one violation: their largest excess. The problem is a quadratic program in w and one
+slack per violation, which the library daqp solves sample by sample on the CPU. A single box, and mutually orthogonal
+equalities, have closed forms that work for the whole batch on any device.
 """
 
 from __future__ import annotations
@@ -24,19 +24,19 @@ from bandits.numerics.arrays import FloatArray
 from .....numerics.arrays import BoolArray
 from .constraints import LinearConstraint, Ohlc
 
-TOLERANCE = 0.005  # by which an equality may be off, of the authors
-_CURVED = (1e-8, 1e-6, 1e-4)  # of the slacks, relative to the weight: daqp wants a strictly convex program
+TOLERANCE = 0.005  # the authors' tolerance for equalities
+_SLACK_CURVATURES = (1e-8, 1e-6, 1e-4)  # relative to the weight; daqp needs a strictly convex program
 
 
 def groups_of(members: Sequence[LinearConstraint]) -> NDArray[np.int64]:
-    """The index of the violation that each row belongs to: (m,)."""
+    """Return the index of the violation that each row belongs to: (m,)."""
     groups: list[int] = []
     for member in members:
         first = max(groups, default=-1) + 1
         rows = member.rows.shape[-2]
         if member.equality:
             groups += range(first, first + rows)
-        elif isinstance(member, Ohlc):  # four orders at each moment
+        elif isinstance(member, Ohlc):  # four inequalities per time step
             groups += [first + row % 4 for row in range(rows)]
         else:
             groups += [first] * rows
@@ -47,7 +47,7 @@ def nearest_penalised(
     rows: FloatArray, bounds: FloatArray, equal: BoolArray, groups: NDArray[np.int64], point: FloatArray,
     weight: float,
 ) -> FloatArray:  # fmt: skip  # arguments in rows that belong together
-    """The minimiser for one sample.
+    """Return the minimiser for one sample.
 
     Args:
         rows: (m, n), of norm 1 or not: violations are in their units.
@@ -62,23 +62,25 @@ def nearest_penalised(
     excess = rows @ point - bounds
     slack = -np.eye(count)[groups]
     tolerance = np.where(equal, TOLERANCE, 0.0)
-    sides = np.vstack([np.hstack([rows, slack]), np.hstack([-rows, slack])[equal], np.eye(n + count)[n:] * -1.0])
+    matrix = np.vstack([np.hstack([rows, slack]), np.hstack([-rows, slack])[equal], np.eye(n + count)[n:] * -1.0])
     upper = np.concatenate([tolerance - excess, (tolerance + excess)[equal], np.zeros(count)])
-    price = np.repeat([0.0, weight], [n, count])
-    lower, sense = np.full(len(upper), -1e30), np.zeros(len(upper), dtype=np.intc)  # which daqp takes for infinity
-    for curved in _CURVED:
-        curvature = np.diag(np.repeat([2.0, curved * weight], [n, count]))
-        way, _, status, _ = daqp.solve(curvature, price, sides, upper, lower, sense, primal_tol=1e-12)
+    linear_cost = np.repeat([0.0, weight], [n, count])
+    lower = np.full(len(upper), -1e30)  # daqp treats -1e30 as minus infinity
+    sense = np.zeros(len(upper), dtype=np.intc)
+
+    for slack_curvature in _SLACK_CURVATURES:
+        hessian = np.diag(np.repeat([2.0, slack_curvature * weight], [n, count]))
+        step, _, status, _ = daqp.solve(hessian, linear_cost, matrix, upper, lower, sense, primal_tol=1e-12)
         if status == 1:
-            nearest: FloatArray = point + way[:n]
+            nearest: FloatArray = point + step[:n]
             return nearest
     raise ProjectionError(f"daqp failed to solve the penalised projection with weight {weight:g}: status {status}")
 
 
 def penalised_in_box(x: Tensor, low: Tensor, high: Tensor, weight: float) -> Tensor:
-    """The minimisers for points (B, n) and one box, whose sides are (n,) or (B, n).
+    """Return the minimisers for points (B, n) and one box, whose sides are (n,) or (B, n).
 
-    Every entry keeps an excess of at most s. What is cut off the excesses sums to half the weight, or s is 0:
+    Every entry keeps an excess of at most s. The reductions of the excesses sum to half the weight, or s is 0:
     ``s = max_k (sum of the k largest excesses - weight / 2) / k``.
     """
     excess = torch.maximum(low - x, x - high).clamp_min(0)
@@ -89,9 +91,9 @@ def penalised_in_box(x: Tensor, low: Tensor, high: Tensor, weight: float) -> Ten
 
 
 def penalised_on_planes(x: Tensor, rows: Tensor, values: Tensor, weight: float) -> Tensor:
-    """The minimisers for points (B, n) and equalities that are orthogonal to each other.
+    """Return the minimisers for points (B, n) and equalities that are orthogonal to each other.
 
-    Each is then a problem of its own: the point moves along the row by half the weight, or until it is near enough.
+    The problem separates by row: the point moves along each row by half the weight, or until within the tolerance.
 
     Args:
         x: Points.
@@ -99,7 +101,7 @@ def penalised_on_planes(x: Tensor, rows: Tensor, values: Tensor, weight: float) 
         values: (G, m).
         weight: Weight of the violations.
     """
-    sizes = rows.square().sum(-1)
+    squared_norms = rows.square().sum(-1)
     excess = (rows @ x.unsqueeze(-1)).squeeze(-1) - values
-    way = excess.sign() * ((excess.abs() - TOLERANCE).clamp_min(0) / sizes).clamp_max(weight / 2)
-    return x - (way.unsqueeze(-2) @ rows).squeeze(-2)
+    step = excess.sign() * ((excess.abs() - TOLERANCE).clamp_min(0) / squared_norms).clamp_max(weight / 2)
+    return x - (step.unsqueeze(-2) @ rows).squeeze(-2)

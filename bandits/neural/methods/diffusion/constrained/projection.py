@@ -1,9 +1,9 @@
 """An intersection of constraint sets: the violation of a sample, and its projection on the intersection.
 
-The nearest point of one ball, box or bar of prices, or of equalities alone, is a formula in torch. Any other set of
-linear rows goes to the library daqp, whose dual active-set method is exact to rounding and solves each sample on its
-own. What is not linear, and what daqp does not solve, goes to cvxpy. All arithmetic is float64, whatever the samples
-came in.
+The projection on a single ball, box or price bar, or on equalities alone, has a closed form in torch. Any other set of
+linear rows goes to the library daqp, whose dual active-set method is exact up to rounding and solves each sample
+separately. Non-linear sets, and problems on which daqp fails, go to cvxpy. All arithmetic is float64, whatever the
+samples' dtype.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ import math
 from collections.abc import Sequence
 from dataclasses import fields, replace
 from functools import cached_property
+from typing import NamedTuple
 
 import daqp
 import numpy as np
@@ -28,20 +29,29 @@ from .constraints import Ball, Box, Convex, LinearConstraint, Member, Ohlc
 from .convex import ConvexProgram, explain_conflict
 from .penalties import groups_of, nearest_penalised, penalised_in_box, penalised_on_planes
 
-HARD = 1e6  # a weight from which on the penalised problem is replaced by the projection
-_FEASIBLE = 1e-6  # largest violation of what counts as projected
-_EXACT = 1e-12  # the same where daqp projects, relative to the size of the sample
-_MOST_WAYS = 30  # each is some 1e-15 as long as the one before
+HARD = 1e6  # from this weight on, the projection replaces the penalised problem
+_FEASIBLE = 1e-6  # largest violation that counts as feasible
+_EXACT = 1e-12  # largest violation after a projection by daqp, relative to the size of the sample
+_MAX_REFINEMENTS = 30  # each correction is about 1e-15 times the previous one
 _BATCHED = {"rows": 3, "bounds": 2, "low": 2, "high": 2, "centre": 2, "radius": 1}  # dimensions if one per sample
 
 
+class _PenaltyRows(NamedTuple):
+    """The linear constraints of a batch as NumPy arrays, with the fields that `nearest_penalised` takes."""
+
+    rows: FloatArray
+    bounds: FloatArray
+    equal: BoolArray
+    groups: NDArray[np.int64]
+
+
 class Constraints:
-    """The samples that lie in every member.
+    """The intersection of several constraint sets, called members.
 
     Args:
         shape: Shape of one sample.
-        members: From `constraints`; none leaves every sample as it is.
-        device: Where the samples live.
+        members: Sets from the module `constraints`. Without members, every sample is feasible.
+        device: Device of the samples.
     """
 
     def __init__(self, shape: Sequence[int], members: Sequence[Member], device: torch.device | str = "cpu") -> None:
@@ -52,6 +62,7 @@ class Constraints:
         self.linear = [member for member in members if isinstance(member, LinearConstraint)]
         self.balls = [member for member in members if isinstance(member, Ball)]
         self.convex = [member for member in members if isinstance(member, Convex)]
+
         self.batch = self._common_batch()
         self.rows, self.bounds = self._stack_rows()
         flags = [member.equality for member in self.linear for _ in range(member.bounds.shape[-1])]
@@ -70,7 +81,7 @@ class Constraints:
         return names + [ball.name for ball in self.balls] + [member.name for member in self.convex]
 
     def take(self, samples: Sequence[int]) -> Constraints:
-        """The constraints of some samples of the batch."""
+        """Return the constraints of some samples of the batch."""
         if self.batch is None:
             return self
         taken = []
@@ -84,12 +95,12 @@ class Constraints:
         return Constraints(self.shape, taken, self.device)
 
     def require_batch(self, size: int) -> None:
-        """Refuse a batch of another size than the one that the constraints are for."""
+        """Raise `ShapeError` unless the constraints fit a batch of this size."""
         if self.batch not in (None, size):
             raise ShapeError(f"the constraints are for {self.batch} samples, got a batch of {size}")
 
     def violations(self, x: Tensor) -> Tensor:
-        """Violation of each constraint, in its own units: (B, M), zero where it holds."""
+        """Return the violation of each constraint, in its own units: (B, M), zero where it holds."""
         flat = self._flatten(x)
         excess = self._apply(self.rows, flat) - self.bounds
         parts = [torch.where(self.equal, excess.abs(), excess.clamp_min(0))]
@@ -101,14 +112,14 @@ class Constraints:
         return torch.cat(parts, -1)
 
     def largest_violation(self, x: Tensor) -> Tensor:
-        """Largest entry of `violations` for each sample: (B,)."""
+        """Return the largest entry of `violations` for each sample: (B,)."""
         violations = self.violations(x)
         return violations.amax(-1) if violations.shape[-1] else violations.new_zeros(len(violations))
 
     def misfit(self, x: Tensor) -> Tensor:
-        """Differentiable penalty of samples (B, ...): squared for equalities, plain for inequalities, (B,).
+        """Return a differentiable penalty (B,) of samples (B, ...): squared for equalities, linear for inequalities.
 
-        With a ball or a convex set it is the squared distance to the nearest sample that satisfies all.
+        With a ball or a convex set, the penalty is the squared distance to the feasible set.
         """
         if self.program is not None:
             return (x - self.project(x.detach())).square().flatten(1).sum(1)
@@ -116,30 +127,33 @@ class Constraints:
         return torch.where(self.equal, excess.square(), excess.clamp_min(0)).sum(1)
 
     def with_known_values(self, x: Tensor) -> Tensor:
-        """Samples (B, ...) with the entries that an equality names alone."""
-        named = self.rows != 0  # (G, m, n)
-        named &= (self.equal & (named.sum(-1) == 1)).unsqueeze(-1)
-        values = torch.where(named, self.bounds.unsqueeze(-1) / torch.where(named, self.rows, 1.0), 0.0)
-        times = named.sum(1)  # an entry may be named twice, with the same value
-        return torch.where(times > 0, values.sum(1) / times.clamp_min(1), self._flatten(x)).reshape(x.shape)
+        """Return the samples (B, ...) with every entry overwritten that a single-entry equality fixes."""
+        fixed = self.rows != 0  # (G, m, n)
+        fixed &= (self.equal & (fixed.sum(-1) == 1)).unsqueeze(-1)
+        values = torch.where(fixed, self.bounds.unsqueeze(-1) / torch.where(fixed, self.rows, 1.0), 0.0)
+        counts = fixed.sum(1)  # an entry may be fixed twice, to the same value
+        return torch.where(counts > 0, values.sum(1) / counts.clamp_min(1), self._flatten(x)).reshape(x.shape)
 
     def require_feasible(self) -> None:
         """Check once, before anything is sampled, that every sample can satisfy its constraints.
 
         Raises:
-            InfeasibleError: Some sample cannot; the message names constraints that exclude each other.
+            InfeasibleError: A sample is infeasible; the message names constraints that exclude each other.
         """
         self.project(torch.zeros(self.batch or 1, *self.shape, device=self.device))
 
     def project(self, x: Tensor) -> Tensor:
-        """Nearest points that satisfy all constraints: float64, shape of ``x``; NaN or infinity stays in its sample.
+        """Return the nearest feasible points, in float64 and the shape of ``x``.
+
+        A sample with NaN or infinity does not affect the other samples.
 
         Raises:
-            InfeasibleError: There is none.
-            ProjectionError: No solver found it.
+            InfeasibleError: The feasible set is empty.
+            ProjectionError: All solvers failed.
         """
         flat = self._flatten(x)
         only = self.members[0] if len(self.members) == 1 else None
+
         if not self.members:
             nearest = flat
         elif self.program is not None:
@@ -155,16 +169,17 @@ class Constraints:
         elif self._all_equal:
             self._require_consistent()
             nearest = flat
-            for _ in range(2):  # the first is exact to the size of its input
+            for _ in range(2):  # the second pass removes the rounding error, which grows with the input
                 nearest = nearest_on_plane(nearest, self.rows, self._inverse, self.bounds)
         else:
             nearest = self._solve_each(flat)
         return nearest.reshape(x.shape)
 
     def penalised(self, x: Tensor, gamma: float) -> Tensor:
-        """``argmin_w |w - x|^2 + gamma * violations of w``, see `penalties`; from `HARD` on the projection.
+        """Return ``argmin_w |w - x|^2 + gamma * violations of w``; see `penalties`.
 
-        Balls and convex sets have no such price: with one of them it is the projection for any gamma above 0.
+        The result is the projection if gamma is at least `HARD`. Balls and convex sets have no penalty, so with such a
+        member any positive gamma gives the projection.
         """
         if not gamma >= 0:
             raise ValueError(f"gamma must not be negative, got {gamma}")
@@ -172,38 +187,42 @@ class Constraints:
             return x.double()
         if gamma >= HARD or self.program is not None:
             return self.project(x)
+
         flat = self._flatten(x)
         if len(self.members) == 1 and isinstance(self.members[0], Box):
             return penalised_in_box(flat, *self._sides, gamma).reshape(x.shape)
         if self._all_equal and self._orthogonal:
             return penalised_on_planes(flat, self.rows, self.bounds, gamma).reshape(x.shape)
-        rows, bounds, equal, groups = self._priced_rows
+
+        rows, bounds, equal, groups = self._penalty_rows
         points = flat.cpu().numpy().copy()
-        for lane in np.isfinite(points).all(1).nonzero()[0].tolist():  # modulo: rows are one for all, or each its own
-            own = rows[lane % len(rows)], bounds[lane % len(bounds)]
-            points[lane] = nearest_penalised(*own, equal, groups, points[lane], gamma)
+        for lane in np.isfinite(points).all(1).nonzero()[0].tolist():  # modulo: rows are shared or per sample
+            rows_and_bounds = rows[lane % len(rows)], bounds[lane % len(bounds)]
+            points[lane] = nearest_penalised(*rows_and_bounds, equal, groups, points[lane], gamma)
         return torch.from_numpy(points).to(flat.device).reshape(x.shape)
 
     def _solve_each(self, flat: Tensor) -> Tensor:
-        """Nearest points within the rows, sample by sample."""
+        """Project on the linear constraints, sample by sample."""
         rows, bounds, equal = self._unit_rows
         points = flat.cpu().numpy().copy()
         unsolved = []
-        for lane in np.isfinite(points).all(1).nonzero()[0].tolist():  # modulo: rows are one for all, or each its own
-            point = _nearest_within(rows[lane % len(rows)], bounds[lane % len(bounds)], equal, points[lane])
+        for lane in np.isfinite(points).all(1).nonzero()[0].tolist():  # modulo: rows are shared or per sample
+            point = _project_on_polyhedron(rows[lane % len(rows)], bounds[lane % len(bounds)], equal, points[lane])
             if point is None:
                 unsolved.append(lane)
             else:
                 points[lane] = point
+
         nearest = torch.from_numpy(points).to(flat.device)
-        if unsolved:  # as a rule because there is no such point, and then this says why
+        if unsolved:  # usually infeasible, in which case the convex program explains the conflict
             nearest[unsolved] = ConvexProgram(self).solve(flat, unsolved)
         return nearest
 
     def _require_consistent(self) -> None:
-        """Refuse equalities that exclude each other, which has nothing to do with what is projected: asked once."""
+        """Raise `InfeasibleError` if the equalities contradict each other. One successful check is enough."""
         if self._consistent:
             return
+
         origin = self.rows.new_zeros(self.batch or 1, self.size)
         nearest = nearest_on_plane(origin, self.rows, self._inverse, self.bounds)
         excess = (self._apply(self.rows, nearest) - self.bounds).abs()
@@ -215,7 +234,7 @@ class Constraints:
 
     @cached_property
     def _sides(self) -> tuple[Tensor, Tensor]:
-        """The sides of the only member, a box, where the samples live."""
+        """The lower and upper bounds of the only member, a box, on the samples' device."""
         (box,) = self.members
         assert isinstance(box, Box)
         return box.low.to(self.device), box.high.to(self.device)
@@ -227,10 +246,10 @@ class Constraints:
         return bool(((unit @ unit.mT).abs().sum(-1) < 1 + 1e-12).all())
 
     @cached_property
-    def _priced_rows(self) -> tuple[FloatArray, FloatArray, BoolArray, NDArray[np.int64]]:
-        """Rows, their bounds, which are equalities, and which violation each belongs to."""
+    def _penalty_rows(self) -> _PenaltyRows:
+        """The rows, bounds, equality mask and violation groups, as NumPy arrays."""
         rows, bounds, equal = (part.cpu().numpy() for part in (self.rows, self.bounds, self.equal))
-        return rows, bounds, equal, groups_of(self.linear)
+        return _PenaltyRows(rows, bounds, equal, groups_of(self.linear))
 
     @cached_property
     def _unit_rows(self) -> tuple[FloatArray, FloatArray, BoolArray]:
@@ -246,11 +265,12 @@ class Constraints:
         return inverse
 
     def _stack_rows(self) -> tuple[Tensor, Tensor]:
-        """All linear rows (G, m, n) and their bounds (G', m), where G and G' are 1 or B."""
+        """Return all linear rows (G, m, n) and their bounds (G', m), where G and G' are 1 or B."""
         rows = [member.rows if member.rows.dim() == 3 else member.rows[None] for member in self.linear]
         bounds = [member.bounds if member.bounds.dim() == 2 else member.bounds[None] for member in self.linear]
         rows.append(torch.zeros(1, 0, self.size, dtype=torch.float64, device="cpu"))
         bounds.append(torch.zeros(1, 0, dtype=torch.float64, device="cpu"))
+
         stacked = []
         for parts in (rows, bounds):
             batch = max(len(part) for part in parts)
@@ -258,16 +278,19 @@ class Constraints:
         return stacked[0], stacked[1]
 
     def _common_batch(self) -> int | None:
-        """B of the members that differ between samples; None where none does."""
+        """Return the batch size B of the per-sample members, or None if all members are shared."""
         sizes: dict[int, str] = {}
         for member in self.members:
             for name, dims in _BATCHED.items():
                 value = getattr(member, name, None)
                 if value is not None and value.dim() == dims:
                     sizes.setdefault(len(value), member.name)
-            n = getattr(member, "rows", getattr(member, "centre", None))
-            if n is not None and n.shape[-1] != self.size:
-                raise ShapeError(f"{member.name}: made for samples of {n.shape[-1]} entries, not of shape {self.shape}")
+            coordinates = getattr(member, "rows", getattr(member, "centre", None))
+            if coordinates is not None and coordinates.shape[-1] != self.size:
+                raise ShapeError(
+                    f"{member.name}: made for samples of {coordinates.shape[-1]} entries, not of shape {self.shape}"
+                )
+
         if len(sizes) > 1:
             raise ShapeError(
                 "constraints for batches of different sizes: " + "; ".join(f"{name}: {b}" for b, name in sizes.items())
@@ -288,28 +311,31 @@ class Constraints:
 
     @staticmethod
     def _apply(rows: Tensor, flat: Tensor) -> Tensor:
-        """``A x`` for each sample: (B, m)."""
+        """Return ``A x`` for each sample: (B, m)."""
         return flat @ rows[0].T if len(rows) == 1 else (rows @ flat.unsqueeze(-1)).squeeze(-1)
 
 
-def _nearest_within(rows: FloatArray, bounds: FloatArray, equal: BoolArray, point: FloatArray) -> FloatArray | None:
-    """Nearest point w with ``rows @ w <= bounds``, or ``=`` where ``equal``; None if daqp finds none.
+def _project_on_polyhedron(
+    rows: FloatArray, bounds: FloatArray, equal: BoolArray, point: FloatArray
+) -> FloatArray | None:
+    """Return the nearest w with ``rows @ w <= bounds``, or ``=`` where ``equal``; None if daqp fails.
 
-    Rows have norm 1. daqp is asked for the way from the point to w, in units of the greatest violation, and asked again
-    where the way was so long that its rounding still breaks a row.
+    Rows have norm 1. daqp solves for the step from the point to w, in units of the largest violation. If the rounding
+    error of a long step still violates a row, the solution is refined by another step.
     """
-    sense = np.where(equal, 5, 0).astype(np.intc)  # 5: holds with equality from the start, and for good
-    for _ in range(_MOST_WAYS):
+    sense = np.where(equal, 5, 0).astype(np.intc)  # 5 is daqp's flag for a constraint that is always active
+    for _ in range(_MAX_REFINEMENTS):
         excess = rows @ point - bounds
-        broken = np.where(equal, np.abs(excess), excess).max()
-        if broken <= _EXACT * max(1.0, np.abs(point).max()):
+        violation = np.where(equal, np.abs(excess), excess).max()
+        if violation <= _EXACT * max(1.0, np.abs(point).max()):
             return point
-        upper = -excess / broken
-        lower = np.where(equal, upper, -1e30)  # which daqp takes for minus infinity
-        way, _, status, _ = daqp.solve(
+
+        upper = -excess / violation
+        lower = np.where(equal, upper, -1e30)  # daqp treats -1e30 as minus infinity
+        step, _, status, _ = daqp.solve(
             np.eye(len(point)), np.zeros(len(point)), rows, upper, lower, sense, primal_tol=_EXACT
         )
         if status != 1:
             return None
-        point = point + broken * way
+        point = point + violation * step
     return None

@@ -34,7 +34,7 @@ def rejection(
 
     Args:
         model: Noise model of series.
-        constraints: What must hold.
+        constraints: The constraints to satisfy.
         noise: One stream per sample.
         schedule: Schedule of the model.
         tries: Draws of each sample.
@@ -42,22 +42,24 @@ def rejection(
         sampler: steps, eta_d, ...: see `unconstrained`.
 
     Returns:
-        The kept draws, or the one that breaks the constraints least where none was accepted. Flags: ``accepted`` (B,)
-        and ``draws`` (B,), how many were accepted of the ``tries`` of each sample.
+        The accepted draw of each sample, or else the draw with the least violation. The flags are ``accepted`` (B,)
+        and ``draws`` (B,), the number of each sample's tries that were within the tolerance.
     """
     checks.count("tries", tries, 1)
     checks.at_least("tolerance", tolerance, 0, most=checks.FLOAT32_MAX)
+
     first = unconstrained(model, constraints, noise, schedule, **sampler)
     best = first.x
-    least = constraints.largest_violation(first.x)
+    least_violation = constraints.largest_violation(first.x)
     forward = first.forward
-    draws = (least <= tolerance).long()
+    n_accepted = (least_violation <= tolerance).long()
+
     for _ in range(tries - 1):
-        drawn = unconstrained(model, constraints, noise, schedule, **sampler)
-        forward += drawn.forward
-        violation = constraints.largest_violation(drawn.x)
-        better = (least > tolerance) & (violation < least)
-        best = torch.where(better.reshape(-1, *[1] * (best.dim() - 1)), drawn.x, best)
-        least = torch.where(better, violation, least)
-        draws = draws + (violation <= tolerance)
-    return Restored(best, best, forward, 0, {"accepted": least <= tolerance, "draws": draws})
+        candidate = unconstrained(model, constraints, noise, schedule, **sampler)
+        forward += candidate.forward
+        violation = constraints.largest_violation(candidate.x)
+        better = (least_violation > tolerance) & (violation < least_violation)
+        best = torch.where(better.reshape(-1, *[1] * (best.dim() - 1)), candidate.x, best)
+        least_violation = torch.where(better, violation, least_violation)
+        n_accepted = n_accepted + (violation <= tolerance)
+    return Restored(best, best, forward, 0, {"accepted": least_violation <= tolerance, "draws": n_accepted})

@@ -1,7 +1,7 @@
 """Constraints, samplers and metrics of the experiment on constrained time series.
 
-A reference is a window of the held-out part of a real series. The constraints are what all series of its kind satisfy
-(bars of prices, lowest below highest), and what the reference says of itself. A method sees the constraints alone.
+A reference is a window of the held-out part of a real series. The constraints are the rules of all such series (valid
+price bars, minimum below maximum), and statistics of the reference. A method sees only the constraints.
 """
 
 from __future__ import annotations
@@ -53,20 +53,21 @@ METHODS: dict[str, tuple[Callable[..., Restored], dict[str, Any]]] = {
 
 
 def pick_windows(windows: Tensor, noise: Noise, count: int) -> Tensor:
-    """Different windows for each stream of the noise: (B * count, L, C)."""
+    """Draw distinct windows for each stream of the noise: (B * count, L, C)."""
     return windows[noise.permutation(len(windows))[:, :count].flatten().cpu()]
 
 
 def constraints_of(series: RealSeries, reference: Tensor, device: torch.device, *, many: bool) -> Constraints:
-    """The natural constraints of a series, and those derived from the references (N, L, C).
+    """Build the natural constraints of a series, and the constraints derived from the references (N, L, C).
 
-    Of every channel that is the mean; of the last one also the mean change and the last value; and, where ``many``, the
-    positions of its greatest and least values and these values.
+    A reference fixes the mean of every channel, and the mean change and final value of the last channel. With ``many``
+    it also fixes the positions and values of the last channel's maximum and minimum.
     """
     shape = series.shape
     last = series.shape[1] - 1
     members: list[sets.Member] = list(series.natural)
     members += [sets.mean(shape, reference[..., c].mean(1), c) for c in range(last + 1)]
+
     x = reference[..., last]
     members.append(sets.mean_change(shape, (x[:, -1] - x[:, 0]) / (shape[0] - 1), last))
     members.append(sets.value_at(shape, shape[0] - 1, x[:, -1], last))
@@ -78,7 +79,7 @@ def constraints_of(series: RealSeries, reference: Tensor, device: torch.device, 
 
 
 def gaussian_prior(series: RealSeries, schedule: Schedule, device: torch.device) -> GaussianEps:
-    """The exact noise model of a Gaussian fitted to the training windows, with a hundredth of the variance added."""
+    """Fit a Gaussian to the training windows, add 1 % of the mean variance, and return its exact noise model."""
     flat = series.train.flatten(1)
     covariance = torch.cov(flat.T)
     ridge = 0.01 * covariance.diagonal().mean() * torch.eye(len(covariance), dtype=flat.dtype, device=flat.device)
@@ -86,15 +87,15 @@ def gaussian_prior(series: RealSeries, schedule: Schedule, device: torch.device)
 
 
 def judge(series: RealSeries, constraints: Constraints, x: Tensor, reference: Tensor) -> dict[str, Tensor]:
-    """Measures of series x (B, S, L, C) for their references: (B,) each, means over the S series of a replication.
+    """Score series x (B, S, L, C) against their references. Each metric is (B,), averaged over the S series.
 
     Distances are in units of the scaler; violations below 1e-9 are rounding and count as none. ``frechet`` is between
-    the features of the S series and those of their own references, whose number it depends on.
+    the features of the S series and the features of their references, and depends on S.
     """
     flat, real = x.flatten(0, 1), reference.flatten(0, 1)
     largest = constraints.largest_violation(flat)
     largest = torch.where(largest < 1e-9, 0, largest)
-    each = {
+    per_series = {
         "violation": largest,
         "violation_rate": violation_rate(constraints, flat),
         "dtw": dtw(flat, real),
@@ -103,9 +104,10 @@ def judge(series: RealSeries, constraints: Constraints, x: Tensor, reference: Te
     }
     if series.natural:
         above, below = {"stocks": (1, 2), "weather": (1, 0)}[series.name]
-        each["spread"] = mean_spread(flat, above, below)
-        each["spread_real"] = mean_spread(real, above, below)
-    measures = {name: values.reshape(x.shape[:2]).mean(1) for name, values in each.items()}
+        per_series["spread"] = mean_spread(flat, above, below)
+        per_series["spread_real"] = mean_spread(real, above, below)
+
+    measures = {name: values.reshape(x.shape[:2]).mean(1) for name, values in per_series.items()}
     measures["worst_violation"] = largest.reshape(x.shape[:2]).amax(1)
     pairs = zip(x, reference, strict=True)
     measures["frechet"] = torch.tensor(

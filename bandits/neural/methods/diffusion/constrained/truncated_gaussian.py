@@ -17,7 +17,7 @@ import numpy as np
 from bandits.numerics.arrays import FloatArray
 from bandits.numerics.kernels import kernel
 
-_MOST_BOUNCES = 20_000  # of one quarter period
+_MAX_BOUNCES = 20_000  # per quarter period
 
 
 def bounce(walls: FloatArray, bounds: FloatArray, z: FloatArray, velocities: FloatArray) -> int:
@@ -26,7 +26,7 @@ def bounce(walls: FloatArray, bounds: FloatArray, z: FloatArray, velocities: Flo
     Args:
         walls: Rows f, (m, n), none of them zero.
         bounds: g, (m,): the particle stays where ``walls @ z <= bounds``.
-        z: Where it is, (n,), within the walls; the end of the last quarter period on return.
+        z: The particle's position (n,), within the walls. Overwritten with the final position.
         velocities: Standard normal draws, (K, n): one velocity for each quarter period.
 
     Returns:
@@ -35,14 +35,14 @@ def bounce(walls: FloatArray, bounds: FloatArray, z: FloatArray, velocities: Flo
     Raises:
         ArithmeticError: The particle is caught in a corner.
     """
-    bounces = _move(walls, bounds, walls @ walls.T, z, velocities, math.pi / 2, 2 * math.pi, _MOST_BOUNCES)
+    bounces = _move_particle(walls, bounds, walls @ walls.T, z, velocities, math.pi / 2, 2 * math.pi, _MAX_BOUNCES)
     if bounces < 0:
         raise ArithmeticError("Hamiltonian Monte Carlo is stuck in a corner: the constraints leave no room")
     return int(bounces)
 
 
 @kernel
-def _move(
+def _move_particle(
     walls: FloatArray,
     bounds: FloatArray,
     products: FloatArray,
@@ -50,7 +50,7 @@ def _move(
     velocities: FloatArray,
     quarter: float,
     period: float,
-    most: int,
+    max_bounces: int,
 ) -> int:
     m, n = walls.shape
     along, across = np.empty(m), np.empty(m)  # f . z and f . v
@@ -63,36 +63,40 @@ def _move(
             for i in range(n):
                 along[j] += walls[j, i] * z[i]
                 across[j] += walls[j, i] * v[i]
-        left = quarter
-        for number in range(most + 1):
-            if number == most:
+
+        time_left = quarter
+        for number in range(max_bounces + 1):
+            if number == max_bounces:
                 return -1
-            first = left
+
+            hit_time = time_left
             hit = -1
             for j in range(m):
                 if across[j] > 0.0 and along[j] >= bounds[j]:  # on the wall, by rounding perhaps beyond it
                     time = 0.0
                 else:
-                    reach = np.sqrt(along[j] * along[j] + across[j] * across[j])
-                    if reach <= abs(bounds[j]) or reach == 0.0:
+                    amplitude = np.sqrt(along[j] * along[j] + across[j] * across[j])
+                    if amplitude <= abs(bounds[j]) or amplitude == 0.0:
                         continue
-                    time = np.arctan2(across[j], along[j]) - np.arccos(bounds[j] / reach)
+                    time = np.arctan2(across[j], along[j]) - np.arccos(bounds[j] / amplitude)
                     if time < 0.0:
                         time += period
-                if time < first:
-                    first, hit = time, j
-            c, s = np.cos(first), np.sin(first)
+                if time < hit_time:
+                    hit_time, hit = time, j
+
+            c, s = np.cos(hit_time), np.sin(hit_time)
             for i in range(n):
                 z[i], v[i] = z[i] * c + v[i] * s, v[i] * c - z[i] * s
             for j in range(m):
                 along[j], across[j] = along[j] * c + across[j] * s, across[j] * c - along[j] * s
             if hit < 0:
                 break
-            left -= first
-            twice = 2.0 * across[hit] / products[hit, hit]
+
+            time_left -= hit_time
+            reflection = 2.0 * across[hit] / products[hit, hit]
             for i in range(n):
-                v[i] -= twice * walls[hit, i]
+                v[i] -= reflection * walls[hit, i]
             for j in range(m):
-                across[j] -= twice * products[hit, j]
+                across[j] -= reflection * products[hit, j]
             total += 1
     return total

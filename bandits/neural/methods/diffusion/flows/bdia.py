@@ -4,8 +4,8 @@ A step from y_i to the next point looks at the point before, too, and integrates
 
     y_next = g (y_before - y_i - (t_before - t_i) u(y_i, t_i)) + y_i + (t_next - t_i) u(y_i, t_i)
 
-which can be solved for y_before. So the round trip is exact for any network and any number of steps, but for rounding.
-The paper has DDIM's steps where these are Euler's.
+which can be solved for y_before. So the round trip is exact for any network and any number of steps, up to rounding.
+The paper uses DDIM steps; this module uses Euler steps.
 """
 
 from __future__ import annotations
@@ -21,14 +21,14 @@ from .flow import Flow
 
 
 def bdia(flow: Flow, image: Tensor, noise: Noise, *, depth: float = 1.0, mix: float = 1.0) -> Tensor:
-    """Edit images (B, ...); nothing is drawn.
+    """Edit images (B, ...) deterministically.
 
     Args:
         flow: Network, times and conditions.
         image: Images, or their latents.
         noise: Not used.
         depth: Time up to which the image is inverted; 1 is noise. Less keeps more of the image.
-        mix: The g above, in (0, 1]; less damps the way back, and amplifies the way to noise.
+        mix: The g above, in (0, 1]. A smaller value damps the steps to data, and amplifies the steps to noise.
     """
     checks.within("depth", depth, "[0, 1]")
     checks.within("mix", mix, "(0, 1]", "it is a fraction of the step that is undone")

@@ -1,7 +1,7 @@
 """DDIM inversion (Song et al., ICLR 2021): the deterministic steps of a diffusion, taken backwards.
 
-A rectified flow knows what a noise predictor knows (`FlowEps`). So DDIM inversion and the methods on flows use one
-network here, and differ in the path that they take.
+The velocity of a rectified flow can be converted to a noise prediction (`FlowEps`). So DDIM inversion and the flow
+methods share one network here, and differ only in their paths.
 """
 
 from __future__ import annotations
@@ -20,10 +20,10 @@ from .flow import Flow
 
 
 def ddim_inversion(flow: Flow, image: Tensor, noise: Noise, *, depth: float = 1.0) -> Tensor:
-    """Edit images (B, ...) by the schedule of Stable Diffusion; nothing is drawn.
+    """Edit images (B, ...) deterministically, with the schedule of Stable Diffusion.
 
     Args:
-        flow: Network and conditions; DDIM takes as many steps as it has, at times of its own.
+        flow: Network and conditions; DDIM takes as many steps as the flow, on its own time grid.
         image: Images, or their latents.
         noise: Not used.
         depth: Share of the schedule up to which the image is inverted. Less keeps more of the image.
@@ -43,6 +43,6 @@ def ddim_inversion(flow: Flow, image: Tensor, noise: Noise, *, depth: float = 1.
 
 
 def depth_of(schedule: Schedule, depth: float) -> Schedule:
-    """The cleaner part of a schedule."""
+    """Return the first, least noisy fraction ``depth`` of a schedule."""
     checks.within("depth", depth, "(0, 1]", "it is a fraction of the schedule")
     return Schedule(schedule.alphas[: max(1, round(depth * len(schedule)))], schedule.final_alpha)

@@ -26,12 +26,12 @@ METHODS: dict[str, Callable[..., Tensor]] = {
 
 
 def nearest(x: Tensor, asked: Tensor, known: Tensor, labels: Tensor) -> Tensor:
-    """For images (B, ...) the nearest ones of the digits asked for, (B,), among known images with their labels."""
-    apart = torch.cdist(x.flatten(1), known.flatten(1))
-    return known[apart.where(labels == asked[:, None], torch.inf).argmin(1)]
+    """Return for each image (B, ...) the nearest ``known`` image whose label is the requested digit ``asked`` (B,)."""
+    distances = torch.cdist(x.flatten(1), known.flatten(1))
+    return known[distances.where(labels == asked[:, None], torch.inf).argmin(1)]
 
 
 def strokes(x: Tensor, block: int = 4) -> Tensor:
-    """Images (B, C, H, W) in [-1, 1] as rough paintings: one of three levels for each block of pixels."""
+    """Turn images (B, C, H, W) in [-1, 1] into stroke paintings, with one of three levels per block of pixels."""
     rough = functional.avg_pool2d(x, block).round()
     return functional.interpolate(rough, scale_factor=float(block), mode="nearest")

@@ -35,7 +35,7 @@ class Flow:
 
     Attributes:
         times: Pairs (time, earlier time), from noise to data.
-        forward, backward: Evaluations for one sample so far, and those that a gradient went back through.
+        forward, backward: Numbers of forward and backward passes per sample so far.
     """
 
     def __init__(
@@ -48,24 +48,25 @@ class Flow:
             raise BadParameter(
                 f"guidance scale {scale!r} needs a condition, but cond is not given: give it, or scale=1"
             )
+
         self.model = model
         self.times = list(pairwise(times))
         self.cond = cond
         self.uncond = uncond
         self.scale = scale
         self.forward = self.backward = 0
-        self.seen: dict[str, Tensor] = {}  # of this step, in the order in which a fault spreads
+        self.seen: dict[str, Tensor] = {}  # this step's tensors in order of computation, to locate a NaN
 
     def towards_noise(self) -> list[tuple[float, float]]:
-        """The steps in reverse: pairs (time, later time), from data to noise."""
+        """Return the steps in reverse: pairs (time, later time), from data to noise."""
         return [(earlier, t) for t, earlier in reversed(self.times)]
 
     def plain(self, y: Tensor, t: float) -> Tensor:
-        """Velocity ``u(y, t)`` under the empty condition, of the shape of y (B, ...)."""
+        """Return the velocity ``u(y, t)`` under the empty condition, of the shape of y (B, ...)."""
         return self.ask(y, t, self.uncond)
 
     def guided(self, y: Tensor, t: float) -> Tensor:
-        """Velocity under the condition, guided."""
+        """Return the velocity under the condition, with classifier-free guidance."""
         u = self.ask(y, t, self.cond)
         if self.scale != 1:
             empty = self.plain(y, t)
@@ -73,26 +74,26 @@ class Flow:
         return u
 
     def ask(self, y: Tensor, t: float | Tensor, cond: Any) -> Tensor:
-        """One evaluation of the network, at one time for all samples or one for each, (B,)."""
+        """Evaluate the network once, at a shared time or at one time per sample, (B,)."""
         u = self.model.u(y, torch.as_tensor(t, dtype=y.dtype, device=y.device).expand(len(y)), cond)
         self.forward += 1
-        if u.shape != y.shape:  # which arithmetic would broadcast
+        if u.shape != y.shape:  # broadcasting would hide the mismatch
             raise ShapeError(f"the model gives a velocity of shape {tuple(u.shape)} for samples of {tuple(y.shape)}")
         if u.requires_grad:
-            u.register_hook(self._went_back)
+            u.register_hook(self._count_backward_pass)
         self.seen["the model's velocity"] = u.detach()
         return u
 
     def sample(self, y: Tensor, top: float = 1.0) -> Tensor:
-        """Euler's steps from y at time ``top`` to data, under the condition; the grid is shrunk to fit."""
+        """Take Euler steps from y at time ``top`` to data, under the condition; the grid is shrunk to fit."""
         times = [(top * t, top * earlier) for t, earlier in self.times]
         return play(self, y, lambda y, t, earlier: y + (earlier - t) * self.guided(y, t), times)
 
-    def _went_back(self, _: Tensor) -> None:
+    def _count_backward_pass(self, _: Tensor) -> None:
         self.backward += 1
 
 
 def even_times(steps: int) -> list[float]:
-    """Times 1, 1 - 1/N, ..., 0 of N steps."""
+    """Return the times 1, 1 - 1/N, ..., 0 of N steps."""
     checks.count("steps", steps, 1)
     return [(steps - i) / steps for i in range(steps + 1)]

@@ -5,7 +5,7 @@ empty condition is changed by gradient steps, until the guided step comes back t
 
     min_empty | y_t + (s - t) (u(y_t, empty) + scale (u(y_t, c) - u(y_t, empty))) - path_s |^2
 
-The edit keeps these empty conditions, and has another c. The paper has DDIM's steps where these are Euler's.
+The edit keeps these empty conditions, and uses a new c. The paper uses DDIM steps; this module uses Euler steps.
 """
 
 from __future__ import annotations
@@ -29,19 +29,19 @@ class ByVectors:
         self.model = model
 
     def vectors(self, classes: Tensor) -> Tensor:
-        """The network's embeddings of classes (B,)."""
+        """Return the network's embeddings of classes (B,)."""
         assert isinstance(self.model.label, nn.Embedding), "the network knows classes"
         return self.model.label.weight.detach()[classes]
 
     def u(self, y: Tensor, t: Tensor, cond: Tensor) -> Tensor:
-        """Velocity at y (B, ...): row i of the conditions is the class of sample i."""
+        """Return the velocity at y (B, ...): row i of the conditions is the class of sample i."""
         rows = torch.arange(len(y), device=y.device)
         velocity: Tensor = functional_call(self.model, {"label.weight": cond.to(y)}, (y, t, rows))
         return velocity
 
 
 def null_text(flow: Flow, image: Tensor, noise: Noise, *, source: Tensor, inner: int = 2, rate: float = 0.1) -> Tensor:
-    """Edit images (B, ...); nothing is drawn.
+    """Edit images (B, ...) deterministically.
 
     Args:
         flow: Network, times and conditions, which are vectors (B, width).
@@ -60,14 +60,14 @@ def null_text(flow: Flow, image: Tensor, noise: Noise, *, source: Tensor, inner:
         path[later] = y + (later - t) * flow.ask(y, t, source)
         return path[later]
 
-    def come_back(y: Tensor, t: float, earlier: float) -> Tensor:
+    def optimise_empty(y: Tensor, t: float, earlier: float) -> Tensor:
         prompted = flow.ask(y, t, source).detach()
-        empty = next(reversed(empties.values()), flow.uncond).clone().requires_grad_()  # from that of the step before
+        empty = next(reversed(empties.values()), flow.uncond).clone().requires_grad_()  # warm start from the last step
         adam = torch.optim.Adam([empty], lr=rate)
         for _ in range(inner):
             u = flow.ask(y, t, empty)
-            missed = y + (earlier - t) * (u + flow.scale * (prompted - u)) - path[earlier]
-            (empty.grad,) = torch.autograd.grad(missed.square().sum(), empty)
+            error = y + (earlier - t) * (u + flow.scale * (prompted - u)) - path[earlier]
+            (empty.grad,) = torch.autograd.grad(error.square().sum(), empty)
             adam.step()
         empties[t] = empty.detach()
         return step(y, t, earlier, prompted)
@@ -79,6 +79,6 @@ def null_text(flow: Flow, image: Tensor, noise: Noise, *, source: Tensor, inner:
     with torch.no_grad():
         inverted = play(flow, image, invert, flow.towards_noise())
     with torch.enable_grad():
-        play(flow, inverted, come_back)
+        play(flow, inverted, optimise_empty)
     with torch.no_grad():
         return play(flow, inverted, lambda y, t, earlier: step(y, t, earlier, flow.ask(y, t, flow.cond)))

@@ -55,9 +55,9 @@ def rf_inversion(
         noise: One stream per sample.
         gamma: Pull towards one draw of noise while inverting, in [0, 1].
         eta: Pull towards the image while generating, in [0, 1].
-        start: Share of the steps after which eta acts.
-        stop: Share of the steps until which it does.
-        decay: Exponent of ``(1 - i / N)``, by which eta falls from step to step; 0 keeps it.
+        start: Fraction of the steps at which the pull eta starts.
+        stop: Fraction of the steps at which the pull eta stops.
+        decay: Exponent of the factor ``(1 - i / N)`` on eta at step i; 0 keeps eta constant.
         sampler: How to generate, see ``edit``.
         grid: How to invert, see ``invert``.
     """
@@ -66,31 +66,32 @@ def rf_inversion(
 
 
 def pull(x: Tensor, target: Tensor, left: float, weight: float = math.inf) -> Tensor:
-    """Optimal control of ``dx = c dt`` that minimises ``1/2 int |c|^2 dt + weight/2 |x_end - target|^2``.
+    """Return the optimal control of ``dx = c dt`` that minimises ``1/2 int |c|^2 dt + weight/2 |x_end - target|^2``.
 
     Args:
-        x: Where it is, (B, ...).
-        target: Where it should end.
+        x: The current state, (B, ...).
+        target: The desired final state.
         left: Time left, above 0.
-        weight: Of the distance at the end; infinity reaches the target.
+        weight: Weight of the terminal cost; infinity reaches the target.
     """
     return (target - x) / (1 / weight + left)
 
 
 def invert(flow: Flow, image: Tensor, target: Tensor, *, gamma: float = 0.5, grid: Grid = "exact") -> Tensor:
-    """From an image to noise by the controlled ODE (Algorithm 1).
+    """Invert an image to noise by the controlled ODE (Algorithm 1).
 
     Args:
         flow: Network and times.
         image: y_0, (B, ...).
         target: y_1, noise of the same shape.
-        gamma: Weight of the pull towards it.
+        gamma: Weight of the pull towards the target.
         grid: "exact" evaluates the network at the time that the step starts from. "official" does as the pipeline that
             diffusers distributes: network times i / (N + 1), and the steps of the generation in their order, which fit
-            together on an even grid only. `edit_photographs` inverts so by default.
+            together on an even grid only. `edit_photographs` uses "official" by default.
     """
     checks.within("gamma", gamma, "[0, 1]")
     checks.choice("grid", grid, get_args(Grid))
+
     steps = flow.towards_noise()
     n = len(flow.times)
     if grid == "official":
@@ -115,7 +116,7 @@ def edit(
     decay: float = 0.0,
     sampler: Sampler = "ode",
 ) -> Tensor:
-    """From noise x to an image under the new condition, pulled towards the given one (Algorithm 2).
+    """Generate an image from noise x under the new condition, with a pull towards ``image`` (Algorithm 2).
 
     Args:
         flow: Network, times and conditions.
@@ -123,9 +124,9 @@ def edit(
         image: y_0, to stay near to.
         noise: One stream per sample; not used by the ODE.
         eta: Pull towards the image, in [0, 1].
-        start: Share of the steps after which eta acts.
-        stop: Share of the steps until which it does.
-        decay: Exponent of ``(1 - i / N)``, by which eta falls from step to step; 0 keeps it.
+        start: Fraction of the steps at which the pull eta starts.
+        stop: Fraction of the steps at which the pull eta stops.
+        decay: Exponent of the factor ``(1 - i / N)`` on eta at step i; 0 keeps eta constant.
         sampler: "ode"; "sde", the reverse SDE of Theorem 3.5; or "official_sde", the authors' script, which puts the
             controlled velocity into the SDE without control. The two SDEs are the same where eta is 0.
     """
@@ -136,6 +137,7 @@ def edit(
     checks.choice("sampler", sampler, get_args(Sampler))
     if stop < start:
         raise BadParameter(f"stop must be at least start, got start {start:g} and stop {stop:g}")
+
     weights = {
         t: eta * (1 - i / len(flow.times)) ** decay if start <= i / len(flow.times) < stop else 0.0
         for i, (t, _) in enumerate(flow.times)
@@ -145,17 +147,18 @@ def edit(
         h = t - earlier
         eta_t = weights[t]
         v = -flow.guided(x, t)
-        back = pull(x, image, t)
-        controlled = v + eta_t * (back - v)
+        to_image = pull(x, image, t)
+        controlled = v + eta_t * (to_image - v)
         if sampler == "ode" or t == 1 or (sampler == "sde" and earlier == 0):
             return x + h * controlled  # the SDE has no finite drift at pure noise, and would leave noise in the result
+
         if sampler == "sde":
-            drift = (1 - eta_t) * (2 * v - x / (1 - t)) + eta_t * back
-            spread = 2 * t * (1 - eta_t) / (1 - t)
+            drift = (1 - eta_t) * (2 * v - x / (1 - t)) + eta_t * to_image
+            variance_rate = 2 * t * (1 - eta_t) / (1 - t)
         else:
             drift = 2 * controlled - x / (1 - t)
-            spread = 2 * t / (1 - t)
-        return x + h * drift + math.sqrt(h * spread) * noise.normal(*x.shape[1:])
+            variance_rate = 2 * t / (1 - t)
+        return x + h * drift + math.sqrt(h * variance_rate) * noise.normal(*x.shape[1:])
 
     return play(flow, x, update)
 

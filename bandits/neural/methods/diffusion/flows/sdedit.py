@@ -14,8 +14,8 @@ from .flow import Flow
 def sdedit(flow: Flow, image: Tensor, noise: Noise, *, strength: float = 0.6) -> Tensor:
     """Edit images (B, ...).
 
-    RF-Inversion with eta = 1 in its first steps comes to the same point on the line from the image to noise, with
-    inverted noise for fresh one, and with gamma = 1 to the same method; it has spent more calls by then.
+    RF-Inversion with eta = 1 in the first steps reaches the same point on the line from the image to noise, but with
+    inverted instead of fresh noise. With gamma = 1 as well, RF-Inversion is SDEdit with more network evaluations.
 
     Args:
         flow: Network, times and conditions.

@@ -11,16 +11,16 @@ from .operators import check_adjoint, check_measurement
 
 
 def measured_image(operator: LinearOp, y: Tensor) -> Tensor:
-    """The measurement itself if it has the shape of the data, and otherwise its pseudo-inverse."""
+    """Return the measurement itself if it has the shape of the data, and otherwise its pseudo-inverse."""
     return y if operator.out_shape == operator.in_shape else operator.pinv(y)
 
 
 def zero_fill(
     operator: LinearOp, y: Tensor, *, projection: Projection = "adjoint", as_measured: bool = False
 ) -> Restored:
-    """``A^T y``, or the pseudo-inverse applied to y: what was not measured is 0.
+    """Return ``A^T y``, or the pseudo-inverse applied to y: what was not measured is 0.
 
-    With ``as_measured`` it is `measured_image` instead. That matters for a blur, whose adjoint blurs a second time.
+    With ``as_measured`` the result is `measured_image`. That matters for a blur, whose adjoint blurs a second time.
     """
     check_measurement(operator, y, len(y))
     check_adjoint(operator, y)
@@ -29,7 +29,7 @@ def zero_fill(
 
 
 def codec_ceiling(codec: Codec, x: Tensor) -> Restored:
-    """``D(E(x))`` of the true data: what a method on latents could reach if it knew the answer."""
+    """Return ``D(E(x))`` of the true data: what a method on latents could reach if it knew the answer."""
     with torch.no_grad():
         z = codec.encode(x)
         return Restored(codec.decode(z), z)

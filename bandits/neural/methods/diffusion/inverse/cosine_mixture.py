@@ -28,28 +28,29 @@ class CosineMixture:
     """
 
     def __init__(self, device: torch.device | str = "cpu", dtype: torch.dtype = torch.float32) -> None:
-        exact: dict[str, Any] = {"dtype": torch.float64, "device": "cpu"}
-        angle = (torch.arange(8, **exact) + 0.5) * math.pi / 8
+        float64: dict[str, Any] = {"dtype": torch.float64, "device": "cpu"}
+        angle = (torch.arange(8, **float64) + 0.5) * math.pi / 8
         waves = torch.stack([(k * angle).cos() * (1 if k else math.sqrt(0.5)) / 2 for k in range(8)])
         smooth = sorted((i + j, i, j) for i in range(8) for j in range(8))[:LATENTS]
         S = torch.stack([torch.outer(waves[i], waves[j]).flatten() for _, i, j in smooth], 1)
-        draw = torch.Generator("cpu").manual_seed(0)
-        means = 1.5 * torch.randn(COMPONENTS, LATENTS, generator=draw, **exact)
-        factors = 0.4 * torch.randn(COMPONENTS, LATENTS, LATENTS, generator=draw, **exact)
-        covariances = factors @ factors.mT / LATENTS + 0.05 * torch.eye(LATENTS, **exact)
-        weights = torch.tensor([0.4, 0.3, 0.2, 0.1], **exact)
+
+        generator = torch.Generator("cpu").manual_seed(0)
+        means = 1.5 * torch.randn(COMPONENTS, LATENTS, generator=generator, **float64)
+        factors = 0.4 * torch.randn(COMPONENTS, LATENTS, LATENTS, generator=generator, **float64)
+        covariances = factors @ factors.mT / LATENTS + 0.05 * torch.eye(LATENTS, **float64)
+        weights = torch.tensor([0.4, 0.3, 0.2, 0.1], **float64)
         self.schedule = linear()
 
-        def model(means: Tensor, covariances: Tensor) -> GMMEps:
+        def build_model(means: Tensor, covariances: Tensor) -> GMMEps:
             w, mu, sigma = (part.to(device, dtype) for part in (weights, means, covariances))
             return GMMEps(w, mu, sigma, self.schedule)
 
         self.codec = LinearCodec(S.to(device, dtype), SHAPE)
-        self.latent = model(means, covariances)
-        self.pixel = model(means @ S.T, S @ covariances @ S.T)
+        self.latent = build_model(means, covariances)
+        self.pixel = build_model(means @ S.T, S @ covariances @ S.T)
 
     def posterior(self, operator: SpectralOp, y: Tensor, sigma_y: float) -> Mixture:
-        """Law of the latents for each measurement y (B, ...)."""
+        """Return the posterior of the latents for each measurement y (B, ...)."""
         waves = self.codec.S.T.reshape(-1, *SHAPE)
         columns = [operator.A(wave.expand(len(y), *SHAPE)).flatten(1) for wave in waves]
         return self.latent.law.given(torch.stack(columns, -1), y.flatten(1), sigma_y)

@@ -8,7 +8,7 @@ of V^T x is drawn anew around the estimate xb of the clean data and the measurem
     sigma_t >= sigma_y / s: N((1 - eta_b) xb + eta_b ybar, sigma_t^2 - eta_b^2 sigma_y^2 / s^2)
 
 No gradient is taken. V is orthogonal, so noise is drawn on pixels and only weighed by s. The authors' code differs in
-the last step for measurements without noise: it returns xb, which meets them but nearly.
+the last step for measurements without noise: it returns xb, which matches the measurements only approximately.
 
 References:
     Kawar, Elad, Ermon and Song, "Denoising Diffusion Restoration Models", NeurIPS 2022. Code: functions/denoising.py in
@@ -63,6 +63,7 @@ def ddrm(
     check_weights(sigma_y=sigma_y)
     checks.within("eta", eta, "[0, 1]")
     checks.within("eta_b", eta_b, "[0, 1]")
+
     diffusion = Diffusion(model, schedule, noise, steps=steps, **sampler)
     codec = IdentityCodec()
     spectral = operator.spectral
@@ -73,37 +74,37 @@ def ddrm(
         return math.sqrt(1 / schedule.alpha(t) - 1)
 
     def update(z: Tensor, t: int, earlier: int) -> Tensor:
-        after = sigma(t)
-        now = sigma(earlier)
+        sigma_t = sigma(t)
+        sigma_earlier = sigma(earlier)
         fresh = noise.normal(*z.shape[1:])
         x = z / math.sqrt(schedule.alpha(t))
         clean = diffusion.denoise(z, t)[1]
         kept = math.sqrt(1 - eta**2)
         moved = (
             clean
-            + spectral(x - clean, lambda s: (s == 0) * (kept * now / after))
-            + spectral(ybar - clean, lambda s: _share(s, now, sigma_y, kept, eta_b))
-            + spectral(fresh, lambda s: _spread(s, now, sigma_y, eta, eta_b))
+            + spectral(x - clean, lambda s: (s == 0) * (kept * sigma_earlier / sigma_t))
+            + spectral(ybar - clean, lambda s: _compute_measurement_weight(s, sigma_earlier, sigma_y, kept, eta_b))
+            + spectral(fresh, lambda s: _compute_noise_sd(s, sigma_earlier, sigma_y, eta, eta_b))
         )
         return math.sqrt(schedule.alpha(earlier)) * moved
 
     top = diffusion.times[0][0]
     with torch.no_grad():
         x = spectral(ybar, lambda s: (s * sigma(top) >= sigma_y) & (s > 0))
-        x = x + spectral(n, lambda s: _spread(s, sigma(top), sigma_y, 1.0, 1.0))
+        x = x + spectral(n, lambda s: _compute_noise_sd(s, sigma(top), sigma_y, 1.0, 1.0))
         x = play(diffusion, math.sqrt(schedule.alpha(top)) * x, update)
     return diffusion.restored(codec, x)
 
 
-def _share(s: Tensor, sigma: float, sigma_y: float, kept: float, eta_b: float) -> Tensor:
-    """Weight of ybar - xb for each singular value."""
-    sure = s * sigma >= sigma_y
-    unsure_share = kept * sigma * s / sigma_y if sigma_y > 0 else torch.zeros_like(s)
-    return torch.where(sure, torch.full_like(s, eta_b), unsure_share) * (s > 0)
+def _compute_measurement_weight(s: Tensor, sigma: float, sigma_y: float, kept: float, eta_b: float) -> Tensor:
+    """Return the weight of ybar - xb for each singular value."""
+    reliable = s * sigma >= sigma_y
+    unreliable_weight = kept * sigma * s / sigma_y if sigma_y > 0 else torch.zeros_like(s)
+    return torch.where(reliable, torch.full_like(s, eta_b), unreliable_weight) * (s > 0)
 
 
-def _spread(s: Tensor, sigma: float, sigma_y: float, eta: float, eta_b: float) -> Tensor:
-    """Standard deviation of the fresh noise for each singular value."""
-    sure = (s * sigma >= sigma_y) & (s > 0)
-    left = (sigma**2 - (eta_b * sigma_y / s.clamp(min=1e-30)) ** 2).clamp(min=0).sqrt()
-    return torch.where(sure, left, torch.full_like(s, eta * sigma))
+def _compute_noise_sd(s: Tensor, sigma: float, sigma_y: float, eta: float, eta_b: float) -> Tensor:
+    """Return the standard deviation of the fresh noise for each singular value."""
+    reliable = (s * sigma >= sigma_y) & (s > 0)
+    remaining_sd = (sigma**2 - (eta_b * sigma_y / s.clamp(min=1e-30)) ** 2).clamp(min=0).sqrt()
+    return torch.where(reliable, remaining_sd, torch.full_like(s, eta * sigma))

@@ -13,12 +13,14 @@ from bandits.neural.noise import Noise
 
 
 def random_mask(noise: Noise, in_shape: tuple[int, ...], low: float = 0.3, high: float = 0.7) -> Tensor:
-    """Pixels seen, with a share hidden that is uniform in [low, high] for each image: bool (B, 1, H, W) or (B, d).
+    """Draw a mask of observed pixels for each image: bool (B, 1, H, W) or (B, d).
 
-    The share is made exact by counting, and all channels share the mask, as in the code of PSLD.
+    The hidden fraction is uniform in [low, high], and is met exactly by counting pixels. All channels share the mask,
+    as in the code of PSLD.
     """
     if not 0 <= low <= high <= 1:
         raise BadParameter(f"the masked fraction needs 0 <= low <= high <= 1, got [{low}, {high}]")
+
     pixels = in_shape[1:] if len(in_shape) == 3 else in_shape
     n = math.prod(pixels)
     hidden = ((low + (high - low) * noise.uniform(1)) * n).round()
@@ -27,7 +29,7 @@ def random_mask(noise: Noise, in_shape: tuple[int, ...], low: float = 0.3, high:
 
 
 def box_mask(in_shape: tuple[int, ...], size: int) -> Tensor:
-    """Pixels seen when a centred square of size x size is hidden: bool (1, 1, H, W)."""
+    """Return the mask of observed pixels when a centred square of size x size is hidden: bool (1, 1, H, W)."""
     if len(in_shape) != 3 or not 0 <= size <= min(in_shape[1:]):
         raise ShapeError(f"a box of {size} x {size} does not fit images of shape {in_shape}, expected (C, H, W)")
     seen = torch.ones(1, 1, *in_shape[1:], dtype=torch.bool, device="cpu")
@@ -37,7 +39,7 @@ def box_mask(in_shape: tuple[int, ...], size: int) -> Tensor:
 
 
 def gaussian_kernel(size: int, sd: float) -> Tensor:
-    """Gaussian blur cut off at an odd size, summing to 1: float64 (1, size, size); sd in pixels."""
+    """Return a Gaussian blur kernel of odd size, summing to 1: float64 (1, size, size); sd in pixels."""
     if sd <= 0 or size < 1 or size % 2 == 0:
         raise BadParameter(f"a kernel needs an odd size and a positive sd, got size {size} and sd {sd}")
     offset = torch.arange(-(size // 2), size // 2 + 1, dtype=torch.float64, device="cpu")
@@ -47,7 +49,7 @@ def gaussian_kernel(size: int, sd: float) -> Tensor:
 
 
 def motion_kernel(noise: Noise, size: int, intensity: float = 0.5) -> Tensor:
-    """Blur along a random path for each image, summing to 1: (B, size, size).
+    """Draw a kernel that blurs along a random path for each image, summing to 1: (B, size, size).
 
     The path starts in a random direction and turns by normal increments, of ``intensity`` turns of 180 degrees in
     standard deviation over its whole length; 0 is a straight line. (The generator of the papers' codes differs.)
@@ -56,12 +58,14 @@ def motion_kernel(noise: Noise, size: int, intensity: float = 0.5) -> Tensor:
         raise BadParameter(
             f"a kernel needs an odd size of at least 3 and an intensity of at least 0, got {size} and {intensity}"
         )
+
     n = 8 * size
-    # on the CPU: running sums on a GPU are not the same to the bit each time
+    # On the CPU, because cumulative sums on a GPU are not bitwise reproducible.
     turns = math.pi * intensity / math.sqrt(n) * noise.normal(n).cpu()
     heading = 2 * math.pi * noise.uniform(1).cpu() + turns.cumsum(1)
     path = torch.stack([heading.sin(), heading.cos()], -1).cumsum(1)
     path = path - (path.amax(1, keepdim=True) + path.amin(1, keepdim=True)) / 2
+
     reach = path.abs().amax((1, 2), keepdim=True)
     position = path / reach * (size // 2) + size // 2
     grid = torch.arange(size, device=position.device)

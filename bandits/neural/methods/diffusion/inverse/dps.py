@@ -1,6 +1,6 @@
 """DPS: diffusion posterior sampling on pixels (Chung et al., ICLR 2023).
 
-The plain loop of latent DPS without a codec, E = D = id, with estimates of the image cut to its range. That is what the
+This is latent DPS without a codec, E = D = id, with estimates of the image clipped to its range. That is what the
 authors' code does with ``eta_d=1``, an ancestral sampler, 1000 steps and the weights `restoration_parameters.DPS`.
 
 References:
@@ -35,6 +35,6 @@ def dps(
 ) -> Restored:
     """Restore data from measurements y (B, *out_shape) with a noise model on pixels: ``latent_dps`` with E = D = id.
 
-    ``clip`` says that data are images in [-1, 1], to which estimates are cut.
+    With ``clip``, the data are images in [-1, 1], and estimates are clipped to that range.
     """
     return latent_dps(model, IdentityCodec(), operator, y, noise, schedule, clip=clip, **parameters)

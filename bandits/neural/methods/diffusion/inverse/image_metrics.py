@@ -15,12 +15,12 @@ from .operators import SpectralOp
 
 
 def psnr(x: Tensor, truth: Tensor, width: float = 2.0) -> Tensor:
-    """Peak signal-to-noise ratio in dB, of images (B, ...) whose values span ``width``: (B,)."""
+    """Return the peak signal-to-noise ratio in dB, of images (B, ...) whose values span ``width``: (B,)."""
     return 10 * (width**2 / (x - truth).square().flatten(1).mean(1)).log10()
 
 
 def ssim(x: Tensor, truth: Tensor, width: float = 2.0, window: int = 7) -> Tensor:
-    """Mean structural similarity of images (B, C, H, W) over windows that lie inside: (B,).
+    """Return the mean structural similarity of images (B, C, H, W) over windows that lie inside: (B,).
 
     Uniform windows and sample covariances (Wang et al. 2004 with the constants 0.01 and 0.03), as scikit-image has it.
     """
@@ -32,24 +32,25 @@ def ssim(x: Tensor, truth: Tensor, width: float = 2.0, window: int = 7) -> Tenso
     var_x = unbiased * (xx - mean_x**2)
     var_y = unbiased * (yy - mean_y**2)
     covariance = unbiased * (xy - mean_x * mean_y)
+
     c1, c2 = (0.01 * width) ** 2, (0.03 * width) ** 2
-    similar = (2 * mean_x * mean_y + c1) * (2 * covariance + c2)
-    possible = (mean_x**2 + mean_y**2 + c1) * (var_x + var_y + c2)
-    return (similar / possible).flatten(1).mean(1)
+    numerator = (2 * mean_x * mean_y + c1) * (2 * covariance + c2)
+    denominator = (mean_x**2 + mean_y**2 + c1) * (var_x + var_y + c2)
+    return (numerator / denominator).flatten(1).mean(1)
 
 
 def classifier_agreement(classifier: Callable[[Tensor], Tensor], x: Tensor, labels: Tensor) -> Tensor:
-    """Whether a classifier, which gives logits (B, classes), takes images (B, ...) for what they are: 1 or 0, (B,).
+    """Return 1 where a classifier, which gives logits (B, classes), labels an image (B, ...) correctly, else 0.
 
-    A restored image that shows another digit than the true one may be near it pixel by pixel. Read it beside the same
-    of the true images: a classifier errs, too.
+    A restoration can be close to the truth pixel by pixel, and still show the wrong digit. Compare the result (B,) with
+    the agreement on the true images, because the classifier makes errors, too.
     """
     with torch.no_grad():
         return (classifier(x).argmax(1) == labels.to(x.device)).double()
 
 
 def seen_and_hidden_error(operator: SpectralOp, x: Tensor, truth: Tensor) -> tuple[Tensor, Tensor]:
-    """Mean square error in what a measurement sees and in what it does not, for each dimension of either: (B,) each.
+    """Return the mean squared errors per dimension in the measured subspace and in the null space: (B,) each.
 
     For a mask these are the errors of the pixels shown and of the pixels hidden. Where nothing is hidden (or seen) its
     error is NaN.
@@ -62,9 +63,10 @@ def seen_and_hidden_error(operator: SpectralOp, x: Tensor, truth: Tensor) -> tup
 
 
 def energy_distance(x: Tensor, y: Tensor) -> Tensor:
-    """Energy distance ``2 E|X - Y| - E|X - X'| - E|Y - Y'|`` of samples (B, n, d) and (B, m, d), unbiased: (B,).
+    """Estimate the energy distance (B,) of samples (B, n, d) and (B, m, d), without bias.
 
-    About 0 for two samples of one distribution, and then as often negative as positive.
+    The distance is ``2 E|X - Y| - E|X - X'| - E|Y - Y'|``. For two samples of one distribution the estimate is about 0,
+    and as often negative as positive.
     """
 
     def within(a: Tensor) -> Tensor:

@@ -47,13 +47,12 @@ def mcg(
 ) -> Restored:
     """Restore data from measurements y (B, *out_shape) with a noise model on pixels.
 
-    ``projection`` says what stands for A^T in the projection, which needs the pseudo-inverse to be one wherever A^T A
-    is none, and ``clip`` that data are images in [-1, 1], to which estimates are cut, as in the authors' code; the rest
-    as in ``latent_dps``.
+    ``projection`` selects the map used as A^T. Unless A^T A is a projection, only "pinv" gives a true projection.
+    ``clip`` clips estimates to the image range [-1, 1], as in the authors' code. See ``latent_dps`` for the rest.
     """
     check_weights(omega=omega)
     length = distance(loss)
-    back = projector(operator, projection)
+    back_project = projector(operator, projection)
     codec = IdentityCodec()
     diffusion = Diffusion(model, schedule, noise, steps=steps, clip=clip, **sampler)
 
@@ -63,7 +62,7 @@ def mcg(
     def overwrite(x: Tensor, earlier: int) -> Tensor:
         alpha = schedule.alpha(earlier)
         y_p = math.sqrt(alpha) * y + math.sqrt(1 - alpha) * operator.A(noise.normal(*operator.in_shape))
-        return x + back(y_p - operator.A(x))
+        return x + back_project(y_p - operator.A(x))
 
     x = guided(diffusion, start(codec, operator, y, noise, init), misfit, project=overwrite)
     return diffusion.restored(codec, x, projection=projection)

@@ -23,7 +23,7 @@ from bandits.neural.noise import Noise
 
 from ..models.interfaces import LinearOp
 
-Gains = Callable[[Tensor], Tensor]  # of singular values
+Gains = Callable[[Tensor], Tensor]  # maps singular values to factors
 
 
 class SpectralOp(LinearOp, Protocol):
@@ -36,7 +36,7 @@ class SpectralOp(LinearOp, Protocol):
     rank: Tensor
 
     def spectral(self, x: Tensor, gains: Gains) -> Tensor:
-        """``V g(s) V^T x``; a singular value that counts as 0 is exactly 0."""
+        """Return ``V g(s) V^T x``; a singular value that counts as 0 is exactly 0."""
 
 
 class Inpainting:
@@ -52,6 +52,7 @@ class Inpainting:
             m not in (1, n) for m, n in zip(mask.shape[1:], in_shape, strict=True)
         ):
             raise ShapeError(f"a mask of shape {tuple(mask.shape)} does not fit data of shape (B, *{in_shape})")
+
         self.in_shape: tuple[int, ...] = in_shape
         self.out_shape: tuple[int, ...] = in_shape
         self.batch = len(mask)
@@ -61,7 +62,7 @@ class Inpainting:
             warnings.warn("a mask hides every pixel: that sample is drawn from the prior alone", stacklevel=2)
 
     def A(self, x: Tensor) -> Tensor:
-        """The pixels seen."""
+        """Set the hidden pixels to 0."""
         return x * self.mask
 
     def At(self, y: Tensor) -> Tensor:
@@ -73,7 +74,7 @@ class Inpainting:
         return y * self.mask
 
     def spectral(self, x: Tensor, gains: Gains) -> Tensor:
-        """Multiply pixels by ``gains`` of 1 where they are seen, of 0 where not."""
+        """Multiply observed pixels by ``gains(1)`` and hidden pixels by ``gains(0)``."""
         return x * gains(self.mask.to(x))
 
 
@@ -94,21 +95,21 @@ class AveragePool:
         self.rank = torch.tensor([math.prod(self.out_shape)], device="cpu")
 
     def A(self, x: Tensor) -> Tensor:
-        """Means of the blocks."""
+        """Return the means of the blocks."""
         means: Tensor = functional.avg_pool2d(x, self.k)
         return means
 
     def At(self, y: Tensor) -> Tensor:
-        """Each value over k^2, repeated over its block."""
+        """Divide each value by k^2, and repeat the result over its block."""
         return self.pinv(y) / (self.k * self.k)
 
     def pinv(self, y: Tensor) -> Tensor:
-        """Each value, repeated over its block."""
+        """Repeat each value over its block."""
         image: Tensor = functional.interpolate(y, scale_factor=float(self.k), mode="nearest")
         return image
 
     def spectral(self, x: Tensor, gains: Gains) -> Tensor:
-        """Multiply block means by ``gains(1/k)`` and what differs from them by ``gains(0)``."""
+        """Multiply block means by ``gains(1/k)`` and deviations from the means by ``gains(0)``."""
         mean = self.pinv(self.A(x))
         gain = gains(torch.arange(1, -1, -1, dtype=x.dtype, device=x.device) / self.k)  # of 1/k and of 0
         return gain[0] * mean + gain[1] * (x - mean)
@@ -131,9 +132,11 @@ class Blur:
             raise ShapeError(
                 f"kernel {tuple(kernel.shape)} does not fit images {in_shape}: (1 or B, n, n), odd, n <= H, W"
             )
+
         self.in_shape: tuple[int, ...] = in_shape
         self.out_shape: tuple[int, ...] = in_shape
         self.batch = len(kernel)
+
         height, width = in_shape[1:]
         padded = functional.pad(kernel, (0, width - n, 0, height - n)).roll((-(n // 2), -(n // 2)), (-2, -1))
         transfer = torch.fft.rfft2(padded).unsqueeze(1)
@@ -144,15 +147,15 @@ class Blur:
         self.rank = in_shape[0] * (torch.fft.fft2(padded).abs() > floor[:, 0]).flatten(1).sum(1)
 
     def A(self, x: Tensor) -> Tensor:
-        """Blurred images."""
+        """Blur the images."""
         return self._filter(x, self._transfer)
 
     def At(self, y: Tensor) -> Tensor:
-        """Correlation with the kernel."""
+        """Correlate the images with the kernel."""
         return self._filter(y, self._transfer.conj())
 
     def pinv(self, y: Tensor) -> Tensor:
-        """Deconvolution of the frequencies that the kernel lets pass."""
+        """Deconvolve the frequencies that the kernel lets pass."""
         return self._filter(y, torch.where(self._size > 0, self._transfer.conj() / self._size**2, 0))
 
     def spectral(self, x: Tensor, gains: Gains) -> Tensor:
@@ -168,7 +171,7 @@ class Matrix:
     """Any matrix, applied to flattened data.
 
     Args:
-        matrix: (m, d), or (B, m, d) for one each.
+        matrix: (m, d), or (B, m, d) for one matrix per sample.
         in_shape: Shape of one x, of d entries; (d,) if not given.
     """
 
@@ -180,6 +183,7 @@ class Matrix:
             raise ShapeError(f"data of shape {self.in_shape} does not have the {d} entries of a row of the matrix")
         self.batch = len(matrix) if matrix.dim() == 3 else 1
         self.matrix = matrix
+
         self._pinv = torch.linalg.pinv(matrix)
         _, s, self._Vt = torch.linalg.svd(matrix, full_matrices=True)
         floor = s[..., :1] * max(m, d) * torch.finfo(s.dtype).eps
@@ -187,37 +191,37 @@ class Matrix:
         self.rank = (self._s > 0).sum(-1, keepdim=matrix.dim() == 2)
 
     def A(self, x: Tensor) -> Tensor:
-        """Matrix times x."""
-        return _times(self.matrix, x.flatten(1))
+        """Multiply x by the matrix."""
+        return _apply_matrix(self.matrix, x.flatten(1))
 
     def At(self, y: Tensor) -> Tensor:
-        """Transpose times y."""
-        return _times(self.matrix.mT, y).reshape(-1, *self.in_shape)
+        """Multiply y by the transpose."""
+        return _apply_matrix(self.matrix.mT, y).reshape(-1, *self.in_shape)
 
     def pinv(self, y: Tensor) -> Tensor:
-        """Pseudo-inverse times y."""
-        return _times(self._pinv, y).reshape(-1, *self.in_shape)
+        """Multiply y by the pseudo-inverse."""
+        return _apply_matrix(self._pinv, y).reshape(-1, *self.in_shape)
 
     def spectral(self, x: Tensor, gains: Gains) -> Tensor:
         """Multiply coordinates in the right singular vectors by ``gains`` of the singular values."""
-        return _times(self._Vt.mT, gains(self._s) * _times(self._Vt, x.flatten(1))).view_as(x)
+        return _apply_matrix(self._Vt.mT, gains(self._s) * _apply_matrix(self._Vt, x.flatten(1))).view_as(x)
 
 
-def _times(matrix: Tensor, x: Tensor) -> Tensor:
+def _apply_matrix(matrix: Tensor, x: Tensor) -> Tensor:
     return (matrix @ x.unsqueeze(-1)).squeeze(-1)
 
 
 def measure(
     operator: LinearOp, x: Tensor, sigma_y: float, noise: Noise, bounds: tuple[float, float] | None = (-1.0, 1.0)
 ) -> Tensor:
-    """Measurement ``A x + sigma_y n`` (B, *out_shape); a hidden pixel gets no noise.
+    """Return the measurement ``A x + sigma_y n`` (B, *out_shape); a hidden pixel gets no noise.
 
     Args:
         operator: The measurement operator A.
         x: Data (B, *in_shape).
         sigma_y: Standard deviation of the noise.
         noise: Streams that n is drawn from.
-        bounds: Range of the data, checked; None where it has none.
+        bounds: The range that the data must lie in; None skips the check.
 
     Raises:
         ShapeError, RangeError: The data does not fit the operator, or leaves its range by more than 1e-3.
@@ -230,30 +234,31 @@ def measure(
         raise RangeError(f"data lies in [{float(x.min()):.4g}, {float(x.max()):.4g}], expected within {list(bounds)}")
     if sigma_y == 0 and isinstance(operator, Inpainting) and bool(operator.mask.all()):
         warnings.warn("every pixel is observed without noise: nothing to infer", stacklevel=2)
+
     return renoised(operator, operator.A(x), sigma_y, noise)
 
 
 def renoised(operator: LinearOp, y: Tensor, sigma_y: float, noise: Noise) -> Tensor:
-    """Measurement y (B, *out_shape) with fresh noise; a hidden pixel gets none."""
+    """Add fresh noise to a measurement y (B, *out_shape), except at hidden pixels."""
     n = noise.normal(*operator.out_shape)
     return y + sigma_y * (operator.A(n) if isinstance(operator, Inpainting) else n)
 
 
 def check_measurement(operator: LinearOp, y: Tensor, batch: int) -> None:
-    """Refuse a measurement that is not of the operator, or not of the batch.
+    """Check that a measurement is finite, and fits the operator and the batch size.
 
     Raises:
-        ShapeError: Names both shapes.
+        ShapeError: The shape of y, or the operator's batch size, does not fit.
         RangeError: A measurement is NaN or infinite.
     """
     if y.shape != (batch, *operator.out_shape):
         expected = (batch, *operator.out_shape)
         raise ShapeError(f"y has shape {tuple(y.shape)}, but {batch} samples of the operator's output have {expected}")
-    own = getattr(operator, "batch", 1)
-    if own not in (1, batch):
+    operator_batch = getattr(operator, "batch", 1)
+    if operator_batch not in (1, batch):
         raise ShapeError(
-            f"the operator holds {own} masks, kernels or matrices for {batch} samples: give one per sample, or one "
-            "for all"
+            f"the operator holds {operator_batch} masks, kernels or matrices for {batch} samples: give one per "
+            "sample, or one for all"
         )
     tensor_checks.finite("y", y)
 
@@ -262,23 +267,25 @@ def check_adjoint(operator: LinearOp, like: Tensor, tolerance: float = 1e-5) -> 
     """Compare <A x, y> with <x, At y> for random x and y.
 
     Args:
-        operator: What is checked.
+        operator: The operator to check.
         like: A measurement (B, *out_shape), for its batch, type and device.
         tolerance: Largest difference, relative to |A x| |y| + |x| |At y|.
 
     Raises:
-        OperatorError: States the mismatch.
+        OperatorError: At is not the adjoint of A.
     """
-    draw = torch.Generator("cpu").manual_seed(0)
+    generator = torch.Generator("cpu").manual_seed(0)
     shapes = ((len(like), *operator.in_shape), like.shape)
-    drawn = (torch.randn(shape, generator=draw, dtype=torch.float64, device="cpu") for shape in shapes)
+    drawn = (torch.randn(shape, generator=generator, dtype=torch.float64, device="cpu") for shape in shapes)
     x, y = (part.to(like) for part in drawn)
+
     Ax, Aty = operator.A(x), operator.At(y)
     if Ax.shape != y.shape or Aty.shape != x.shape:
         raise OperatorError(
             f"{type(operator).__name__} maps {tuple(x.shape)} to {tuple(Ax.shape)} and back {tuple(y.shape)} to "
             f"{tuple(Aty.shape)}: A and At do not fit in_shape and out_shape"
         )
+
     left, right = ((a * b).flatten(1).sum(1) for a, b in ((Ax, y), (x, Aty)))
     scale = sum(a.flatten(1).norm(dim=1) * b.flatten(1).norm(dim=1) for a, b in ((Ax, y), (x, Aty)))
     mismatch = float(((left - right).abs() / (scale + 1e-30)).max())

@@ -76,7 +76,7 @@ def psld(
         omega: Weight of the measurement.
         gamma: Weight of the gluing.
         loss: "norm" ``||r||``, as in the authors' code, or "sq" ``||r||^2``, as in the paper's algorithm.
-        projection: What stands for A^T in the gluing: "adjoint", or "pinv" where A^T A is no projection.
+        projection: The map used as A^T in the gluing: "adjoint", or "pinv" where A^T A is no projection.
         renoise_prediction: Add fresh noise of ``sigma_y`` to the predicted measurement, as the authors' code does.
         sigma_y: Standard deviation of that noise; used for nothing else.
         paste: Put what was measured into the result at the end, as the gluing does in each step.
@@ -87,19 +87,20 @@ def psld(
     check_weights(omega=omega, gamma=gamma, sigma_y=sigma_y)
     checks.yes_or_no("renoise_prediction", renoise_prediction)
     checks.yes_or_no("paste", paste)
+
     length = distance(loss)
-    back = projector(operator, projection)
+    back_project = projector(operator, projection)
     diffusion = Diffusion(model, schedule, noise, steps=steps, **sampler)
 
     def misfit(clean: Tensor) -> Tensor:
         x = codec.decode(clean)
         predicted = operator.A(x)
         seen = renoised(operator, predicted, sigma_y, noise) if renoise_prediction else predicted
-        glued = codec.encode(back(y) + x - back(predicted))
+        glued = codec.encode(back_project(y) + x - back_project(predicted))
         return omega * length(seen - y) + gamma * length(clean - glued)
 
     z = guided(diffusion, start(codec, operator, y, noise, init), misfit)
     restored = diffusion.restored(codec, z, projection=projection)
     if not paste:
         return restored
-    return replace(restored, x=back(y) + restored.x - back(operator.A(restored.x)))
+    return replace(restored, x=back_project(y) + restored.x - back_project(operator.A(restored.x)))

@@ -34,9 +34,9 @@ PIXEL = {"dps": dps, "mcg": mcg, "ddrm": ddrm}
 
 
 def operator_of(name: str, shape: tuple[int, ...], noise: Noise, repeats: int = 1, factor: int = 2) -> SpectralOp:
-    """The operator of that name for images (C, H, W).
+    """Build the named operator for images (C, H, W).
 
-    What it draws for an image is repeated for so many chains; ``factor`` is that of super-resolution.
+    Each image's random mask or kernel is repeated for ``repeats`` chains. ``factor`` is the super-resolution factor.
     """
     side = min(shape[1:])
     if name in OWN_OPERATORS:
@@ -47,6 +47,7 @@ def operator_of(name: str, shape: tuple[int, ...], noise: Noise, repeats: int = 
         return Inpainting(box_mask(shape, side // 2).to(noise.device), shape)
     if name == "pool":
         return AveragePool(factor, shape)
+
     size = side // 2 + 1 - side // 2 % 2
     if name == "gaussian_blur":
         return Blur(gaussian_kernel(size, side / 8).to(noise.device, noise.dtype), shape)
@@ -54,10 +55,10 @@ def operator_of(name: str, shape: tuple[int, ...], noise: Noise, repeats: int = 
 
 
 def matrix_of(function: Callable[[Tensor], Tensor], shape: tuple[int, ...], noise: Noise) -> Matrix:
-    """A linear function of images (B, C, H, W) as a matrix, found by applying it to every pixel.
+    """Convert a linear function of images (B, C, H, W) to a matrix, by applying the function to every unit image.
 
     Raises:
-        OperatorError: It is not linear.
+        OperatorError: The function is not linear.
     """
     pixels = torch.eye(math.prod(shape), dtype=noise.dtype, device=noise.device).reshape(-1, *shape)
     matrix = function(pixels).flatten(1).mT
@@ -68,9 +69,9 @@ def matrix_of(function: Callable[[Tensor], Tensor], shape: tuple[int, ...], nois
 
 
 def photograph_operator(name: str, shape: tuple[int, ...], noise: Noise, factor: int = 4) -> SpectralOp:
-    """The operator of that name for photographs (C, H, W), with the sizes of the authors' code of PSLD.
+    """Build the named operator for photographs (C, H, W), with the sizes of the authors' code of PSLD.
 
-    Blurs have kernels of 121 pixels for images of 512, and of as much less for smaller ones; the Gaussian has a
+    Blurs have kernels of 121 pixels for images of 512, and proportionally fewer for smaller images; the Gaussian has a
     standard deviation of 3 pixels, and the path of the motion turns with the intensity 0.5.
     """
     side = min(shape[1:])
@@ -109,9 +110,11 @@ def restore(
     if method == "codec_ceiling":
         assert codec is not None and truth is not None
         return codec_ceiling(codec, truth)
+
     from_measurement = method in ("stsl", "stsl_biased") and parameters.get("start_from") != "gaussian"
     if "steps" in parameters and not from_measurement and method not in OWN:
         parameters.setdefault("offset", schedule.largest_offset(parameters["steps"]))
+
     if method in PIXEL or method in OWN:
         assert pixel is not None
         restored: Restored = (PIXEL | OWN)[method](pixel, operator, y, noise, schedule, **parameters)
@@ -152,17 +155,17 @@ class Chains(Noise):
         self.dtype = inner.dtype
 
     def __len__(self) -> int:
-        """Number of chains of all replications."""
+        """Return the number of chains of all replications."""
         return len(self._inner) * self._chains
 
     def normal(self, *shape: int) -> Tensor:
-        """Standard normal draws, (replications x chains, *shape)."""
+        """Draw standard normal noise, (replications x chains, *shape)."""
         return self._inner.normal(self._chains, *shape).flatten(0, 1)
 
     def uniform(self, *shape: int) -> Tensor:
-        """Draws from [0, 1), (replications x chains, *shape)."""
+        """Draw uniformly from [0, 1), (replications x chains, *shape)."""
         return self._inner.uniform(self._chains, *shape).flatten(0, 1)
 
     def permutation(self, n: int) -> Tensor:
-        """A random order of 0 .. n-1 for each chain, int64 (replications x chains, n)."""
+        """Draw a permutation of 0 .. n-1 for each chain, int64 (replications x chains, n)."""
         return torch.cat([self._inner.permutation(n) for _ in range(self._chains)], 1).reshape(len(self), n)

@@ -73,15 +73,15 @@ def stsl(
         noise: One stream per sample.
         schedule: Schedule of the model.
         omega: Weight of the measurement.
-        eta: Weight of the trace; 0 leaves it out, and its evaluations of the network.
+        eta: Weight of the trace; 0 skips the term and its network evaluations.
         loss: "norm" ``||r||`` or "sq" ``||r||^2``.
         inner: Gradient steps K before each step of the sampler.
         start_from: "ddim_forward" leads ``E(A^T y)`` to the last index by deterministic steps; "gaussian" draws.
         trace_mode: "paper" perturbs by delta = 1, far beyond where a network was trained when little noise is left;
             "small_delta" by ``0.1 sqrt(1 - alpha_t)``.
         trace_weight: "const" or "kappa", see above.
-        projection: What stands for A^T in the start: "adjoint", or "pinv" where that makes images too dark.
-        init: Latents to start from, instead of either.
+        projection: The map used as A^T in the start: "adjoint", or "pinv" if the adjoint makes images too dark.
+        init: Latents to start from; overrides ``start_from``.
         steps: Steps of the sampler.
         sampler: offset, eta_d, cond, uncond, scale: see ``Diffusion``.
 
@@ -93,27 +93,30 @@ def stsl(
     checks.choice("trace_mode", trace_mode, get_args(TraceMode))
     checks.choice("trace_weight", trace_weight, get_args(TraceWeight))
     checks.count("inner", inner, 1)
+
     length = distance(loss)
-    back = projector(operator, projection)
+    back_project = projector(operator, projection)
     diffusion = Diffusion(model, schedule, noise, steps=steps, **sampler)
     z = start(codec, operator, y, noise, init)
     if init is None and start_from == "ddim_forward":
         with torch.no_grad():
-            z = diffusion.invert(codec.encode(back(y)))
+            z = diffusion.invert(codec.encode(back_project(y)))
 
     def update(z: Tensor, t: int, earlier: int) -> Tensor:
         alpha = schedule.alpha(t)
         delta = 1.0 if trace_mode == "paper" else 0.1 * math.sqrt(1 - alpha)
         weight = eta * ((1 - alpha) ** 2 / alpha if trace_weight == "kappa" else 1.0) / z[0].numel()
+
         for _ in range(inner):
             z = z.detach().requires_grad_()
             eps, clean = diffusion.denoise(z, t)
             surrogate = omega * length(operator.A(codec.decode(clean)) - y)
             if eta > 0:
                 xi = noise.normal(*z.shape[1:])
-                bend = -(diffusion.eps(z + delta * xi, t) - eps) / math.sqrt(1 - alpha)  # s(z + delta xi) - s(z)
-                surrogate = surrogate + weight * (xi * bend).flatten(1).sum(1) / delta
+                score_change = -(diffusion.eps(z + delta * xi, t) - eps) / math.sqrt(1 - alpha)
+                surrogate = surrogate + weight * (xi * score_change).flatten(1).sum(1) / delta
             z = z - diffusion.gradient(surrogate, z)
+
         with torch.no_grad():
             eps, clean = diffusion.denoise(z.detach(), t)
         return diffusion.step(clean, eps, t, earlier)
@@ -132,5 +135,5 @@ def stsl_biased(
     schedule: Schedule,
     **parameters: Any,
 ) -> Restored:
-    """The first-order control of STSL: no trace, one inner step; the rest as of ``stsl``."""
+    """Run the first-order control of STSL, with no trace term and one inner step. See ``stsl`` for the parameters."""
     return stsl(model, codec, operator, y, noise, schedule, eta=0.0, inner=1, **parameters)

@@ -40,25 +40,25 @@ def tikhonov(operator: LinearOp, y: Tensor, *, weight: float = 0.01, order: int 
     check_measurement(operator, y, len(y))
     check_adjoint(operator, y)
 
-    def normal(x: Tensor) -> Tensor:
+    def apply_normal_matrix(x: Tensor) -> Tensor:
         rough = x
         for _ in range(order):
             rough = _laplacian(rough)
         brightness = rough.mean(1, keepdim=True)
         return operator.At(operator.A(x)) + weight * (brightness + chroma * (rough - brightness))
 
-    x = _conjugate_gradients(normal, operator.At(y), _ITERATIONS * max(operator.in_shape))
+    x = _conjugate_gradients(apply_normal_matrix, operator.At(y), _ITERATIONS * max(operator.in_shape))
     return Restored(x, x)
 
 
 def _laplacian(x: Tensor) -> Tensor:
-    """Sum of the differences of each pixel from its neighbours inside the image."""
+    """Return the sum of the differences of each pixel from its neighbours inside the image."""
     padded = functional.pad(x, (1, 1, 1, 1), mode="replicate")
     return 4 * x - padded[..., 2:, 1:-1] - padded[..., :-2, 1:-1] - padded[..., 1:-1, 2:] - padded[..., 1:-1, :-2]
 
 
-def _conjugate_gradients(times: Callable[[Tensor], Tensor], right: Tensor, iterations: int) -> Tensor:
-    """Solve ``times(x) = right`` for each image. One that has converged stays as it is, whatever the others need."""
+def _conjugate_gradients(apply_matrix: Callable[[Tensor], Tensor], right: Tensor, iterations: int) -> Tensor:
+    """Solve ``apply_matrix(x) = right`` for each image. A converged image is not updated further."""
 
     def dot(a: Tensor, b: Tensor) -> Tensor:
         return (a * b).sum((1, 2, 3), keepdim=True)
@@ -66,15 +66,18 @@ def _conjugate_gradients(times: Callable[[Tensor], Tensor], right: Tensor, itera
     x = torch.zeros_like(right)
     residual = right
     direction = right
-    size = dot(right, right)
-    enough = _TOLERANCE**2 * size
+    squared_norm = dot(right, right)
+    threshold = _TOLERANCE**2 * squared_norm
+
     for _ in range(iterations):
-        if not (going := size > enough).any():
+        active = squared_norm > threshold
+        if not active.any():
             break
-        image = times(direction)
-        step = torch.where(going, size / dot(direction, image), 0)
-        x, residual = x + step * direction, residual - step * image
-        before = size
-        size = dot(residual, residual)
-        direction = residual + torch.where(going, size / before, 0) * direction
+
+        product = apply_matrix(direction)
+        step = torch.where(active, squared_norm / dot(direction, product), 0)
+        x, residual = x + step * direction, residual - step * product
+        previous = squared_norm
+        squared_norm = dot(residual, residual)
+        direction = residual + torch.where(active, squared_norm / previous, 0) * direction
     return x

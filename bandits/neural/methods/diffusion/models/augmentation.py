@@ -1,4 +1,4 @@
-"""Data augmentation by moving images, so that a network cannot memorise them."""
+"""Data augmentation by shifting images, so that a network cannot memorise them."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ __all__ = ["moved", "moved_copies"]
 
 
 def moved(x: Tensor, draws: Draws, settings: Mapping[str, Any]) -> Tensor:
-    """A batch of images, moved together by at most ``settings["shift"]`` pixels; no number is drawn where that is 0."""
+    """Shift a batch of images by one random offset of at most ``settings["shift"]`` pixels; 0 draws nothing."""
     if not (most := settings.get("shift", 0)):
         return x
     down, right = (draws.integers(2 * most + 1, 2) - most).tolist()
@@ -23,5 +23,5 @@ def moved(x: Tensor, draws: Draws, settings: Mapping[str, Any]) -> Tensor:
 
 
 def moved_copies(x: Tensor) -> Tensor:
-    """The images, and each moved by two pixels in the four directions: (5 N, C, H, W)."""
+    """Return the images, and copies shifted by two pixels in each of the four directions: (5 N, C, H, W)."""
     return torch.cat([x, *(x.roll(by, axis) for axis in (2, 3) for by in (-2, 2))])

@@ -1,6 +1,6 @@
 """Small digit classifiers, trained on labelled images, that evaluate restored digits.
 
-It learns with noise on the pixels, so that a trace of noise in a restored image does not decide.
+Training adds noise to the pixels, so that a trace of noise in a restored image does not change the prediction.
 """
 
 from __future__ import annotations
@@ -21,10 +21,10 @@ from .recipe_settings import SETTINGS
 
 
 class Classifier(nn.Module):
-    """Logits (B, classes) of images (B, ...).
+    """A perceptron that maps images (B, ...) to logits (B, classes).
 
     Args:
-        size: Numbers in one image.
+        size: Number of entries of one image.
         classes: Number of classes.
         width: Width of each hidden layer.
         depth: Number of hidden layers.
@@ -35,7 +35,7 @@ class Classifier(nn.Module):
         self.net = mlp(size, *[width] * depth, classes)
 
     def forward(self, x: Tensor) -> Tensor:
-        """Logits in the precision of the weights."""
+        """Return the logits in the precision of the weights."""
         out: Tensor = self.net(x.flatten(1).to(next(self.parameters()).dtype))
         return out
 
@@ -65,29 +65,29 @@ class Classifying:
         return SETTINGS[self.name]
 
     def data(self, settings: Mapping[str, Any], seed: int) -> tuple[Tensor, Tensor]:
-        """Images and labels."""
+        """Return the images and labels."""
         images = load_images(settings["data"])
         return images.train, images.train_labels
 
     def build(self, settings: Mapping[str, Any], data: tuple[Tensor, Tensor]) -> nn.Module:
-        """The untrained network."""
+        """Build the untrained network."""
         shape = tuple(data[0].shape[1:])
         if settings["network"] == "conv":
             return ConvClassifier(shape, 10, settings["width"])
         return Classifier(math.prod(shape), 10, settings["width"], settings["depth"])
 
     def loss(self, model: nn.Module, x: tuple[Tensor, Tensor], draws: Draws, settings: Mapping[str, Any]) -> Tensor:
-        """Mean cross-entropy of a batch."""
+        """Return the mean cross-entropy of a batch."""
         images = augmentation.moved(x[0], draws, settings)
         blurred = images + settings["blur"] * draws.normal_like(images)
         loss: Tensor = nn.functional.cross_entropy(model(blurred), x[1])
         return loss
 
     def finish(self, model: nn.Module, data: tuple[Tensor, Tensor]) -> None:
-        """Nothing."""
+        """Leave the model as it is."""
 
     def gates(self, model: nn.Module, settings: Mapping[str, Any], seed: int) -> dict[str, tuple[float, float]]:
-        """Share of the held-out digits that are taken for another: accuracy must be at least 0.95."""
+        """Return the error rate on held-out digits, which must be at most 0.05."""
         images = load_images(settings["data"])
         wrong = model(images.test).argmax(1) != images.test_labels
         return {"error_rate": (float(wrong.float().mean()), 0.05)}

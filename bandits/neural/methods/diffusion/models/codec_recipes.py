@@ -15,7 +15,7 @@ from .codecs import VAE, Autoencoder, ConvCodec
 from .data import load_images
 from .recipe_settings import SETTINGS
 
-_MOST_ERROR = {"ae16": 0.03, "vae16": 0.03, "mnist_codec": 0.03}  # of held-out images after a round trip
+_MOST_ERROR = {"ae16": 0.03, "vae16": 0.03, "mnist_codec": 0.03}  # limits of the held-out reconstruction error
 
 
 @dataclass(frozen=True, eq=False)
@@ -31,18 +31,18 @@ class CodecRecipe:
         return SETTINGS[self.name]
 
     def data(self, settings: Mapping[str, Any], seed: int) -> Tensor:
-        """Images (N, C, H, W)."""
+        """Return the images (N, C, H, W)."""
         return load_images(settings["data"]).train
 
     def build(self, settings: Mapping[str, Any], data: Tensor) -> nn.Module:
-        """The untrained codec."""
+        """Build the untrained codec."""
         shape = tuple(data.shape[1:])
         if settings["network"] == "conv":
             return ConvCodec(shape, settings["latent"], settings["width"])
         return Autoencoder(shape, settings["latent"], settings["width"], settings["depth"])
 
     def loss(self, model: nn.Module, x: Tensor, draws: Draws, settings: Mapping[str, Any]) -> Tensor:
-        """Mean loss of a batch."""
+        """Return the mean loss of a batch."""
         assert isinstance(model, Autoencoder | ConvCodec)
         x = augmentation.moved(x, draws, settings)
         z = model.encode(x)
@@ -56,7 +56,7 @@ class CodecRecipe:
         model.standardise(data)
 
     def gates(self, model: nn.Module, settings: Mapping[str, Any], seed: int) -> dict[str, tuple[float, float]]:
-        """Mean square error of held-out images after a round trip."""
+        """Return the mean square error of held-out images after a round trip."""
         assert isinstance(model, Autoencoder | ConvCodec)
         x = load_images(settings["data"]).test
         error = float((model.decode(model.encode(x)) - x).square().mean())
@@ -70,11 +70,11 @@ class VAERecipe(CodecRecipe):
     name: str = "vae16"
 
     def build(self, settings: Mapping[str, Any], data: Tensor) -> nn.Module:
-        """The untrained codec."""
+        """Build the untrained codec."""
         return VAE(tuple(data.shape[1:]), settings["latent"], settings["width"], settings["depth"])
 
     def loss(self, model: nn.Module, x: Tensor, draws: Draws, settings: Mapping[str, Any]) -> Tensor:
-        """Mean loss of a batch."""
+        """Return the mean loss of a batch."""
         assert isinstance(model, VAE)
         mean, log_variance = model.posterior(x)
         z = mean + (0.5 * log_variance).exp() * draws.normal_like(mean)

@@ -18,7 +18,7 @@ class Autoencoder(nn.Module):
 
     Args:
         shape: Shape of one sample.
-        latent: Numbers in a latent.
+        latent: Dimension of the latent space.
         width: Width of each of the hidden layers.
         depth: Number of hidden layers on either side.
     """
@@ -37,12 +37,12 @@ class Autoencoder(nn.Module):
         self.scale.copy_(1.0 / self.encode(x).std())
 
     def encode(self, x: Tensor) -> Tensor:
-        """Latents (B, latent) of data (B, *shape)."""
+        """Encode data (B, *shape) as latents (B, latent)."""
         out: Tensor = self.encoder(x.flatten(1).to(self.scale.dtype)) * self.scale
         return out.to(x.dtype)
 
     def decode(self, z: Tensor) -> Tensor:
-        """Data (B, *shape) of latents (B, latent)."""
+        """Decode latents (B, latent) to data (B, *shape)."""
         out: Tensor = self.decoder(z.to(self.scale.dtype) / self.scale)
         return out.reshape(-1, *self.shape).to(z.dtype)
 
@@ -51,7 +51,7 @@ class VAE(Autoencoder):
     """A codec whose encoder gives a Gaussian; `encode` returns its mean, so that decode-encode loops are deterministic.
 
     Args:
-        shape, latent, width, depth: As of `Autoencoder`.
+        shape, latent, width, depth: As in `Autoencoder`.
     """
 
     def __init__(self, shape: tuple[int, ...], latent: int = 16, width: int = 256, depth: int = 3) -> None:
@@ -59,22 +59,22 @@ class VAE(Autoencoder):
         self.encoder = mlp(math.prod(shape), *[width] * depth, 2 * latent)
 
     def posterior(self, x: Tensor) -> tuple[Tensor, Tensor]:
-        """Mean and logarithm of the variance of the unscaled latents, each (B, latent)."""
+        """Return the mean and logarithm of the variance of the unscaled latents, each (B, latent)."""
         mean, log_variance = self.encoder(x.flatten(1).to(self.scale.dtype)).chunk(2, dim=1)
         return mean, log_variance.clamp(-20.0, 10.0)
 
     def encode(self, x: Tensor) -> Tensor:
-        """Mean latents (B, latent) of data (B, *shape)."""
+        """Return the mean latents (B, latent) of data (B, *shape)."""
         return (self.posterior(x)[0] * self.scale).to(x.dtype)
 
 
 class ConvCodec(nn.Module):
-    """A convolutional codec: a quarter of the pixels on a side, as Stable Diffusion's has an eighth.
+    """A convolutional codec that downsamples each side by 4, where Stable Diffusion's downsamples by 8.
 
     Args:
         shape: Shape (C, H, W) of one image; H and W are multiples of 4.
         latent: Channels of a latent.
-        width: Channels at half of the pixels on a side; twice as many at a quarter.
+        width: Channels at half resolution. Quarter resolution has twice as many.
     """
 
     scale: Tensor
@@ -103,11 +103,11 @@ class ConvCodec(nn.Module):
         self.scale.copy_(1.0 / (z - self.shift).std())
 
     def encode(self, x: Tensor) -> Tensor:
-        """Latents (B, latent, H / 4, W / 4) of images (B, C, H, W)."""
+        """Encode images (B, C, H, W) as latents (B, latent, H / 4, W / 4)."""
         out: Tensor = (self.encoder(x.to(self.scale.dtype)) - self.shift) * self.scale
         return out.to(x.dtype)
 
     def decode(self, z: Tensor) -> Tensor:
-        """Images (B, C, H, W) of latents."""
+        """Decode latents to images (B, C, H, W)."""
         out: Tensor = self.decoder(z.to(self.scale.dtype) / self.scale + self.shift)
         return out.to(z.dtype)

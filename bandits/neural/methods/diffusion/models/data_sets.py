@@ -21,10 +21,10 @@ from bandits.errors import BadParameter, in_one_line
 
 
 def only_part(path: Path) -> Path:
-    """The data set in a folder that was made for several, such as train and test; any other path as it is.
+    """Return the path of the only split of a ``DatasetDict`` folder. Any other path is returned unchanged.
 
     Raises:
-        BadParameter: There are several.
+        BadParameter: The folder has several splits, such as train and test.
     """
     parts = path / "dataset_dict.json"
     names = json.loads(parts.read_text())["splits"] if parts.is_file() else []
@@ -34,12 +34,12 @@ def only_part(path: Path) -> Path:
 
 
 def is_data_set(path: Path) -> bool:
-    """Whether a data set lies at this path."""
+    """Return whether the path is a Parquet file or a saved data set."""
     return path.suffix == ".parquet" or (path / "state.json").is_file()
 
 
 def images_in(path: Path) -> tuple[pa.ChunkedArray | NDArray[Any], str]:
-    """The images of a data set, and what to call them: bytes of files, or one array.
+    """Read the images of a data set, as encoded files or as one array, and return them with a name for messages.
 
     Raises:
         BadParameter: The data set cannot be read, or has no column of images, or several.
@@ -50,17 +50,21 @@ def images_in(path: Path) -> tuple[pa.ChunkedArray | NDArray[Any], str]:
         raise BadParameter(f"images: {path} cannot be read as a data set: {in_one_line(error, 150)}") from error
     if not table.num_rows:
         raise BadParameter(f"images: {path} is a data set without rows")
-    for fits in (_is_encoded, _is_array):
-        chosen = [field.name for field in table.schema if fits(field.type)]
-        if len(chosen) > 1:
+
+    for has_image_type in (_is_encoded, _is_array):
+        candidates = [field.name for field in table.schema if has_image_type(field.type)]
+        if len(candidates) > 1:
             raise BadParameter(
-                f"images: {path} has several columns of images ({', '.join(chosen)}): keep one with select_columns, "
-                "and save it again"
+                f"images: {path} has several columns of images ({', '.join(candidates)}): keep one with "
+                "select_columns, and save it again"
             )
-        if chosen:
-            column = table[chosen[0]]
-            name = f"column {chosen[0]} of {path}"
-            return (pc.struct_field(column, "bytes") if fits is _is_encoded else _stacked(column, name)), name
+        if candidates:
+            column = table[candidates[0]]
+            name = f"column {candidates[0]} of {path}"
+            if has_image_type is _is_encoded:
+                return pc.struct_field(column, "bytes"), name
+            return _stacked(column, name), name
+
     raise BadParameter(
         f"images: {path} has no column of images; its columns: {', '.join(table.column_names) or 'none'}"
     )
@@ -83,8 +87,9 @@ def _is_array(kind: pa.DataType) -> bool:
 
 
 def _stacked(column: pa.ChunkedArray, name: str) -> NDArray[Any]:
-    """A column of nested lists as one array (N, ...)."""
-    shape, values = [len(column)], column.combine_chunks()
+    """Convert a column of nested lists to one array (N, ...)."""
+    shape = [len(column)]
+    values = column.combine_chunks()
     while pa.types.is_list(values.type):
         lengths = pc.unique(pc.list_value_length(values)).to_pylist()
         if len(lengths) != 1 or lengths[0] is None:

@@ -1,8 +1,8 @@
 """Detection of NaN and infinity in a sampler, without synchronising with the device at every step.
 
-To ask a GPU whether a number is finite is to wait until it has done all that was asked of it before. So what each step
-made is judged on the device, for each sample, and the host looks at the verdicts of several steps at once. What is
-reported is what a look at every step would have reported; the steps since were in vain.
+Reading a value from a GPU waits for all queued work. So each step's outputs are tested on the device, sample by sample,
+and the host reads the flags of several steps at once. The error is the same as with a check after every step; only the
+steps after the fault are wasted.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from torch import Tensor
 
 from bandits.neural.errors import NumericalError
 
-LOOK_EVERY = 16  # steps, on a device that works while the host goes on: as many states are held
+LOOK_EVERY = 16  # steps between checks on an asynchronous device; this many states are kept in memory
 
 
 @dataclass(frozen=True)
@@ -23,17 +23,17 @@ class _Step:
     """Record of a step that has not been checked yet.
 
     Attributes:
-        number: Of the step, from 0.
+        number: Number of the step, from 0.
         t: Index of the schedule, or time of a flow.
-        names: What it made, in the order in which a fault spreads.
-        sound: Whether that is finite, (names, B).
+        names: Names of the step's outputs, in order of computation.
+        finite: Whether each output is finite in each sample, (len(names), B).
         before: State that the step started from, (B, ...).
     """
 
     number: int
     t: float
     names: tuple[str, ...]
-    sound: Tensor
+    finite: Tensor
     before: Tensor
 
 
@@ -42,7 +42,7 @@ class Watch:
 
     Args:
         steps: Number of steps of the sampler.
-        every: Steps from one look to the next.
+        every: Number of steps between checks.
     """
 
     def __init__(self, steps: int, every: int = LOOK_EVERY) -> None:
@@ -50,33 +50,34 @@ class Watch:
         self._unseen: list[_Step] = []
 
     def note(self, number: int, t: float, made: Mapping[str, Tensor], before: Tensor) -> None:
-        """Note what a step made, each (B, ...), and the state before it.
+        """Record the outputs ``made`` by a step, each (B, ...), and the state before the step.
 
         Raises:
-            NumericalError: It was time to look, see `look`.
+            NumericalError: A check was due and failed; see `look`.
         """
-        sound = torch.stack([part.isfinite().reshape(len(before), -1).all(1) for part in made.values()])
-        self._unseen.append(_Step(number, t, tuple(made), sound, before))
+        finite = torch.stack([part.isfinite().reshape(len(before), -1).all(1) for part in made.values()])
+        self._unseen.append(_Step(number, t, tuple(made), finite, before))
         if len(self._unseen) >= self.every:
             self.look()
 
     def look(self) -> None:
-        """Look at all steps that were noted since the last look.
+        """Check all steps that were recorded since the last check.
 
         Raises:
-            NumericalError: NaN or infinity: the first step with any, what in it came first, and the state before.
+            NumericalError: An output is not finite. Names the first such step and output, and holds the prior state.
         """
         steps, self._unseen = self._unseen, []
-        if not steps or _true(torch.stack([step.sound.all() for step in steps]).all()):
+        if not steps or _read_flag(torch.stack([step.finite.all() for step in steps]).all()):
             return
-        step = next(step for step in steps if not _true(step.sound.all()))
-        which, sound = next(
-            (name, row) for name, row in zip(step.names, step.sound.tolist(), strict=True) if not all(row)
+
+        step = next(step for step in steps if not _read_flag(step.finite.all()))
+        which, finite = next(
+            (name, row) for name, row in zip(step.names, step.finite.tolist(), strict=True) if not all(row)
         )
         when = f"index {step.t}" if isinstance(step.t, int) else f"time {step.t:.3g}"
         raise NumericalError(
-            f"{which} is not finite at step {step.number + 1} of {self.steps} ({when}) in {sound.count(False)} of "
-            f"{len(sound)} samples, the first being {sound.index(False)}: try smaller loss weights, or a wider "
+            f"{which} is not finite at step {step.number + 1} of {self.steps} ({when}) in {finite.count(False)} of "
+            f"{len(finite)} samples, the first being {finite.index(False)}: try smaller loss weights, or a wider "
             "floating-point type",
             t=step.t if isinstance(step.t, int) else None,
             step=step.number,
@@ -85,6 +86,6 @@ class Watch:
         )
 
 
-def _true(flag: Tensor) -> bool:
-    """Wait for the device, and ask."""
+def _read_flag(flag: Tensor) -> bool:
+    """Read a boolean tensor, which synchronises with the device."""
     return bool(flag)

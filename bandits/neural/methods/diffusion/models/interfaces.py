@@ -14,24 +14,24 @@ class EpsModel(Protocol):
     """Predicts the noise of a variance-preserving diffusion."""
 
     def eps(self, z: Tensor, t: Tensor, cond: Any = None) -> Tensor:
-        """Noise in ``z`` (B, ...) at the indices ``t`` (B,) of the schedule: shape of ``z``."""
+        """Predict the noise in ``z`` (B, ...) at the indices ``t`` (B,) of the schedule: shape of ``z``."""
 
 
 class FlowModel(Protocol):
     """Predicts the velocity of a rectified flow, whose samples are ``y = t noise + (1 - t) data``."""
 
     def u(self, y: Tensor, t: Tensor, cond: Any = None) -> Tensor:
-        """Mean of ``noise - data`` at the points ``y`` (B, ...) and times ``t`` (B,) in [0, 1]: shape of ``y``."""
+        """Predict ``noise - data``, in the shape of ``y``, at points ``y`` (B, ...) and times ``t`` (B,) in [0, 1]."""
 
 
 class Codec(Protocol):
     """Maps data to latents and back."""
 
     def encode(self, x: Tensor) -> Tensor:
-        """Latents (B, ...) of data (B, ...)."""
+        """Encode data (B, ...) as latents (B, ...)."""
 
     def decode(self, z: Tensor) -> Tensor:
-        """Data (B, ...) of latents (B, ...)."""
+        """Decode latents (B, ...) to data (B, ...)."""
 
 
 class LinearOp(Protocol):
@@ -46,10 +46,10 @@ class LinearOp(Protocol):
     out_shape: tuple[int, ...]
 
     def A(self, x: Tensor) -> Tensor:
-        """Measurement (B, *out_shape) of x (B, *in_shape)."""
+        """Return the measurement (B, *out_shape) of x (B, *in_shape)."""
 
     def At(self, y: Tensor) -> Tensor:
-        """Adjoint: <A x, y> = <x, At y>."""
+        """Apply the adjoint: <A x, y> = <x, At y>."""
 
     def pinv(self, y: Tensor) -> Tensor:
-        """Moore-Penrose pseudo-inverse applied to y."""
+        """Apply the Moore-Penrose pseudo-inverse to y."""

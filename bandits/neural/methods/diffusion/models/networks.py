@@ -1,7 +1,7 @@
-"""Small networks for data of an image's or a series' size: predictors of noise, and of a flow.
+"""Small networks that predict the noise, or a flow's velocity, for images and time series.
 
-All take data of any shape (B, ...) and give back what went in; what a network needs to know of the shape is said when
-it is built. Samples of a batch never influence one another: there is no normalisation over the batch.
+Every network's output has the shape (B, ...) of its input; the constructor takes the sizes that the layers need.
+Samples of a batch never influence one another, because there is no batch normalisation.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ __all__ = ["EpsMLP", "EpsSeries", "EpsUNet", "FlowUNet", "frequencies", "mlp", "
 
 
 def mlp(*widths: int) -> nn.Sequential:
-    """Linear layers of these widths with SiLU between them."""
+    """Build linear layers of these widths with SiLU between them."""
     layers: list[nn.Module] = []
     for i, (before, after) in enumerate(pairwise(widths)):
         layers += [nn.Linear(before, after)] + ([nn.SiLU()] if i < len(widths) - 2 else [])
@@ -29,7 +29,7 @@ def mlp(*widths: int) -> nn.Sequential:
 
 
 def time_features(t: Tensor, size: int, dtype: torch.dtype = torch.float32, longest: float = 10_000.0) -> Tensor:
-    """Sines and cosines of times (B,) at frequencies from 1 down to 1 / longest: (B, size)."""
+    """Return sines and cosines of times (B,) at frequencies from 1 down to 1 / longest: (B, size)."""
     wide = torch.promote_types(dtype, torch.float32)
     angles = t.to(wide)[:, None] * frequencies(size // 2, longest, t.device, wide)
     return torch.cat([angles.sin(), angles.cos()], dim=1).to(dtype)
@@ -37,7 +37,7 @@ def time_features(t: Tensor, size: int, dtype: torch.dtype = torch.float32, long
 
 @cache
 def frequencies(count: int, longest: float, device: torch.device, dtype: torch.dtype) -> Tensor:
-    """Log-spaced frequencies, (count,); computed on the CPU, for a device may round powers differently."""
+    """Return log-spaced frequencies (count,), computed on the CPU because devices round powers differently."""
     exponents = torch.arange(count, device="cpu", dtype=torch.float32) / max(count - 1, 1)
     return (longest**-exponents).to(device=device, dtype=dtype)
 
@@ -46,10 +46,10 @@ class EpsMLP(nn.Module):
     """Noise predictor on flattened data: an `EpsModel`.
 
     Args:
-        size: Numbers in one sample.
+        size: Number of entries of one sample.
         width: Width of each hidden layer.
         depth: Number of hidden layers.
-        features: Sines and cosines of the time.
+        features: Size of the sinusoidal time embedding.
     """
 
     def __init__(self, size: int, width: int = 384, depth: int = 3, features: int = 32) -> None:
@@ -58,7 +58,7 @@ class EpsMLP(nn.Module):
         self.net = mlp(size + features, *[width] * depth, size)
 
     def eps(self, z: Tensor, t: Tensor, cond: Any = None) -> Tensor:
-        """Noise in ``z`` (B, ...) at the indices ``t`` (B,)."""
+        """Predict the noise in ``z`` (B, ...) at the indices ``t`` (B,)."""
         dtype = next(self.parameters()).dtype
         times = time_features(t, self.features, dtype)
         out: Tensor = self.net(torch.cat([z.flatten(1).to(dtype), times], dim=1))
@@ -75,10 +75,10 @@ class EpsUNet(nn.Module):
     Args:
         channels: Channels of an image.
         width: Channels at full resolution; twice as many at half.
-        features: Sines and cosines of the time.
-        classes: Number of classes that images can have; 0 for a network that knows of none.
-        patch: Pixels on the side of the blocks that become channels at the entrance, and pixels again at the exit: a
-            network on 32 x 32 pixels then costs what one on 8 x 8 does.
+        features: Size of the sinusoidal time embedding.
+        classes: Number of classes; 0 for an unconditional network.
+        patch: Side of the pixel blocks that are folded into channels at the input, and unfolded at the output. With
+            ``patch=4``, images of 32 x 32 pixels cost as much as images of 8 x 8.
     """
 
     def __init__(
@@ -98,10 +98,10 @@ class EpsUNet(nn.Module):
         self.label = nn.Embedding(classes + 1, 4 * width) if classes else None
 
     def eps(self, z: Tensor, t: Tensor, cond: Tensor | None = None) -> Tensor:
-        """Noise in images ``z`` (B, C, H, W) at the indices ``t`` (B,).
+        """Predict the noise in images ``z`` (B, C, H, W) at the indices ``t`` (B,).
 
-        H and W are multiples of twice the patch. ``cond`` holds the class of each image, int64 (B,); the number of
-        classes stands for an unknown one, as ``None`` does for all.
+        H and W are multiples of twice the patch. ``cond`` holds the class of each image, int64 (B,). The value
+        ``self.classes`` marks an unknown class, and ``cond=None`` marks all classes as unknown.
         """
         dtype = self.enter.weight.dtype
         time = self.time(time_features(t, self.features, dtype))
@@ -109,6 +109,7 @@ class EpsUNet(nn.Module):
             time = time + self.label(torch.full_like(t, self.classes, dtype=torch.long) if cond is None else cond)
         elif cond is not None:
             raise BadParameter("this network knows no classes: cond must be None")
+
         skip = self.down(self.enter(functional.pixel_unshuffle(z.to(dtype), self.patch)), time)
         h = self.shrink(skip)
         for block in self.middle:
@@ -126,7 +127,7 @@ class FlowUNet(EpsUNet):
     """The U-Net as the velocity of a rectified flow: a `FlowModel`."""
 
     def u(self, y: Tensor, t: Tensor, cond: Tensor | None = None) -> Tensor:
-        """Mean of ``noise - data`` at the points ``y`` (B, C, H, W) and times ``t`` (B,) from 0 (data) to 1 (noise)."""
+        """Predict ``noise - data`` at the points ``y`` (B, C, H, W) and times ``t`` (B,) from 0 (data) to 1 (noise)."""
         return self.eps(y, 1000 * t, cond)
 
     def forward(self, z: Tensor, t: Tensor, cond: Tensor | None = None) -> Tensor:
@@ -151,15 +152,15 @@ class _Block(nn.Module):
 
 
 class EpsSeries(nn.Module):
-    """Noise predictor on windows of a series: residual convolutions over time that reach further and further.
+    """Noise predictor on windows of a series: residual convolutions over time with growing dilation.
 
-    Moments differ in what is learnt of each (a window may begin at midnight, or at the price that others refer to).
+    Each position has a learnt embedding, because a window may begin at midnight, or at the reference price.
 
     Args:
-        length: Moments of a window.
+        length: Time steps of a window.
         channels: Channels of the series.
-        width: Channels inside.
-        features: Sines and cosines of the time.
+        width: Hidden channels.
+        features: Size of the sinusoidal time embedding.
     """
 
     def __init__(self, length: int, channels: int, width: int = 32, features: int = 32) -> None:
@@ -172,7 +173,7 @@ class EpsSeries(nn.Module):
         self.leave = nn.Sequential(nn.GroupNorm(8, width), nn.SiLU(), nn.Conv1d(width, channels, 3, padding=1))
 
     def eps(self, z: Tensor, t: Tensor, cond: Any = None) -> Tensor:
-        """Noise in windows ``z`` (B, L, C) at the indices ``t`` (B,)."""
+        """Predict the noise in windows ``z`` (B, L, C) at the indices ``t`` (B,)."""
         dtype = self.moments.dtype
         time = self.time(time_features(t, self.features, dtype))
         h = self.enter(z.to(dtype).transpose(1, 2)) + self.moments
@@ -187,7 +188,7 @@ class EpsSeries(nn.Module):
 
 
 class _SeriesBlock(nn.Module):
-    """Two convolutions around a residual connection; the time scales and shifts what the second takes."""
+    """Two convolutions around a residual connection; the time scales and shifts the second one's input."""
 
     def __init__(self, width: int, time: int, reach: int) -> None:
         super().__init__()

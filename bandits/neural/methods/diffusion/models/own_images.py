@@ -1,6 +1,6 @@
 """Images of your own: a folder of files, a file with a tensor, or a data set of Hugging Face.
 
-Each kind becomes a sequence of images with a digest of what they show, so that the rest need not know where images
+Each source becomes a sequence of images with a digest of the content, so that other code need not know where images
 come from. A digest does not depend on the location.
 """
 
@@ -37,33 +37,33 @@ class Pictures(Protocol):
 
     @property
     def digest(self) -> str:
-        """Hash of what they show, 16 hexadecimal digits."""
+        """Hash of the content, 16 hexadecimal digits."""
 
     def __len__(self) -> int:
-        """The number of images."""
+        """Return the number of images."""
 
     def picture(self, number: int) -> Image:
-        """One of them."""
+        """Return the image with this index."""
 
 
 class Encoded:
     """Images as the bytes of image files.
 
     Args:
-        names: What messages call each of them.
-        read: Bytes of the image with a number.
+        names: The name of each image in messages.
+        read: Returns the bytes of the image with a given index.
     """
 
     def __init__(self, names: Sequence[str], read: Callable[[int], bytes | None]) -> None:
         self._names, self._read = names, read
 
     def __len__(self) -> int:
-        """The number of images."""
+        """Return the number of images."""
         return len(self._names)
 
     @cached_property
     def digest(self) -> str:
-        """Hash of all bytes; each image is opened on the way, so that what is none is found before anything runs."""
+        """Hash of all bytes. Hashing opens each image, so that an invalid file is reported before anything runs."""
         digests = []
         for number in range(len(self)):
             data = self._read(number) or b""
@@ -72,10 +72,10 @@ class Encoded:
         return hashlib.sha256(b"".join(digests)).hexdigest()[:16]
 
     def picture(self, number: int) -> Image:
-        """One of them.
+        """Decode the image with this index.
 
         Raises:
-            BadParameter: It is no image, or a part of one.
+            BadParameter: The file is not an image, or is truncated.
         """
         image = self._open(number, self._read(number) or b"")
         try:
@@ -102,18 +102,18 @@ class Stacked:
     Args:
         values: (N, C, H, W) or (N, H, W, C) with 1 or 3 channels, or (N, H, W): uint8, or floats from 0 to 1 or from -1
             to 1.
-        name: What messages call it.
+        name: The array's name in messages.
 
     Raises:
-        BadParameter: Its shape, its type or its values are others.
+        BadParameter: The array has an unsupported shape, dtype or range.
     """
 
     def __init__(self, values: NDArray[Any], name: str) -> None:
-        self._values = _channels_last(values, name)
-        self._lowest, self._highest = _range_of(values, name)
+        self._values = _move_channels_last(values, name)
+        self._lowest, self._highest = _infer_range(values, name)
 
     def __len__(self) -> int:
-        """The number of images."""
+        """Return the number of images."""
         return len(self._values)
 
     @cached_property
@@ -125,7 +125,7 @@ class Stacked:
         return digest.hexdigest()[:16]
 
     def picture(self, number: int) -> Image:
-        """One of them."""
+        """Return the image with this index."""
         from PIL import Image
 
         values = self._values[number]
@@ -135,8 +135,8 @@ class Stacked:
         return Image.fromarray(values[..., 0] if values.shape[-1] == 1 else values)
 
 
-def _channels_last(values: NDArray[Any], name: str) -> NDArray[Any]:
-    """The array as (N, H, W, C)."""
+def _move_channels_last(values: NDArray[Any], name: str) -> NDArray[Any]:
+    """Return the array as (N, H, W, C)."""
     if values.ndim == 3 and values.shape[0] == 3 != values.shape[2]:
         raise BadParameter(
             f"images: {name} has the shape {values.shape}, which could be one colour image or three grey images. Add "
@@ -144,22 +144,24 @@ def _channels_last(values: NDArray[Any], name: str) -> NDArray[Any]:
         )
     if values.ndim == 3:
         values = values[None] if values.shape[2] == 3 else values[..., None]  # one in colour, or several grey ones
-    last, first = (values.ndim == 4 and values.shape[axis] in (1, 3) for axis in (3, 1))
-    if last == first or not values.size:
+
+    channels_last, channels_first = (values.ndim == 4 and values.shape[axis] in (1, 3) for axis in (3, 1))
+    if channels_last == channels_first or not values.size:
         raise BadParameter(
             f"images: {name} has the shape {values.shape}: expected N x C x H x W or N x H x W x C with 1 or 3 channels"
         )
-    return values if last else np.moveaxis(values, 1, 3)
+    return values if channels_last else np.moveaxis(values, 1, 3)
 
 
-def _range_of(values: NDArray[Any], name: str) -> tuple[float, float]:
-    """The numbers of black and white."""
+def _infer_range(values: NDArray[Any], name: str) -> tuple[float, float]:
+    """Infer the values that represent black and white."""
     if values.dtype == np.uint8:
         return 0, 255
     if values.dtype.kind != "f":
         raise BadParameter(f"images: {name} holds {values.dtype}: expected uint8, or floats")
+
     lowest, highest = float(values.min()), float(values.max())
-    black = 0.0 if lowest > -0.5 else -1.0  # a little below 0 is no other range, but values that overshoot
+    black = 0.0 if lowest > -0.5 else -1.0  # values slightly below 0 are an overshoot of the range [0, 1]
     if not black <= lowest <= highest <= 1:
         raise BadParameter(
             f"images: {name} has values from {lowest:.3g} to {highest:.3g}: expected floats from 0 to 1 or from -1 to "
@@ -169,55 +171,58 @@ def _range_of(values: NDArray[Any], name: str) -> tuple[float, float]:
 
 
 def pictures(location: str = "") -> Pictures:
-    """The images at a location, opened once as long as its files stay as they are; without one, those of `photographs`.
+    """Open the images at a location, by default `photographs`. The result is cached until the files change.
 
     Raises:
-        BadParameter: There is nothing at that location, or no images, or several sets of them.
+        BadParameter: The location does not exist, or holds no images, or holds several sets of images.
         UsageError: A package is not installed.
     """
     if not location:
-        return _files(photographs())
+        return _open_files(photographs())
     path = only_part(Path(location))
     files = sorted(path.iterdir()) if path.is_dir() else [path]
     if not path.exists():
         raise BadParameter(f"images: there is no folder or file {location}")
     stats = ((file, file.stat()) for file in files if file.is_file())
-    return _opened(path, tuple((file, stat.st_size, stat.st_mtime_ns) for file, stat in stats))
+    return _open_cached(path, tuple((file, stat.st_size, stat.st_mtime_ns) for file, stat in stats))
 
 
 @lru_cache(4)
-def _opened(path: Path, files: tuple[tuple[Path, int, int], ...]) -> Pictures:
+def _open_cached(path: Path, files: tuple[tuple[Path, int, int], ...]) -> Pictures:
     if is_data_set(path):
         content, name = images_in(path)
         if isinstance(content, np.ndarray):
             return Stacked(content, name)
         return Encoded([f"row {row} of {name}" for row in range(len(content))], lambda row: content[row].as_py())
     if path.suffix.lower() in TENSOR_FILES and path.is_file():
-        return Stacked(*_tensor_in(path))
+        return Stacked(*_read_image_array(path))
+
     images = [file for file, *_ in files if file.suffix.lower() in IMAGE_FILES]
-    if not images:
-        kinds = "no file that ends in" if path.is_dir() else "none of the endings"
-        also = "" if path.is_dir() else f", {', '.join(TENSOR_FILES)}, .parquet"
-        raise BadParameter(f"images: {path} has {kinds} {', '.join(IMAGE_FILES)}{also}")
-    return _files(images)
+    if images:
+        return _open_files(images)
+    if path.is_dir():
+        raise BadParameter(f"images: {path} has no file that ends in {', '.join(IMAGE_FILES)}")
+    endings = ", ".join([*IMAGE_FILES, *TENSOR_FILES, ".parquet"])
+    raise BadParameter(f"images: {path} has none of the endings {endings}")
 
 
-def _files(paths: Sequence[Path]) -> Encoded:
+def _open_files(paths: Sequence[Path]) -> Encoded:
     return Encoded([str(path) for path in paths], lambda number: paths[number].read_bytes())
 
 
-def _tensor_in(path: Path) -> tuple[NDArray[Any], str]:
-    """The images in a file of arrays, and what to call them.
+def _read_image_array(path: Path) -> tuple[NDArray[Any], str]:
+    """Read the images from a file of arrays, and return them with a name for messages.
 
     Raises:
         BadParameter: The file cannot be read, or holds no such array, or several.
     """
     try:
-        arrays = _arrays_in(path)
-    except Exception as error:  # whatever the libraries make of a file that is not theirs
+        arrays = _read_arrays(path)
+    except Exception as error:  # the libraries raise many different errors for invalid files
         raise BadParameter(
             f"images: {path} cannot be read as a {path.suffix} file of plain numbers: objects and code are not loaded"
         ) from error
+
     for dimensions in (4, 3):  # masks and labels may lie beside images
         chosen = [name for name, values in arrays.items() if values.ndim == dimensions]
         if len(chosen) == 1:
@@ -226,48 +231,54 @@ def _tensor_in(path: Path) -> tuple[NDArray[Any], str]:
             raise BadParameter(
                 f"images: {path} holds several tensors ({', '.join(chosen)}): save the one you mean alone"
             )
+
     shapes = ", ".join(str(values.shape) for values in arrays.values())
     raise BadParameter(f"images: {path} holds no tensor of images; its tensors: {shapes or 'none'}")
 
 
-def _arrays_in(path: Path) -> Mapping[str, NDArray[Any]]:
-    """By name, the arrays in a file; one that has no names is called ''. No code in it is run."""
-    kind = path.suffix.lower()
-    if kind == ".npy":
+def _read_arrays(path: Path) -> Mapping[str, NDArray[Any]]:
+    """Read a file's arrays by name, without running any code in the file. An unnamed array has the name ''."""
+    suffix = path.suffix.lower()
+    if suffix == ".npy":
         return {"": np.load(path, mmap_mode="r", allow_pickle=False)}
-    if kind == ".npz":
+    if suffix == ".npz":
         with np.load(path, allow_pickle=False) as file:
             return dict(file)
-    if kind == ".safetensors":
+
+    if suffix == ".safetensors":
         from safetensors.torch import load_file
 
         loaded: Any = load_file(path)
     else:
         loaded = torch.load(path, map_location="cpu", weights_only=True, mmap=zipfile.is_zipfile(path))
-    several = dict(enumerate(loaded)) if isinstance(loaded, tuple | list) else loaded  # such as images and labels
-    named = several.items() if isinstance(several, Mapping) else [("", several)]
+
+    if isinstance(loaded, tuple | list):  # such as images and labels
+        loaded = dict(enumerate(loaded))
+    named = loaded.items() if isinstance(loaded, Mapping) else [("", loaded)]
     tensors = {str(name): value.detach() for name, value in named if isinstance(value, Tensor)}
-    return {name: (one.float() if one.dtype == torch.bfloat16 else one).numpy() for name, one in tensors.items()}
+    return {name: (x.float() if x.dtype == torch.bfloat16 else x).numpy() for name, x in tensors.items()}
 
 
 def load_photographs(numbers: Sequence[int], side: int, location: str = "", channels: int = 3) -> Tensor:
-    """Load some of `pictures`, beginning anew after the last: the central square, resized to side x side pixels.
+    """Load images by index, cropped to the central square and resized to side x side. Indices wrap around.
 
     Returns:
         Images (N, C, side, side) in [-1, 1], in colour or, with one channel, grey.
 
     Raises:
-        BadParameter, UsageError: They are not there, or a file is no image.
+        BadParameter, UsageError: The images are missing, or a file is not an image.
     """
     from PIL import Image, ImageOps
 
-    images, source = [], pictures(location)
+    source = pictures(location)
+    images = []
     for number in numbers:
         upright = ImageOps.exif_transpose(source.picture(number % len(source)))
         if upright.mode.startswith("I"):  # 16 bits, which Pillow would cut off at 255
             upright = Image.fromarray((np.asarray(upright) / 257).round().clip(0, 255).astype(np.uint8))
         if upright.mode == "F":  # floats, as microscopes write them
             upright = Stacked(np.asarray(upright)[None], f"image {number}").picture(0)
+
         upright = upright.convert("RGB" if channels == 3 else "L")
         square = ImageOps.fit(upright, (side, side), Image.Resampling.LANCZOS)
         images.append(torch.from_numpy(np.atleast_3d(np.array(square))).permute(2, 0, 1))

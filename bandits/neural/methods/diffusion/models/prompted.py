@@ -1,7 +1,7 @@
 """A small transformer that generates coloured digits, conditioned on the digit and a reference by attention alone.
 
-This is Stable Cascade in small: each attention is to the image's own tokens, to those of the text, and to four that
-stand for another image. The text is one token here, the digit.
+This is a miniature Stable Cascade: each layer attends to the image's own tokens, the text tokens, and four tokens that
+represent a reference image. The text is one token here, the digit.
 """
 
 from __future__ import annotations
@@ -19,10 +19,10 @@ from .networks import mlp, time_features
 # The code of this whole file, with this list, is hashed into the names of trained weights.
 __all__ = ["Prompt", "PromptedFlow"]
 
-COLOURS = 6  # of digit and ground
-TOKENS = 4  # of a reference
+COLOURS = 6  # RGB values of the digit and the background
+TOKENS = 4  # per reference image
 PATCH = 2  # latents on the side of a token
-FEATURES = 32  # sines and cosines of the time
+FEATURES = 32  # size of the sinusoidal time embedding
 
 
 class Prompt(NamedTuple):
@@ -30,7 +30,7 @@ class Prompt(NamedTuple):
 
     Attributes:
         digit: Classes, int64 (B,); the number of classes stands for an unknown one.
-        reference: Rows (B, size), as the network draws them; zeros stand for no reference.
+        reference: Rows (B, size), in the format of the network's samples; zeros stand for no reference.
         mix: How the network attends to both.
     """
 
@@ -40,14 +40,14 @@ class Prompt(NamedTuple):
 
 
 class PromptedFlow(nn.Module):
-    """Velocity of a rectified flow of rows, which hold the latents of a digit and the colours of digit and ground.
+    """Velocity of a rectified flow on rows: a digit's latents, followed by its foreground and background colours.
 
     Args:
         shape: Shape (C, H, W) of the latents; H and W are even.
         width: Width of a token.
         depth: Number of blocks.
         classes: Number of digits.
-        seen: Numbers that the network keeps of a reference.
+        seen: Size of the bottleneck through which the network sees a reference.
     """
 
     def __init__(
@@ -66,15 +66,17 @@ class PromptedFlow(nn.Module):
         self.to_digit, self.to_colours = nn.Linear(width, patch), nn.Linear(width, COLOURS)
 
     def u(self, y: Tensor, t: Tensor, cond: Prompt) -> Tensor:
-        """Mean of ``noise - data`` at rows ``y`` (B, size) and times ``t`` (B,) from 0 (data) to 1 (noise)."""
+        """Predict ``noise - data`` at rows ``y`` (B, size) and times ``t`` (B,) from 0 (data) to 1 (noise)."""
         latents, colours = y[:, :-COLOURS].unflatten(1, self.shape), y[:, None, -COLOURS:]
         patches = functional.pixel_unshuffle(latents, PATCH)
         h = torch.cat([self.digit(patches.flatten(2).mT), self.colours(colours)], 1) + self.place
         time = self.time(time_features(1000 * t, FEATURES, y.dtype))[:, None]
         text, style = self.text(cond.digit)[:, None], self.style(cond.reference).unflatten(1, (TOKENS, -1))
+
         for block in self.blocks:
             h = block(h, time, text, style, cond.mix)
         h = self.norm(h)
+
         drawn = functional.pixel_shuffle(self.to_digit(h[:, :-1]).mT.reshape(patches.shape), PATCH)
         return torch.cat([drawn.flatten(1), self.to_colours(h[:, -1])], 1)
 

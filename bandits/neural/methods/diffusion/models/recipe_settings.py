@@ -11,8 +11,8 @@ SERIES = (
 )  # fmt: skip  # a list of names
 
 
-def _eps(steps: int, width: int, **more: Any) -> dict[str, Any]:
-    """Settings of a noise predictor."""
+def _make_eps_settings(steps: int, width: int, **more: Any) -> dict[str, Any]:
+    """Return the settings of a noise predictor."""
     return {
         "steps": steps, "batch": 256, "rate": 1e-3, "average": 0.999, "width": width, "depth": 3, "times": 1000,
         "schedule": "linear",
@@ -25,10 +25,10 @@ _CODEC = {
 }  # fmt: skip  # a table of settings
 _DIGITS = {"data": "digits", "schedule": "scaled_linear"}
 _MNIST = {"data": "mnist", "network": "unet", "schedule": "scaled_linear"}
-_SOON_DONE = {"batch": 32, "rate": 7e-3, "rises": 0.05, "falls": 0.5, "average": 0.98, "spread": True}
+_FAST_TRAINING = {"batch": 32, "rate": 7e-3, "rises": 0.05, "falls": 0.5, "average": 0.98, "spread": True}
 _ON_LATENTS = {"codec": "mnist_codec", "codec_steps": 1000}
 
-_JUDGE = {
+_CLASSIFIER = {
     "data": "mnist", "network": "conv", "steps": 400, "batch": 128, "rate": 3e-3, "average": 0.98, "width": 16,
     "blur": 0.2, "shift": 2,
 }  # fmt: skip  # a table of settings
@@ -36,11 +36,11 @@ _JUDGE = {
 SETTINGS: Mapping[str, Mapping[str, Any]] = {
     "ae16": _CODEC | {"blur": 0.05, "l2": 1e-3},
     "vae16": _CODEC | {"beta": 1e-3},
-    "lat_eps": _eps(1500, 384, **_DIGITS, codec="ae16", codec_steps=3000),
-    "pix_eps": _eps(1500, 384, **_DIGITS),
-    "unet_eps": _eps(3000, 16, data="digits", network="unet", batch=128),
-    "ts_eps": _eps(4000, 512, series="stocks"),
-    "ts_conv": _eps(1500, 32, network="conv", schedule="scaled_linear", series="stocks"),
+    "lat_eps": _make_eps_settings(1500, 384, **_DIGITS, codec="ae16", codec_steps=3000),
+    "pix_eps": _make_eps_settings(1500, 384, **_DIGITS),
+    "unet_eps": _make_eps_settings(3000, 16, data="digits", network="unet", batch=128),
+    "ts_eps": _make_eps_settings(4000, 512, series="stocks"),
+    "ts_conv": _make_eps_settings(1500, 32, network="conv", schedule="scaled_linear", series="stocks"),
     "digit_classifier": {
         "data": "digits", "network": "mlp", "steps": 1000, "batch": 128, "rate": 2e-3, "average": 0.99, "width": 128,
         "depth": 1, "blur": 0.2,
@@ -49,19 +49,19 @@ SETTINGS: Mapping[str, Mapping[str, Any]] = {
         "data": "mnist", "network": "conv", "steps": 1000, "batch": 64, "rate": 1.5e-3, "average": 0.99, "latent": 4,
         "width": 16, "blur": 0.05, "l2": 1e-3, "shift": 2,
     },
-    "mnist_latent": _eps(1800, 32, **_MNIST, **_SOON_DONE, **_ON_LATENTS),
-    "mnist_pixel": _eps(1600, 32, **_MNIST, **_SOON_DONE, patch=4, shift=2),
+    "mnist_latent": _make_eps_settings(1800, 32, **_MNIST, **_FAST_TRAINING, **_ON_LATENTS),
+    "mnist_pixel": _make_eps_settings(1600, 32, **_MNIST, **_FAST_TRAINING, patch=4, shift=2),
     "mnist_residual": {
         "steps": 2500, "batch": 128, "rate": 2e-3, "falls": 0.3, "average": 0.99, "width": 96, "depth": 10,
     },
-    "mnist_flow": _eps(
+    "mnist_flow": _make_eps_settings(
         1200, 32, **_MNIST, **_ON_LATENTS, batch=64, rate=1.5e-3, average=0.998, classes=10, unlabelled=0.1,
     ),
     "prompted_flow": {
         "data": "mnist", **_ON_LATENTS, "steps": 1000, "batch": 64, "rate": 2e-3, "average": 0.998, "width": 128,
         "depth": 3, "classes": 10, "unlabelled": 0.1, "hidden": 0.5, "seen": 16,
     },
-    "mnist_classifier": _JUDGE,
-    "painted_classifier": _JUDGE | {"data": "painted", "steps": 800},
-    "style_classifier": _JUDGE | {"data": "styles", "steps": 200},
+    "mnist_classifier": _CLASSIFIER,
+    "painted_classifier": _CLASSIFIER | {"data": "painted", "steps": 800},
+    "style_classifier": _CLASSIFIER | {"data": "styles", "steps": 200},
 }  # fmt: skip  # a table of settings

@@ -1,12 +1,12 @@
 """Training recipes of small diffusion models, by name.
 
-``bandits list recipes`` names them; their settings stand in `bandits.neural.methods.diffusion.models.recipe_settings`.
-The L2 penalty of an autoencoder is the mean square of its latents. Series of ``ts_eps`` are twice as rough as real
-ones; those of ``ts_conv``, for as much CPU time, are as rough. Every recipe states what its model must reach, and a
-model that fails is not used. With other settings than the recipe's own, it is only measured.
+``bandits list recipes`` lists the recipes; the settings are in `recipe_settings`. The L2 penalty of an autoencoder is
+the mean square of its latents. Samples of ``ts_eps`` are twice as rough as real series, while ``ts_conv`` matches the
+real roughness in the same CPU time. Every recipe has quality checks, and a model that fails one is not used. With
+non-default settings, the checks are measured but not enforced.
 
-The code of a recipe, and all that its ``uses`` names, is part of the key of its weights: after any change but of
-comments and of the words in a docstring, all models are trained anew.
+The code of a recipe, and of everything in its ``uses``, is part of the cache key of the weights. Any change, except to
+comments and the text of docstrings, retrains all models.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ from .residual import ResidualRecipe
 
 
 def schedule_of(settings: Mapping[str, Any]) -> Schedule:
-    """The noise schedule that a noise predictor was trained for.
+    """Return the noise schedule that a noise predictor was trained for.
 
     ``scaled_linear`` keeps a signal of 7 % at the last index, where ``linear`` keeps 0.6 %: gradients and inversions
     through a network that errs there are amplified ten times less, which guided samplers of few steps need.
@@ -54,13 +54,13 @@ def schedule_of(settings: Mapping[str, Any]) -> Schedule:
 
 @cache
 def alphas_of(schedule: str, times: int, dtype: torch.dtype, device: torch.device) -> Tensor:
-    """The alphas of a schedule as a tensor, made once."""
+    """Return the alphas of a schedule as a tensor, made once."""
     alphas = schedule_of({"schedule": schedule, "times": times}).alphas
     return torch.tensor(alphas, dtype=dtype, device=device)
 
 
 def _latents_or_data(settings: Mapping[str, Any], seed: int, part: str) -> Data:
-    """Series, images or their latents, with labels where the network is told of classes."""
+    """Return series, images or latents, with labels if the network is class-conditional."""
     if "series" in settings:
         from .series import load_series
 
@@ -77,7 +77,7 @@ def _latents_or_data(settings: Mapping[str, Any], seed: int, part: str) -> Data:
 
 
 def _labels_hidden(x: Any, draws: Draws, settings: Mapping[str, Any]) -> tuple[Tensor, ...]:
-    """Data alone, or data and labels of which a share is replaced by the class that stands for an unknown one."""
+    """Return (data,), or for a conditional model (data, labels) with some labels replaced by the unknown class."""
     if not settings.get("classes"):
         return (x,)
     x, labels = x
@@ -88,8 +88,8 @@ def _labels_hidden(x: Any, draws: Draws, settings: Mapping[str, Any]) -> tuple[T
 class _Eps:
     """A noise predictor: squared error of the noise, at random times.
 
-    With ``spread``, the times of a batch are spread evenly (Kingma et al., 2021). With ``classes`` it learns from pairs
-    of images and labels; a share of the labels, ``unlabelled``, is hidden.
+    With ``spread``, the times of a batch are stratified (Kingma et al., 2021). With ``classes``, the model is
+    conditioned on labels, of which the fraction ``unlabelled`` is hidden.
     """
 
     name: str
@@ -131,9 +131,9 @@ class _Eps:
         pass
 
     def gates(self, model: nn.Module, settings: Mapping[str, Any], seed: int) -> dict[str, tuple[float, float]]:
-        """The loss on held-out images; and how far samples are from data, where that is told cheaply.
+        """Return the loss on held-out images and, where it is cheap, the MMD between samples and data.
 
-        Samples are compared with held-out images, but with the series learnt from: their laws change over time.
+        Images are compared with held-out data. Series are compared with training data, because their law drifts.
         """
         learnt = self.data(settings, seed)
         if "series" in settings:
@@ -165,10 +165,10 @@ class _Flow(_Eps):
 
 
 class _Prompted(_Flow):
-    """A rectified flow of digits and their colours, told the digit and shown a reference.
+    """A rectified flow of digits and their colours, conditioned on the digit and on a reference image.
 
-    Each image is its own reference, hidden from a share of them, as in the training of Stable Cascade (`get_conditions`
-    in train/base.py of its authors, who hide nine in ten).
+    Each image is its own reference, which is dropped for a fraction of the images, as in the training of Stable Cascade
+    (`get_conditions` in the authors' train/base.py, which drops nine in ten).
     """
 
     uses = (*_Eps.uses, prompted, together, data)
@@ -185,13 +185,13 @@ class _Prompted(_Flow):
         t, noise = draws.uniform(len(data), 1), draws.normal_like(data)
         missed = model(t * noise + (1 - t) * data, t[:, 0], Prompt(digits, reference)) - (noise - data)
         digit, colour = missed.square().split([latents[0].numel(), colours[0].numel()], 1)
-        return digit.mean() + 0.2 * colour.mean()  # six of 262 numbers: by their share, colours would come last
+        return digit.mean() + 0.2 * colour.mean()  # weighted as 6 of 262 entries, colours would be learnt last
 
 
 def sample(
     model: nn.Module, shape: tuple[int, ...], schedule: Schedule, count: int, steps: int, seed: int = 0
 ) -> Tensor:
-    """Unconditional DDIM samples: (count, *shape)."""
+    """Draw unconditional DDIM samples: (count, *shape)."""
     z = Noise(seed, range(count), salt=("gate",)).normal(*shape)
     for t, earlier in schedule.steps(steps):
         a, b = schedule.alpha(t), schedule.alpha(earlier)
@@ -201,9 +201,10 @@ def sample(
 
 
 def mmd(x: Tensor, y: Tensor) -> float:
-    """Maximum mean discrepancy (its square, unbiased) with a Gaussian kernel as wide as the median distance in ``y``.
+    """Estimate the squared maximum mean discrepancy (MMD) without bias.
 
-    Of two samples of one distribution it is about 0, and may be negative.
+    The Gaussian kernel's width is the median distance in ``y``. For two samples of one distribution the estimate is
+    about 0, and may be negative.
     """
     x, y = x.flatten(1).double(), y.flatten(1).double()
     width = torch.cdist(y, y).square().median()
@@ -230,4 +231,4 @@ _ALL: tuple[Any, ...] = (
 RECIPES: dict[str, Any] = {recipe.name: recipe for recipe in _ALL}
 
 for _recipe in RECIPES.values():
-    code_of(_recipe)  # now: a file that is edited later does not change what this process has loaded
+    code_of(_recipe)  # hash at import, so that a later edit of the file cannot change the key

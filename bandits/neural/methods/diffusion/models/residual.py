@@ -25,7 +25,7 @@ class ResidualDenoiser(nn.Module):
     Args:
         width: Width of each block.
         depth: Number of blocks.
-        features: Sines and cosines of the time.
+        features: Size of the sinusoidal time embedding.
     """
 
     alphas: Tensor
@@ -39,7 +39,7 @@ class ResidualDenoiser(nn.Module):
         self.register_buffer("alphas", torch.tensor(SCHEDULE.alphas), persistent=False)
 
     def forward(self, z: Tensor, t: Tensor) -> Tensor:
-        """The clean images in ``z`` (B, 64) at the indices ``t`` (B,)."""
+        """Predict the clean images in ``z`` (B, 64) at the indices ``t`` (B,)."""
         hidden = self.enter(torch.cat([z, networks.time_features(t, self.features)], dim=1))
         for block in self.blocks:
             hidden = hidden.add(block(functional.silu(hidden)), alpha=0.5)
@@ -47,12 +47,12 @@ class ResidualDenoiser(nn.Module):
         return clean
 
     def eps(self, z: Tensor, t: Tensor, cond: Any = None) -> Tensor:
-        """The noise in ``z`` (B, 64) at the indices ``t`` (B,)."""
+        """Predict the noise in ``z`` (B, 64) at the indices ``t`` (B,)."""
         return noise_of("sample", self(z, t), z, self.alphas[t, None])
 
 
 def _shrunk(images: Tensor) -> Tensor:
-    """The inner 24 x 24 pixels of MNIST, at the 8 x 8 of scikit-learn's digits: (N, 64)."""
+    """Downsample the inner 24 x 24 pixels of MNIST to the 8 x 8 of scikit-learn's digits: (N, 64)."""
     return functional.avg_pool2d(images[..., 4:28, 4:28], 3).flatten(1)
 
 

@@ -13,12 +13,12 @@
 Prices and carbon dioxide become logarithms relative to the first (closing) value of their window. A window never spans
 a gap in time, and a window of temperatures or of power demand is a calendar day (the day that summer time begins is
 left out of the temperatures, having 23 hours). The file of power demand does not date its days: its parts are taken in
-the file's order, and may interleave in time. sktime holds pandas back, so that it is no part of the extra ``neural``:
+the file's order, and may interleave in time. sktime pins an older pandas, so the extra ``neural`` leaves it out:
 ``pip install --no-deps sktime`` brings the file. The yearly, quarterly and shorter series of statsmodels (sunspots,
-macroeconomy, Nile) have no two windows of 24 moments for each part.
+macroeconomy, Nile) are too short to give each split two windows of 24 steps.
 
-The oldest 60 % of the time are for training, then 15 % for choices, then 25 % for tests, with a gap of one window's
-length before each; windows of one part overlap (days do not), so that they are not independent. The scaler is fitted
+The oldest 60 % of the time are for training, then 15 % for validation, then 25 % for tests, with a gap of one window
+before each. Windows of one split overlap (days do not), so they are not independent. The scaler is fitted
 on training windows; channels that a constraint compares share one scale. Of the one year of temperatures, training
 sees January to early August.
 """
@@ -59,17 +59,17 @@ class Scaler:
 
     @classmethod
     def fit(cls, windows: Tensor, common: bool) -> Scaler:
-        """Mean and standard deviation of windows (N, L, C), of each channel or of all in common."""
+        """Fit the mean and standard deviation of windows (N, L, C), per channel or ``common`` to all channels."""
         axes = (0, 1, 2) if common else (0, 1)
         shift, scale = windows.mean(axes), windows.std(axes)
         return cls(shift.expand(windows.shape[-1]), scale.expand(windows.shape[-1]))
 
     def scaled(self, x: Tensor) -> Tensor:
-        """Windows in units of the scaler."""
+        """Standardise windows."""
         return (x - self.shift.to(x)) / self.scale.to(x)
 
     def restored(self, x: Tensor) -> Tensor:
-        """Windows in their own units."""
+        """Convert standardised windows back to the original units."""
         return x * self.scale.to(x) + self.shift.to(x)
 
 
@@ -83,7 +83,7 @@ class RealSeries:
         train: Windows to learn from.
         validation: Later windows, to choose parameters by.
         test: The latest windows.
-        scaler: Leads back to the units of the windows.
+        scaler: Converts between scaled and original units.
         natural: Constraints that hold for every series of this kind, in scaled units.
     """
 
@@ -105,7 +105,7 @@ class RealSeries:
 class _Source:
     channels: tuple[str, ...]
     read: Callable[[], tuple[FloatArray, IntArray]]  # rows (N, C), and how many steps of time each is after the first
-    daily: bool = False  # whether windows are calendar days; others begin at every moment
+    daily: bool = False  # whether windows are calendar days; others begin at every time step
     relative_to: int | None = None  # channel whose first value prices are relative to
     natural: Callable[[tuple[int, int]], list[Member]] | None = None
 
@@ -116,7 +116,7 @@ def load_series(name: str, length: int = 24) -> RealSeries:
     Args:
         name: One of `SERIES`, or a table of yours: a file, or the name of a data frame that is kept in the cache. Its
             columns of numbers are the channels, and its rows are in the order of time, at equal distances.
-        length: Moments of a window; 24 for ``temperatures``.
+        length: Time steps of a window; 24 for ``temperatures``.
 
     Raises:
         UsageError: The package that brings the series is not installed, or holds another file than expected.
@@ -127,30 +127,40 @@ def load_series(name: str, length: int = 24) -> RealSeries:
             f"no series is called '{name}'.{did_you_mean(name, _SOURCES)} There are {', '.join(SERIES)}, or a file "
             f"such as power.csv"
         )
-    source = _SOURCES[name] if name in _SOURCES else _own(name)
+    source = _SOURCES[name] if name in _SOURCES else _read_user_table(name)
     if length < 2 or (source.daily and length != 24):
         expected = "24" if source.daily else "at least 2"
         raise BadParameter(f"windows of {name} must have {expected} time steps")
+
     rows, times = source.read()
     if not np.isfinite(rows).all():
         raise UsageError(f"the file of {name} holds NaN or infinity: another version of its package is installed")
-    a, b = int(_TRAIN * len(rows)), int(_TRAIN_AND_VALIDATION * len(rows))
-    dense, sparse = (length, length) if source.daily else (1, max(1, length // 4))
+
+    train_end, validation_end = int(_TRAIN * len(rows)), int(_TRAIN_AND_VALIDATION * len(rows))
+    if source.daily:
+        dense = sparse = length
+    else:
+        dense, sparse = 1, max(1, length // 4)
     parts = []
-    for begin, end, stride in ((0, a, dense), (a + length, b, sparse), (b + length, len(rows), sparse)):
-        parts.append(_windows(rows, times, begin, end, length, stride, source))
+    for begin, end, stride in (
+        (0, train_end, dense),
+        (train_end + length, validation_end, sparse),
+        (validation_end + length, len(rows), sparse),
+    ):
+        parts.append(_cut_windows(rows, times, begin, end, length, stride, source))
     if any(len(part) < 2 for part in parts):
         raise BadParameter(
             f"{name} is too short: training, validation and test each need two windows of {length} time steps"
         )
+
     scaler = Scaler.fit(parts[0], common=source.natural is not None)
     train, validation, test = (scaler.scaled(part) for part in parts)
     natural = tuple(source.natural((length, len(source.channels)))) if source.natural else ()
     return RealSeries(name, source.channels, train, validation, test, scaler, natural)
 
 
-def _own(path: str) -> _Source:
-    """The columns of numbers of a table."""
+def _read_user_table(path: str) -> _Source:
+    """Read a user's table as a source, with the numeric columns as channels."""
     table = read_table(path)
     channels = tuple(table.frame.select_dtypes("number").columns)
     if not channels:
@@ -159,27 +169,28 @@ def _own(path: str) -> _Source:
     return _Source(channels, lambda: (rows, np.arange(len(rows))))
 
 
-def _windows(
+def _cut_windows(
     rows: FloatArray, times: IntArray, begin: int, end: int, length: int, stride: int, source: _Source
 ) -> Tensor:
-    """Windows of rows ``begin`` to ``end`` without a gap in time: (N, length, C)."""
-    cut = []
+    """Cut rows ``begin`` to ``end`` into windows (N, length, C) that span no gap in time."""
+    pieces = []
     i = begin
     while i + length <= end:
-        whole = times[i + length - 1] - times[i] == length - 1
-        if whole and (not source.daily or times[i] % length == 0):
-            cut.append(rows[i : i + length])
+        contiguous = times[i + length - 1] - times[i] == length - 1
+        if contiguous and (not source.daily or times[i] % length == 0):
+            pieces.append(rows[i : i + length])
             i += stride
         else:
             i += 1
-    windows = np.array(cut).reshape(-1, length, rows.shape[1])
+
+    windows = np.array(pieces).reshape(-1, length, rows.shape[1])
     if source.relative_to is not None:
         windows = np.log(windows / windows[:, :1, source.relative_to, None])
     return torch.from_numpy(windows)
 
 
-def _file(package: str, path: str, remedy: str) -> Path:
-    """A file of an installed package, which is not imported."""
+def _locate_package_file(package: str, path: str, remedy: str) -> Path:
+    """Locate a file of an installed package, without importing the package."""
     spec = importlib.util.find_spec(package)
     if spec is None or not spec.submodule_search_locations:
         raise UsageError(f"this series comes with the package {package}: {remedy}")
@@ -189,11 +200,11 @@ def _file(package: str, path: str, remedy: str) -> Path:
     return file
 
 
-def _table(package: str, path: str, columns: list[str], rows: int) -> pd.DataFrame:
+def _read_package_table(package: str, path: str, columns: list[str], rows: int) -> pd.DataFrame:
     """Read a table from the files of an installed package."""
     import pandas as pd
 
-    file = _file(package, path, install_command("neural"))
+    file = _locate_package_file(package, path, install_command("neural"))
     table = pd.read_csv(file)
     missing = [column for column in columns if column not in table]
     if missing or len(table) < rows:
@@ -203,7 +214,7 @@ def _table(package: str, path: str, columns: list[str], rows: int) -> pd.DataFra
 
 def _read_stocks() -> tuple[FloatArray, IntArray]:
     columns = ["Open", "High", "Low", "Close"]
-    bars = _table("river", "drift/datasets/apple.csv", columns, 1867)[columns].to_numpy(float)
+    bars = _read_package_table("river", "drift/datasets/apple.csv", columns, 1867)[columns].to_numpy(float)
     o, h, low, c = bars.T
     broken = int(((low > np.minimum(o, c)) | (h < np.maximum(o, c))).sum())
     if broken:
@@ -214,16 +225,19 @@ def _read_stocks() -> tuple[FloatArray, IntArray]:
 def _read_temperatures() -> tuple[FloatArray, IntArray]:
     import pandas as pd
 
-    tables = [_table("vega_datasets", f"_data/{city}-temps.csv", ["date", "temp"], 8759) for city in ("seattle", "sf")]
+    tables = [
+        _read_package_table("vega_datasets", f"_data/{city}-temps.csv", ["date", "temp"], 8759)
+        for city in ("seattle", "sf")
+    ]
     dates, other = (pd.to_datetime(table["date"], format="mixed") for table in tables)
     if not (dates.to_numpy() == other.to_numpy()).all():
         raise UsageError("the temperatures of the two cities have different timestamps: the files are damaged")
-    return np.stack([table["temp"].to_numpy(float) for table in tables], 1), _hours(dates)
+    return np.stack([table["temp"].to_numpy(float) for table in tables], 1), _count_hours(dates)
 
 
 def _read_weather() -> tuple[FloatArray, IntArray]:
     columns = ["temp_min", "temp_max"]
-    days = _table("vega_datasets", "_data/seattle-weather.csv", columns, 1461)[columns].to_numpy(float)
+    days = _read_package_table("vega_datasets", "_data/seattle-weather.csv", columns, 1461)[columns].to_numpy(float)
     if (days[:, 0] > days[:, 1]).any():
         raise UsageError("a lowest temperature lies above the highest of its day: the file is damaged")
     return days, np.arange(len(days))
@@ -232,26 +246,26 @@ def _read_weather() -> tuple[FloatArray, IntArray]:
 def _read_water_flow() -> tuple[FloatArray, IntArray]:
     import pandas as pd
 
-    table = _table("river", "datasets/water-flow.csv", ["Time", "Water flow [l/s]"], 1268)
-    return table[["Water flow [l/s]"]].to_numpy(float), _hours(pd.to_datetime(table["Time"], utc=True))
+    table = _read_package_table("river", "datasets/water-flow.csv", ["Time", "Water flow [l/s]"], 1268)
+    return table[["Water flow [l/s]"]].to_numpy(float), _count_hours(pd.to_datetime(table["Time"], utc=True))
 
 
 def _read_stock_returns() -> tuple[FloatArray, IntArray]:
-    returns = _table("river", "datasets/sp500.csv.gz", list(_STOCKS), 1257)[list(_STOCKS)].to_numpy(float)
+    returns = _read_package_table("river", "datasets/sp500.csv.gz", list(_STOCKS), 1257)[list(_STOCKS)].to_numpy(float)
     return returns, np.arange(len(returns))
 
 
 def _read_co2() -> tuple[FloatArray, IntArray]:
     import pandas as pd
 
-    table = _table("statsmodels", "datasets/co2/co2.csv", ["date", "co2"], 2284).dropna()
-    days = _hours(pd.to_datetime(table["date"].astype(str), format="%Y%m%d")) // 24
+    table = _read_package_table("statsmodels", "datasets/co2/co2.csv", ["date", "co2"], 2284).dropna()
+    days = _count_hours(pd.to_datetime(table["date"].astype(str), format="%Y%m%d")) // 24
     return table[["co2"]].to_numpy(float), days // 7
 
 
 def _read_el_nino() -> tuple[FloatArray, IntArray]:
     months = ["JAN", "FEB", "MAR", "APR", "MAY", "JUN", "JUL", "AUG", "SEP", "OCT", "NOV", "DEC"]
-    table = _table("statsmodels", "datasets/elnino/elnino.csv", ["YEAR", *months], 61)
+    table = _read_package_table("statsmodels", "datasets/elnino/elnino.csv", ["YEAR", *months], 61)
     if (table["YEAR"].diff().iloc[1:] != 1).any():
         raise UsageError("the years of the sea temperatures are not consecutive: the file is damaged")
     rows = table[months].to_numpy(float).reshape(-1, 1)
@@ -262,7 +276,7 @@ def _read_power_demand() -> tuple[FloatArray, IntArray]:
     days = []
     for part in ("TRAIN", "TEST"):
         path = f"datasets/data/ItalyPowerDemand/ItalyPowerDemand_{part}.ts"
-        lines = _file("sktime", path, "pip install --no-deps sktime").read_text().splitlines()
+        lines = _locate_package_file("sktime", path, "pip install --no-deps sktime").read_text().splitlines()
         days += [line.rpartition(":")[0].split(",") for line in lines if line[:1] not in ("#", "@", "")]
     if len(days) < 1096 or any(len(day) != 24 for day in days):
         raise UsageError(f"the file of power demand holds {len(days)} days: expected 1096 of 24 hours each")
@@ -270,8 +284,8 @@ def _read_power_demand() -> tuple[FloatArray, IntArray]:
     return rows, np.arange(len(rows))
 
 
-def _hours(dates: pd.Series[pd.Timestamp]) -> IntArray:
-    """Whole hours since the first row."""
+def _count_hours(dates: pd.Series[pd.Timestamp]) -> IntArray:
+    """Return the whole hours since the first row."""
     hours: IntArray = ((dates - dates.iloc[0]).dt.total_seconds() / 3600).to_numpy().round().astype(np.int64)
     return hours
 

@@ -46,14 +46,15 @@ def policy_gradient(
     for n in _group_sizes(calls, group_size):
         with torch.no_grad():
             z, _, rewards = rollouts.draw(normal(mean, log_sd.exp()), n)
-            old = log_density(z)
+            old_log_density = log_density(z)
         if rewards.min() == rewards.max():
             continue
+
         advantage = ((rewards - rewards.mean()) / rewards.std()).to(z)
         for _ in range(epochs):
             adam.zero_grad()
             with torch.enable_grad():
-                ratio = (log_density(z) - old).clamp(max=_LARGEST_LOG_RATIO).exp()
+                ratio = (log_density(z) - old_log_density).clamp(max=_LARGEST_LOG_RATIO).exp()
                 objective = torch.minimum(ratio * advantage, ratio.clamp(1 - clip, 1 + clip) * advantage)
                 (-objective.mean()).backward()
             adam.step()
@@ -61,9 +62,9 @@ def policy_gradient(
 
 
 def cross_entropy(rollouts: Rollouts, calls: int, *, learning_rate: float, group_size: int) -> Normal:
-    """Move the mean and the variance towards those of each group's elite, by the share ``learning_rate``.
+    """Run the cross-entropy method: move the mean and variance towards each group's elite by ``learning_rate``.
 
-    The elite's variance is taken around the old mean, as in CMA-ES: around its own, it would collapse at once.
+    The elite's variance is taken around the old mean, as in CMA-ES: around the elite's mean it would collapse.
     """
     policy = rollouts.prior
     for n in _group_sizes(calls, group_size):
@@ -102,7 +103,7 @@ def fit_noise(
 
     Args:
         sampler: Maps float32 noise (n, *shape) to n samples of any type. It is called under ``torch.no_grad()``.
-        reward: Maps these to n numbers: a tensor, an array or a list. More is better; the scale does not matter.
+        reward: Maps the samples to n numbers: a tensor, an array or a list. More is better; the scale does not matter.
         shape: Shape of one noise, such as (3, 32, 32).
         calls: Number of samples to draw in all.
         method: "find"; "find_unclipped"; "reinforce", with one step for each group; or "cross_entropy".
@@ -126,7 +127,7 @@ def fit_noise(
 def fit_policy(
     rollouts: Rollouts, calls: int, method: str, learning_rate: float | None, group_size: int | None
 ) -> Normal:
-    """Run one of `METHODS`, with its defaults for what is None. Warn if the reward was constant."""
+    """Run one of `METHODS`, with the method's defaults in place of None. Warn if the reward was constant."""
     checks.choice("method", method, list(METHODS))
     checks.count("calls", calls, 2, "samples are compared with each other")
     options: dict[str, float] = {}
@@ -134,6 +135,7 @@ def fit_policy(
         options["learning_rate"] = checks.within("learning_rate", learning_rate, "(0, 1]")
     if group_size is not None:
         options["group_size"] = checks.count("group_size", group_size, 2, "samples are compared within a group")
+
     policy = METHODS[method](rollouts, calls, **options)
     if len(set(rollouts.rewards)) == 1:
         warnings.warn(
@@ -144,7 +146,7 @@ def fit_policy(
     return policy
 
 
-def _group_sizes(calls: int, most: int) -> Iterator[int]:
+def _group_sizes(calls: int, max_size: int) -> Iterator[int]:
     """Split the calls into groups of nearly equal size."""
-    groups = math.ceil(calls / most)
+    groups = math.ceil(calls / max_size)
     return ((calls + i) // groups for i in range(groups))

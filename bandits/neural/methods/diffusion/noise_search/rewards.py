@@ -1,4 +1,4 @@
-"""Rewards of generated images: their validation, those of plug-ins, and pre-trained classifiers.
+"""Rewards of generated images: validation, plug-in rewards, and pre-trained classifiers.
 
 Nothing here imports torch until it is called.
 """
@@ -18,24 +18,24 @@ if TYPE_CHECKING:
 
 F = TypeVar("F", bound=Callable[..., Any])
 
-OWN_REWARDS: dict[str, Callable[[Tensor], Any]] = {}  # of plug-ins
-_CONFIG = "config.json"  # of a model of transformers
+OWN_REWARDS: dict[str, Callable[[Tensor], Any]] = {}  # registered by plug-ins
+_CONFIG = "config.json"  # configuration file of a transformers model
 
 
 def register_reward(function: F) -> F:
     """Let the trial ``noise_pipeline`` call a function of yours, as ``reward="its_name"``.
 
-    It maps images (n, C, H, W) in [-1, 1] to n numbers; more is better. It need not be differentiable.
+    The function maps images (n, C, H, W) in [-1, 1] to n numbers, where more is better, and need not be differentiable.
     """
     OWN_REWARDS[function.__name__] = function
     return function
 
 
 def checked_rewards(values: Any, n: int) -> Tensor:
-    """Return what a reward function gave for n samples as float64 (n,), on the CPU.
+    """Validate the rewards of n samples, and return them as float64 (n,) on the CPU.
 
     Raises:
-        BadParameter: It is not n finite numbers.
+        BadParameter: The values are not n finite numbers.
     """
     import torch
 
@@ -44,11 +44,13 @@ def checked_rewards(values: Any, n: int) -> Tensor:
     except (TypeError, ValueError, RuntimeError) as error:
         given = " ".join(repr(values).split())
         raise BadParameter(f"the reward must return one number for each sample, got {given:.60}") from error
+
     if rewards.shape != (n,):
         raise ShapeError(
             f"the reward has shape {tuple(rewards.shape)} for {n} samples, expected ({n},): return one number for each"
         )
-    if len(bad := rewards[~rewards.isfinite()]):
+    bad = rewards[~rewards.isfinite()]
+    if len(bad):
         raise RangeError(
             f"the reward is {bad[0].item()} for {len(bad)} of {n} samples: return a finite number, a low one for a "
             "sample that fails"
@@ -68,13 +70,14 @@ def locate_class(classifier: str, label: str) -> tuple[Path, int]:
     classes = settings_of(folder / _CONFIG).get("id2label")
     if not classes or not (folder / "preprocessor_config.json").is_file():
         raise AdapterError(f"'{classifier}' is not an image classifier: give one such as microsoft/resnet-18")
+
     names = {int(number): [name, *name.split(", ")] for number, name in classes.items()}
-    found = [number for number in names if names[number][0] == label]
-    found = found or [number for number in names if label in names[number]]
-    if len(found) != 1:
-        hint = did_you_mean(label, [name for known in names.values() for name in known])
-        raise BadParameter(f"label {label!r} names {len(found)} classes of '{classifier}': see its {_CONFIG}.{hint}")
-    return folder, found[0]
+    matches = [number for number in names if names[number][0] == label]
+    matches = matches or [number for number in names if label in names[number]]
+    if len(matches) != 1:
+        hint = did_you_mean(label, [name for aliases in names.values() for name in aliases])
+        raise BadParameter(f"label {label!r} names {len(matches)} classes of '{classifier}': see its {_CONFIG}.{hint}")
+    return folder, matches[0]
 
 
 def load_classifier(folder: Path) -> tuple[Any, Any]:

@@ -18,11 +18,11 @@ from .rewards import checked_rewards
 
 
 class Rollouts:
-    """A sampler and a reward, which count their calls: one for each sample.
+    """A sampler and a reward function, with a record of every sample's reward.
 
     Args:
         sampler: Maps noise (n, *shape) to n samples of any type.
-        reward: Maps these to n numbers; more is better.
+        reward: Maps the samples to n numbers; more is better.
         shape: Shape of one noise.
         noise: A single random stream.
 
@@ -44,19 +44,19 @@ class Rollouts:
     def draw(self, policy: Normal, n: int) -> tuple[Tensor, Any, Tensor]:
         """Return n draws of noise from a policy, their samples, and their rewards as float64 (n,) on the CPU."""
         z = policy.mean + policy.stddev * self.noise.normal(n, *policy.mean.shape)[0]
-        samples = self.sampler(z.clone())  # it may work in place
+        samples = self.sampler(z.clone())  # the sampler may work in place
         rewards = checked_rewards(self.reward(samples), n)
         self.rewards += rewards.tolist()
         return z, samples, rewards
 
 
 def normal(mean: Tensor, sd: Tensor) -> Normal:
-    """A normal distribution without torch's validation, which waits for the device."""
+    """Return a normal distribution without torch's validation, which waits for the device."""
     return Normal(mean, sd, validate_args=False)
 
 
 def ddim_sampler(model: EpsModel, schedule: Schedule, steps: int, **options: Any) -> Callable[[Tensor], Tensor]:
-    """Return deterministic DDIM from the noisiest index, as a function of the noise; options are of `Diffusion`."""
+    """Return deterministic DDIM from the noisiest index, as a function of the noise; options go to `Diffusion`."""
     no_noise = Noise(0, [])
     diffusion = Diffusion(model, schedule, no_noise, steps=steps, offset=schedule.largest_offset(steps), **options)
 

@@ -1,9 +1,9 @@
 """Attention feature aggregation (AFA): separate attention to a prompt and a reference, so that neither dominates.
 
-Where all tokens stand in one row, those of a reference image bring its content along with its style. The mean of
-several attentions, each with some of the groups, leaves the prompt a voice of its own (Rout et al., ICLR 2025), and of
-the reference only the mean of its tokens is shown, which holds no positions. As its authors released it, with p for the
-pooled text and m for that mean, all of them with the image's own tokens and the text:
+With one attention over all tokens, a reference image leaks its content along with its style. AFA averages several
+attentions, each over some groups of tokens, so that the prompt keeps its influence (Rout et al., ICLR 2025). The style
+reference enters only as the mean m of its tokens, which carries no positions. With p for the pooled text, the released
+code uses these groups, each together with the image's own tokens and the text:
 
     style alone          [p], [p, m], [m]
     style and content    [p], [p, content], [p, content, m], [p, m]
@@ -31,7 +31,7 @@ Mix = Callable[[Attend, Tensor, Tensor, Tensor], Tensor]  # (attend, own, text, 
 
 
 def together(attend: Attend, own: Tensor, text: Tensor, style: Tensor) -> Tensor:
-    """One attention to all tokens in a row: what `aggregate` is compared with, and how networks are trained."""
+    """Attend to all tokens at once. This is the baseline of `aggregate`, and how the networks are trained."""
     return attend(torch.cat([own, text, style], 1))
 
 
@@ -43,17 +43,18 @@ def aggregate(
     content: Tensor | None = None,
     pooled: Tensor | None = None,
 ) -> Tensor:
-    """Mean of attentions to groups of tokens, each (B, tokens, width).
+    """Average the attentions to groups of tokens, each (B, tokens, width).
 
     Args:
         attend: Attention of fixed queries to some tokens.
-        own: Tokens of the image itself; none of them, (B, 0, width), where a network attends to conditions alone.
-        text: Of the prompt.
-        style: Of the reference for the style.
-        content: Of the reference for the content, if there is one.
-        pooled: Of the whole prompt in few words, if the network has them.
+        own: Tokens of the image itself; empty, (B, 0, width), where a network attends to conditions alone.
+        text: Tokens of the prompt.
+        style: Tokens of the style reference.
+        content: Tokens of the content reference, if there is one.
+        pooled: Tokens of the pooled prompt, if the network has any.
     """
-    p, m = text[:, :0] if pooled is None else pooled, style.mean(1, keepdim=True).expand_as(style)
+    p = text[:, :0] if pooled is None else pooled
+    m = style.mean(1, keepdim=True).expand_as(style)
     groups: list[tuple[Tensor, ...]] = [(p,), (p, m), (m,)]
     if content is not None:
         groups = [(p,), (p, content), (p, content, m), (p, m)]
@@ -61,28 +62,31 @@ def aggregate(
 
 
 class Aggregated:
-    """An attention processor of diffusers that aggregates what another one attends to.
+    """An attention processor of diffusers that applies `aggregate` to another processor.
 
-    It takes the tokens in the order of Stable Cascade: the image's own, one for each query, then text, pooled text,
-    style, content.
-    What follows attention in the library's processors is linear, so the mean of their results is that of attentions.
+    Tokens come in the order of Stable Cascade: the image's own (one per query), text, pooled text, style, content.
+    The library's processors are linear after the attention, so averaging their outputs averages the attentions.
 
     Args:
         inner: The processor that attends.
-        style: Tokens of the reference for the style.
-        content: Tokens of the reference for the content.
-        active: Without it all tokens are attended to at once, as if this processor were not there.
-        pooled: Tokens of the pooled text.
+        style: Number of tokens of the style reference.
+        content: Number of tokens of the content reference.
+        active: If False, all tokens are attended to at once, as if this processor were not there.
+        pooled: Number of tokens of the pooled text.
     """
 
     def __init__(self, inner: Any, style: int, content: int = 0, *, active: bool = True, pooled: int = 4) -> None:
         checks.count("style", style, 1)
         checks.count("content", content, 0)
         checks.count("pooled", pooled, 0)
-        self.inner, self.style, self.content, self.active, self.pooled = inner, style, content, active, pooled
+        self.inner = inner
+        self.style = style
+        self.content = content
+        self.active = active
+        self.pooled = pooled
 
     def __call__(self, attn: Any, hidden_states: Tensor, encoder_hidden_states: Tensor, **more: Any) -> Tensor:
-        """Attention of ``hidden_states`` (B, C, H, W) to tokens (B, N, width)."""
+        """Attend from ``hidden_states`` (B, C, H, W) to tokens (B, N, width)."""
 
         def attend(tokens: Tensor) -> Tensor:
             attended: Tensor = self.inner(attn, hidden_states, encoder_hidden_states=tokens, **more)
@@ -90,16 +94,19 @@ class Aggregated:
 
         if not self.active:
             return attend(encoder_hidden_states)
-        own = hidden_states.shape[2:].numel()
-        text = encoder_hidden_states.shape[1] - own - self.pooled - self.style - self.content
-        if text < 1:
+
+        n_image = hidden_states.shape[2:].numel()
+        n_text = encoder_hidden_states.shape[1] - n_image - self.pooled - self.style - self.content
+        if n_text < 1:
             raise BadParameter(
-                f"{encoder_hidden_states.shape[1]} tokens are too few: {own} are the image's own, {self.style} of the "
-                f"style, {self.content} of the content, {self.pooled} of the pooled text, and at least one must be of "
-                f"the text"
+                f"{encoder_hidden_states.shape[1]} tokens are too few: {n_image} are the image's own, {self.style} of "
+                f"the style, {self.content} of the content, {self.pooled} of the pooled text, and at least one must be "
+                "of the text"
             )
-        parts = torch.split(encoder_hidden_states, [own, text, self.pooled, self.style, self.content], 1)
-        return aggregate(attend, parts[0], parts[1], parts[3], parts[4] if self.content else None, parts[2])
+
+        sizes = [n_image, n_text, self.pooled, self.style, self.content]
+        image, text, pooled, style, content = torch.split(encoder_hidden_states, sizes, 1)
+        return aggregate(attend, image, text, style, content if self.content else None, pooled)
 
 
 def install(network: Any, style: int, content: int = 0, *, active: bool = True) -> int:

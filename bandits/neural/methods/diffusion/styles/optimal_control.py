@@ -16,22 +16,22 @@ from bandits import checks
 
 
 def steer(x: Tensor, matrix: Tensor, features: Tensor, left: float, weight: float = math.inf) -> Tensor:
-    """Control at x (B, d) of ``dx = u dt`` towards features (B, k) of a descriptor (k, d), with so much time left.
+    """Return the optimal control of ``dx = u dt`` at x (B, d), towards features (B, k) of a descriptor (k, d).
 
-    It is constant along the optimal path.
+    ``left`` is the remaining time. The control is constant along the optimal path.
     """
     checks.positive("left", left, most=checks.FLOAT32_MAX)
-    missed = features - x @ matrix.T
+    residual = features - x @ matrix.T
     if math.isinf(weight):
-        smallest: Tensor = missed @ torch.linalg.pinv(matrix).T / left
-        return smallest
+        min_norm_control: Tensor = residual @ torch.linalg.pinv(matrix).T / left
+        return min_norm_control
     gram = torch.eye(matrix.shape[1], dtype=x.dtype, device=x.device) / weight + left * matrix.T @ matrix
-    control: Tensor = torch.linalg.solve(gram, (missed @ matrix).T).T
+    control: Tensor = torch.linalg.solve(gram, (residual @ matrix).T).T
     return control
 
 
 def steer_with_drift(x: Tensor, matrix: Tensor, features: Tensor, t: float, weight: float) -> tuple[Tensor, Tensor]:
-    """For ``dx = (x + u) dt`` from x (B, d) at time 0 to time 1: control at time t, and where the path ends."""
+    """Return the optimal control at time t and the state at time 1, for ``dx = (x + u) dt`` from x (B, d) at 0."""
     checks.positive("weight", weight, most=checks.FLOAT32_MAX)
     reach = weight / 2 * (math.e**2 - 1)
     gram = torch.eye(matrix.shape[1], dtype=x.dtype, device=x.device) + reach * matrix.T @ matrix

@@ -6,8 +6,8 @@ made smaller by a few gradient steps:
     proximal (the default)   on the estimate itself:  x0 <- x0 - rate grad [ h(x0) + anchor |x0 - E[x0 | z]|^2 ]
     exact                    on a control u of the state:  u <- u - rate grad_u h(E[x0 | z + u])
 
-The exact one goes back through the network at each of these steps. The proximal one does not, and keeps the noise that
-the network saw at z, as the authors' code does.
+The exact control backpropagates through the network in each gradient step. The proximal control does not, and keeps
+the noise predicted at z, as the authors' code does.
 """
 
 from __future__ import annotations
@@ -42,13 +42,13 @@ def rb_modulation(
 
     Args:
         diffusion: Model, steps and conditions.
-        z: Where to start.
-        cost: h of clean estimates (B, ...): (B,).
+        z: The initial noise.
+        cost: The cost h, which maps clean estimates (B, ...) to (B,).
         control: "proximal" or "exact", see above.
         optimiser: "gd", as in the paper's algorithm; or "adam" as in the authors' code, whose rate falls to 0.
         inner: Gradient steps before each step of the sampler.
-        rate: Size of these steps.
-        anchor: Weight of staying near the model's own estimate; of the proximal control.
+        rate: Size of the gradient steps.
+        anchor: Weight of staying near the model's own estimate. Only the proximal control uses it.
         until: Share of the steps that are steered.
     """
     checks.choice("control", control, get_args(Control))
@@ -57,13 +57,17 @@ def rb_modulation(
     checks.positive("rate", rate, most=checks.FLOAT32_MAX)
     checks.at_least("anchor", anchor, 0, most=checks.FLOAT32_MAX)
     checks.within("until", until, "[0, 1]")
-    steps = {t: i / len(diffusion.times) for i, (t, _) in enumerate(diffusion.times)}
+    progress = {t: i / len(diffusion.times) for i, (t, _) in enumerate(diffusion.times)}
 
-    def lowered(x: Tensor, loss: Callable[[Tensor], Tensor], done: float) -> Tensor:
+    def minimise(x: Tensor, loss: Callable[[Tensor], Tensor], fraction_done: float) -> Tensor:
         """Return x after the gradient steps on a loss (B,)."""
         x = x.detach().clone().requires_grad_()
-        kind = torch.optim.SGD if optimiser == "gd" else torch.optim.Adam
-        descent = kind([x], lr=rate if optimiser == "gd" else rate * (1 - done))
+        descent: torch.optim.Optimizer
+        if optimiser == "gd":
+            descent = torch.optim.SGD([x], lr=rate)
+        else:
+            descent = torch.optim.Adam([x], lr=rate * (1 - fraction_done))
+
         with torch.enable_grad():
             for _ in range(inner):
                 x.grad = diffusion.gradient(loss(x), x)
@@ -71,14 +75,16 @@ def rb_modulation(
         return x.detach()
 
     def update(z: Tensor, t: int, earlier: int) -> Tensor:
-        steered = steps[t] < until
+        steered = progress[t] < until
         if steered and control == "exact":
-            z = lowered(z, lambda moved: cost(diffusion.denoise(moved, t)[1]), steps[t])
+            z = minimise(z, lambda moved: cost(diffusion.denoise(moved, t)[1]), progress[t])
         with torch.no_grad():
             eps, estimate = diffusion.denoise(z, t)
         clean = estimate
         if steered and control == "proximal":
-            clean = lowered(estimate, lambda x: cost(x) + anchor * (x - estimate).square().flatten(1).sum(1), steps[t])
+            clean = minimise(
+                estimate, lambda x: cost(x) + anchor * (x - estimate).square().flatten(1).sum(1), progress[t]
+            )
         return diffusion.step(clean, eps, t, earlier)
 
     return play(diffusion, z, update)

@@ -15,20 +15,20 @@ from .rb_modulation import rb_modulation
 
 
 def features_cost(features: Callable[[Tensor], Tensor], reference: Tensor) -> Callable[[Tensor], Tensor]:
-    """``1 - cosine`` between the features of images (B, ...) and of references: (B,), as in the authors' code.
+    """Return the authors' cost (B,): ``1 - cosine`` between the features of images (B, ...) and of references.
 
     Raises:
         FeatureError: The features of a reference are all 0, so that there is no angle.
     """
     with torch.no_grad():
-        wanted = features(reference)
-    if bool((wanted == 0).all(1).any()):
+        target = features(reference)
+    if bool((target == 0).all(1).any()):
         raise FeatureError("the features of a reference are all 0: no image can be compared with it")
-    return lambda x: 1 - torch.cosine_similarity(features(x), wanted, dim=1)
+    return lambda x: 1 - torch.cosine_similarity(features(x), target, dim=1)
 
 
 def steered(method: str, diffusion: Diffusion, z: Tensor, cost: Callable[[Tensor], Tensor], **options: Any) -> Tensor:
-    """Generate from noise by the method of that name."""
+    """Generate from noise by the named method."""
     if method == "none":
         return rb_modulation(diffusion, z, cost, until=0.0)
     if method == "guidance":
