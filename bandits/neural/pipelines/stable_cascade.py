@@ -128,8 +128,8 @@ class StableCascade:
             if not (folder / part).exists():
                 raise AdapterError(
                     f"the pipeline at '{folder}' has no {part}. Get the parts other than the prior with: hf download "
-                    f"stabilityai/stable-cascade --include 'decoder/*' --include 'vqgan/*' --include {DECODER_PARTS[-1]} "
-                    f"--local-dir {folder}"
+                    "stabilityai/stable-cascade --include 'decoder/*' --include 'vqgan/*' "
+                    f"--include {DECODER_PARTS[-1]} --local-dir {folder}"
                 )
         return Pipeline(
             digest_of(folder, (*PARTS, *DECODER_PARTS, CSD)), "stable_cascade", side=SIDE, reduction=REDUCTION
