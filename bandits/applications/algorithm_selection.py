@@ -1,6 +1,6 @@
 """Algorithm selection: rank bandit algorithms by their Bayesian regret on random Bernoulli instances.
 
-Each replication draws the rates of its arms anew. So intervals cover problems as well as luck.
+Each replication draws new rates for the arms, so the intervals cover both the instances and the reward noise.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from ..text.numbers import rate_text
 from ..text.tables import Parts, TextTable
 from ..text.wording import listed
 
-ALGORITHMS = (  # as they come, and epsilon-greedy, which has no usual value, with two
+ALGORITHMS = (  # with default parameters; epsilon-greedy has no usual epsilon, so it appears twice
     agent("thompson_beta"),
     agent("bayes_ucb"),
     agent("kl_ucb"),
@@ -33,7 +33,7 @@ ALGORITHMS = (  # as they come, and epsilon-greedy, which has no usual value, wi
     agent("uniform"),
 )
 
-_PLANNED = 200  # visitors that bayes_optimal can plan for
+_MAX_PLANNING_HORIZON = 200  # visitors that bayes_optimal can plan for
 
 
 @dataclass(frozen=True)
@@ -42,10 +42,10 @@ class Situation:
 
     Attributes:
         arms: Number of arms.
-        rates: The lowest and the highest click rate: between them, all are equally likely.
+        rates: The lowest and the highest click rate; the prior is uniform between the two.
         visitors: Rounds.
         late: Mean number of visitors between a visit and its click.
-        batch_every: Clicks are counted after so many visitors only.
+        batch_every: Number of visitors between two updates of the agent.
     """
 
     arms: int
@@ -62,17 +62,18 @@ class Situation:
     @property
     def algorithms(self) -> list[Spec]:
         """The algorithms that are compared by default."""
-        plays_best = self.arms == 2 and self.visitors <= _PLANNED and not self.late and self.batch_every == 1
-        return [*([agent("bayes_optimal")] if plays_best else []), *ALGORITHMS]
+        can_plan = self.arms == 2 and self.visitors <= _MAX_PLANNING_HORIZON and not self.late and self.batch_every == 1
+        return [*([agent("bayes_optimal")] if can_plan else []), *ALGORITHMS]
 
     def experiment(self, agents: Sequence[Spec] | None, replications: int, seed: int) -> Experiment:
-        """The experiment that plays these agents, or else `algorithms`, on random instances."""
+        """Build the experiment that plays these agents, or else `algorithms`, on random instances."""
         agents = agents or self.algorithms
-        if stops := [spec.label for spec in agents if spec.gives_answers]:
+        if stopping_agents := [spec.label for spec in agents if spec.gives_answers]:
             raise BadParameter(
-                f"--agents: {stops[0]} is for best-arm identification, and stops before the horizon. Choose agents "
-                "that minimise regret"
+                f"--agents: {stopping_agents[0]} is for best-arm identification, and stops before the horizon. Choose "
+                "agents that minimise regret"
             )
+
         delay = {"delay": f"exponential:{self.late:g}"} if self.late else {}
         batches = {"batch_every": self.batch_every} if self.batch_every > 1 else {}
         prior = "uniform:{:g},{:g}".format(*self.rates)
@@ -93,32 +94,32 @@ class Situation:
             "rates": list(self.rates),
             "visitors": self.visitors,
             "problems": log.cells[0].replications,
-            "algorithms": _losses(log),
+            "algorithms": _summarise_regret(log),
             "pairs": [pair.as_row() for pair in log.comparisons()] if len(log.cells) > 1 else [],
         }
 
 
-def _losses(log: Log) -> list[dict[str, Any]]:
-    """The regret of each algorithm per 1,000 visitors, the best first."""
+def _summarise_regret(log: Log) -> list[dict[str, Any]]:
+    """Return the regret of each algorithm per 1,000 visitors, the best first."""
     rows = []
-    for facts, (_, summary) in zip(log.cells, log.summary().iterrows(), strict=True):
-        unit = 1000 / facts.horizon
-        lost, got = (log.values(facts, column, facts.horizon)[1] for column in ("regret", "reward"))
+    for cell, (_, summary) in zip(log.cells, log.summary().iterrows(), strict=True):
+        scale = 1000 / cell.horizon
+        regret, reward = (log.values(cell, column, cell.horizon)[1] for column in ("regret", "reward"))
         rows.append(
             {
-                "algorithm": facts.agent,
-                "lost": unit * summary["regret"],
-                "low": unit * summary["low"],
-                "high": unit * summary["high"],
-                "worst": unit * float(np.quantile(lost, 0.95)),
-                "reached": float(got.mean() / (got + lost).mean()),
+                "algorithm": cell.agent,
+                "lost": scale * summary["regret"],
+                "low": scale * summary["low"],
+                "high": scale * summary["high"],
+                "worst": scale * float(np.quantile(regret, 0.95)),
+                "reached": float(reward.mean() / (reward + regret).mean()),
             }
         )
     return sorted(rows, key=lambda row: row["lost"])
 
 
 def ranking_parts(ranking: Mapping[str, Any]) -> Parts:
-    """A table of `Situation.ranking`, and in words which algorithm to take."""
+    """Return a table of `Situation.ranking`, and a sentence that recommends an algorithm."""
     rows = ranking["algorithms"]
     columns = {
         "algorithm": [row["algorithm"] for row in rows],
@@ -127,6 +128,7 @@ def ranking_parts(ranking: Mapping[str, Any]) -> Parts:
         "in 1 of 20\nproblems": [f"above {row['worst']:.1f}" for row in rows],
         "of what the best\narm would get": [f"{100 * row['reached']:.0f} %" for row in rows],
     }
+
     low, high = map(rate_text, ranking["rates"])
     title = f"{ranking['arms']} arms, clicked by {low} to {high} of {ranking['visitors']:,} visitors"
     source = f"From {ranking['problems']:,} random problems of this kind, the same for all."
@@ -134,10 +136,11 @@ def ranking_parts(ranking: Mapping[str, Any]) -> Parts:
 
 
 def verdict(ranking: Mapping[str, Any]) -> str:
-    """A sentence that names the algorithm with the least regret, and those not significantly worse."""
+    """Name the algorithm with the least regret, and the algorithms that are not significantly worse."""
     best, *others = (row["algorithm"] for row in ranking["algorithms"])
     if not others:
         return f"{best} loses {ranking['algorithms'][0]['lost']:.2f} clicks per 1,000 visitors."
+
     worse = {pair["other"] for pair in ranking["pairs"] if pair["separated"] and pair["agent"] == best}
     close = [name for name in others if name not in worse]
     beaten = any(pair["other"] == "uniform" and pair["separated"] for pair in ranking["pairs"])

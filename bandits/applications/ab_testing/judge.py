@@ -23,14 +23,14 @@ from ...errors import BadParameter
 from ...io.tables.table import Table
 from ...numerics.arrays import FloatArray
 from ..design.design import find_design
-from ..design.estimates import Pair, error_of
+from ..design.estimates import Pair, compute_standard_error
 from ..design.questions import Reading
-from ..design.sources import all_sheets, read_results
+from ..design.sources import read_results, stack_all_sheets
 from .outcomes import Outcomes, outcomes_of
 from .verdict import Variant, Verdict
 from .z_test import check_alpha, sample_size_factor
 
-LEAST_SHARE = 0.1  # of the visitors of the next smallest variant
+LEAST_SHARE = 0.1  # a variant below this share of the next smallest variant's visitors may be a stray label
 
 
 def abtest(
@@ -85,32 +85,36 @@ def abtest(
     table = read_results(data, decimal, reading.columns.get("variant"))
     design = find_design(table, reading)
     verdict = judge(outcomes_of(design), split=split, days=days, alpha=alpha)
+
     for doubt in design.rows.doubts:
-        other = judge(outcomes_of(find_design(table, doubt.other)), alpha=alpha)
-        if other.winner != verdict.winner:
-            raise design.rows.decisive(doubt, verdict.winner or "no variant", other.winner or "no variant")
-    if table.remarks and (whole := all_sheets(data, decimal, reading.columns.get("variant"))) is not None:
-        _ask_for_sheets(whole, reading, verdict, alpha)
-    least, *others = sorted(verdict.variants, key=lambda variant: variant.visitors)
-    is_stray = len(others) > 1 and least.visitors < LEAST_SHARE * others[0].visitors
-    if is_stray and least.name == verdict.winner and split is None and verdict.doubt is None:
+        alternative = judge(outcomes_of(find_design(table, doubt.other)), alpha=alpha)
+        if alternative.winner != verdict.winner:
+            raise design.rows.ask_about_doubt(doubt, verdict.winner or "no variant", alternative.winner or "no variant")
+    if table.remarks:
+        workbook = stack_all_sheets(data, decimal, reading.columns.get("variant"))
+        if workbook is not None:
+            _ask_for_sheets(workbook, reading, verdict, alpha)
+
+    smallest, *others = sorted(verdict.variants, key=lambda variant: variant.visitors)
+    is_stray = len(others) > 1 and smallest.visitors < LEAST_SHARE * others[0].visitors
+    if is_stray and smallest.name == verdict.winner and split is None and verdict.doubt is None:
         raise BadParameter(
-            f"{table.name}: {least.name} has only {least.visitors:,} visitors, and may be no variant. Remove its rows, "
-            "or give the planned shares with --split (in Python split=)"
+            f"{table.name}: {smallest.name} has only {smallest.visitors:,} visitors, and may be no variant. Remove its "
+            "rows, or give the planned shares with --split (in Python split=)"
         )
     return verdict
 
 
-def _ask_for_sheets(whole: Table, reading: Reading, first: Verdict, alpha: float) -> None:
+def _ask_for_sheets(workbook: Table, reading: Reading, first_sheet: Verdict, alpha: float) -> None:
     """Refuse a workbook whose sheets together have another winner than the first alone."""
     try:
-        winner = judge(outcomes_of(find_design(whole, reading)), alpha=alpha).winner
-    except BadParameter:  # they are not one test, and a remark names those that were left out
+        winner = judge(outcomes_of(find_design(workbook, reading)), alpha=alpha).winner
+    except BadParameter:  # the sheets are not one test, and a remark names the sheets that were left out
         return
-    if winner != first.winner:
+    if winner != first_sheet.winner:
         raise BadParameter(
-            f"{whole.name}: {first.winner or 'no variant'} wins on the first, and {winner or 'no variant'} on all "
-            "together. Put the rows that count on the first sheet, and hide the others"
+            f"{workbook.name}: {first_sheet.winner or 'no variant'} wins on the first, and {winner or 'no variant'} on "
+            "all together. Put the rows that count on the first sheet, and hide the others"
         )
 
 
@@ -123,21 +127,23 @@ def judge(
     check_alpha(alpha)
     visitors = [group.n for group in groups]
     assigned = list(outcomes.assigned or visitors)
-    planned = _planned_split(outcomes, assigned, split)
+    planned = _get_planned_split(outcomes, assigned, split)
     if days is not None and days < 1:
         raise BadParameter(f"days must be at least 1, got {days}")
     days = days or outcomes.days
+
     level = 1 - alpha
     sign = -1 if outcomes.goal == "min" else 1
     ranked = sorted(range(n_variants), key=lambda k: -sign * groups[k].mean)
-    first, second = ranked[:2]
+    leader, runner_up = ranked[:2]
     # Each pair has the lower mean first, so that the lead is a positive difference for either goal.
     if sign > 0:
-        pairs = [outcomes.pair(k, first) for k in range(n_variants)]
+        pairs = [outcomes.pair(k, leader) for k in range(n_variants)]
     else:
-        pairs = [outcomes.pair(first, k) for k in range(n_variants)]
+        pairs = [outcomes.pair(leader, k) for k in range(n_variants)]
     leads = [difference(*pair, level, n_variants) for pair in pairs]
-    chance, risk = best_of(_for_ranking(groups, (groups[first], groups[second]), pairs[second], sign))
+    chance, risk = best_of(_prepare_for_ranking(groups, (groups[leader], groups[runner_up]), pairs[runner_up], sign))
+
     variants = []
     for k, group in enumerate(groups):
         low, high = interval(group, level)
@@ -145,7 +151,7 @@ def judge(
             low, high = max(low, 0.0), min(high, 1.0)
         lead = Difference(0.0, 0.0, 0.0, math.nan)
         p = None
-        if k != first:
+        if k != leader:
             lead = leads[k]
             p = lead.p
         variants.append(
@@ -163,21 +169,23 @@ def judge(
                 risk=float(risk[k]),
             )
         )
+
     rivals = [k for k in ranked[1:] if not (leads[k].p <= alpha and leads[k].difference > 0)]
-    more = None
+    more_visitors = None
     if rivals and not math.isnan(leads[rivals[0]].p):
-        more = _more_visitors(groups, pairs[rivals[0]], alpha)
+        more_visitors = _estimate_more_visitors(groups, pairs[rivals[0]], alpha)
     more_days = None
-    if more and days:
-        more_days = math.ceil(more * days / sum(visitors))
+    if more_visitors and days:
+        more_days = math.ceil(more_visitors * days / sum(visitors))
+
     return Verdict(
-        winner=None if rivals else outcomes.names[first],
-        leader=outcomes.names[first],
+        winner=None if rivals else outcomes.names[leader],
+        leader=outcomes.names[leader],
         variants=tuple(variants),
         unit=outcomes.unit,
         alpha=alpha,
         days=days,
-        more_visitors=more,
+        more_visitors=more_visitors,
         more_days=more_days,
         split=tuple((planned / planned.sum()).tolist()),
         split_p=split_p(assigned, planned.tolist()),
@@ -190,16 +198,17 @@ def judge(
     )
 
 
-def _planned_split(outcomes: Outcomes, assigned: Sequence[int], split: str | Sequence[float] | None) -> FloatArray:
+def _get_planned_split(outcomes: Outcomes, assigned: Sequence[int], split: str | Sequence[float] | None) -> FloatArray:
     """Return the planned share of each variant, up to a factor."""
     n_variants = len(outcomes.groups)
     shares: Sequence[float]
     if split is not None:
-        shares = _shares(split)
+        shares = _parse_split(split)
     elif outcomes.doubt is None:
         shares = [1] * n_variants
     else:  # the split changed, so there is no single plan to test it against
         shares = assigned
+
     planned = np.asarray(shares, dtype=np.float64)
     if len(planned) != n_variants or not (planned > 0).all() or not np.isfinite(planned).all():
         raise BadParameter(
@@ -209,9 +218,9 @@ def _planned_split(outcomes: Outcomes, assigned: Sequence[int], split: str | Seq
     return planned
 
 
-def _for_ranking(groups: Sequence[Group], best: Pair, tested: Pair, sign: int) -> list[Group]:
+def _prepare_for_ranking(groups: Sequence[Group], best: Pair, tested: Pair, sign: int) -> list[Group]:
     """Prepare groups for `best_of`: higher means are better, and the best two have the standard error of their test."""
-    factor = error_of(tested) / error_of(best) if error_of(best) > 0 else 1.0
+    factor = compute_standard_error(tested) / compute_standard_error(best) if compute_standard_error(best) > 0 else 1.0
     prepared = []
     for group in groups:
         if group.sd is not None:
@@ -223,8 +232,8 @@ def _for_ranking(groups: Sequence[Group], best: Pair, tested: Pair, sign: int) -
     return prepared
 
 
-def _shares(split: str | Sequence[float]) -> Sequence[float]:
-    """Planned shares from a text such as 90:10 or 90 % / 10 %, or as they are."""
+def _parse_split(split: str | Sequence[float]) -> Sequence[float]:
+    """Parse planned shares from a text such as 90:10 or 90 % / 10 %; return numbers unchanged."""
     if not isinstance(split, str):
         return split
     try:
@@ -233,12 +242,13 @@ def _shares(split: str | Sequence[float]) -> Sequence[float]:
         raise BadParameter(f"split must be the planned shares of the visitors, such as 90:10, got '{split}'") from None
 
 
-def _more_visitors(groups: Sequence[Group], pair: Pair, alpha: float) -> int | None:
-    """Visitors of all variants until the leader is told apart from a rival, if it is as far ahead as it looks."""
+def _estimate_more_visitors(groups: Sequence[Group], pair: Pair, alpha: float) -> int | None:
+    """Estimate how many more visitors, over all variants, would make the observed lead over a rival significant."""
     gap = pair[1].mean - pair[0].mean
-    error = error_of(pair)
+    error = compute_standard_error(pair)
     if gap <= 1e-9 * error:
         return None
-    times = sample_size_factor(gap, error, tail_of_each(1 - alpha, len(groups)))
-    times = max(times, 2.0)  # the test of rare conversions asks for more than the normal law
-    return math.ceil(sum(group.n for group in groups) * (times - 1))
+
+    factor = sample_size_factor(gap, error, tail_of_each(1 - alpha, len(groups)))
+    factor = max(factor, 2.0)  # the exact test for rare conversions needs more than the normal approximation
+    return math.ceil(sum(group.n for group in groups) * (factor - 1))

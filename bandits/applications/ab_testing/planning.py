@@ -15,36 +15,38 @@ from .traffic import Plan
 
 
 def forecast_of(plan: Plan, replications: int, seed: int) -> dict[str, Any]:
-    """Play every method, on the plan and on variants that do not differ: what ``bandits abtest --json`` prints."""
-    equal = plan.without_difference()
-    now = plan.rates[0]
+    """Simulate every method under the plan and under the null hypothesis, for ``bandits abtest --json``."""
+    null_plan = plan.without_difference()
+    control_rate = plan.rates[0]
     alpha = plan.alpha / (len(plan.rates) - 1)
-    other = max(plan.rates) if max(plan.rates) > now else min(plan.rates)
+    rival_rate = max(plan.rates) if max(plan.rates) > control_rate else min(plan.rates)
     methods = []
-    if plan != equal:
+    if plan != null_plan:
         methods = compare_methods(plan, replications, seed)
+
     return {
         "rates": list(plan.rates),
         "visitors": plan.visitors,
         "days": plan.days,
         "replications": replications,
-        "days_for_power_80": days_needed(plan, now, other, alpha),
-        "power_80_between": [now, other],
+        "days_for_power_80": days_needed(plan, control_rate, rival_rate, alpha),
+        "power_80_between": [control_rate, rival_rate],
         "methods": list(map(asdict, methods)),
-        "no_difference": list(map(asdict, compare_methods(equal, replications, seed))),
+        "no_difference": list(map(asdict, compare_methods(null_plan, replications, seed))),
     }
 
 
 def forecast_parts(forecast: Mapping[str, Any]) -> Parts:
-    """Tables of each method's cost and type I error, and a conclusion."""
+    """Yield tables of each method's cost and type I error, and a conclusion."""
     rates = forecast["rates"]
     days = count(forecast["days"], "day")
     methods = forecast["methods"]
     traffic = f"{forecast['visitors']:,} visitors a day for {days}"
     if methods:
-        yield _costs(f"{', '.join(map(rate_text, rates))} convert; {traffic}", methods, days)
+        yield _tabulate_costs(f"{', '.join(map(rate_text, rates))} convert; {traffic}", methods, days)
     title = f"If there is no difference: all convert {rate_text(rates[0])}; {traffic}"
-    yield _false_alarms(title, forecast["no_difference"])
+    yield _tabulate_false_alarms(title, forecast["no_difference"])
+
     if methods:
         by_name = {row["method"]: row for row in methods}
         test = by_name["A/B test"]
@@ -61,11 +63,12 @@ def forecast_parts(forecast: Mapping[str, Any]) -> Parts:
         first, second = map(rate_text, forecast["power_80_between"])
         needed = count(forecast["days_for_power_80"], "day")
         yield f"An A/B test finds the difference between {first} and {second} with 80 % power in {needed}."
+
     error = 98 / math.sqrt(forecast["replications"])
     yield f"From {forecast['replications']:,} simulated tests. Percentages are within {error:.2g} points (95 % level)."
 
 
-def _costs(title: str, rows: Sequence[Mapping[str, Any]], days: str) -> TextTable:
+def _tabulate_costs(title: str, rows: Sequence[Mapping[str, Any]], days: str) -> TextTable:
     columns = {
         "method": [row["method"] for row in rows],
         "lost\nconversions": [f"{row['lost']:,.0f} ± {math.ceil(row['lost_error']):,}" for row in rows],
@@ -77,7 +80,7 @@ def _costs(title: str, rows: Sequence[Mapping[str, Any]], days: str) -> TextTabl
     return TextTable.of(title, columns)
 
 
-def _false_alarms(title: str, rows: Sequence[Mapping[str, Any]]) -> TextTable:
+def _tabulate_false_alarms(title: str, rows: Sequence[Mapping[str, Any]]) -> TextTable:
     columns = {
         "method": [row["method"] for row in rows],
         "false alarms\n(type I error)": [f"{100 * row['found']:.1f} %" for row in rows],

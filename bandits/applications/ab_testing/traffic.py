@@ -65,14 +65,14 @@ class Plan:
             raise BadParameter(f"with weekend = {self.weekend:g}, some days would convert less than 0 % or over 100 %")
 
     def season(self) -> FloatArray:
-        """Factor of the conversion rates on each day: shape (days,). Its mean over a week is 1."""
+        """Return the factor on the conversion rates for each day, shape (days,). A week's factors average 1."""
         week = np.array([1.0] * 5 + [self.weekend] * 2)
         factors: FloatArray = np.resize(week / week.mean(), self.days)
         return factors
 
     def share_known(self, days: int) -> float:
-        """Share of the conversions of so many days that is known after the last of them."""
-        pending = self.late / (1 + self.late)  # of those that were not known the night before
+        """Return the share of the conversions of the first ``days`` days that has arrived by the end of that time."""
+        pending = self.late / (1 + self.late)  # probability that a pending conversion stays pending for another night
         return 1 - pending * (1 - pending**days) / ((1 - pending) * days)
 
     def without_difference(self) -> Plan:
@@ -87,7 +87,7 @@ class History:
     Attributes:
         z: Largest ``|z|`` of any variant against the first.
         leader: Variant that would be shipped if the test ended that night.
-        lost: Conversions lost so far, beside the best variant for everyone.
+        lost: Conversions lost so far, compared with showing the best variant to every visitor.
         share: Largest share of that day's visitors that one variant had.
     """
 
@@ -102,7 +102,7 @@ Split = Callable[[IntArray, IntArray], tuple[FloatArray, IntArray]]
 
 
 def equal_split(conversions: IntArray, visitors: IntArray) -> tuple[FloatArray, IntArray]:
-    """Every variant gets the same share."""
+    """Give every variant the same share."""
     rates = conversions / np.maximum(visitors, 1)
     return np.full(rates.shape, 1 / len(rates)), rates.argmax(axis=0)
 
@@ -122,7 +122,8 @@ def top_two(conversions: IntArray, visitors: IntArray) -> tuple[FloatArray, IntA
     lanes = np.arange(leader.size)
     means = (1 + conversions) / (2 + visitors)
     means[leader, lanes] = 0
-    share[means.argmax(axis=0), lanes] += 1 - share.sum(axis=0)  # where no other has any chance, the next best
+    # If no other variant can win, the runner-up gets the rest.
+    share[means.argmax(axis=0), lanes] += 1 - share.sum(axis=0)
     return share, leader
 
 
@@ -135,33 +136,38 @@ def play(plan: Plan, split: Split, replications: int, seed: int = 0) -> History:
     streams = Streams(seed, replications)
     rates = np.array(plan.rates)[:, None]
     shape = (len(rates), replications)
-    seen, known, pending = (np.zeros(shape, dtype=np.int64) for _ in range(3))
+    visitors, conversions, pending = (np.zeros(shape, dtype=np.int64) for _ in range(3))
     lost = np.zeros(replications)
-    share = split(known, seen)[0]
+    share = split(conversions, visitors)[0]
     history = []
+
     for day, factor in enumerate(plan.season(), start=1):
-        today = _multinomial(streams.agent.uniforms(day, len(rates) - 1), plan.visitors, share)
-        seen += today
+        today = _draw_multinomial(streams.agent.uniforms(day, len(rates) - 1), plan.visitors, share)
+        visitors += today
+
         pending += binomials(streams.reward.uniforms(day, len(rates)), today, factor * rates)
         arrived = pending
         if plan.late:
             arrived = binomials(streams.delay.uniforms(day, len(rates)), pending, 1 / (1 + plan.late))
-        known, pending = known + arrived, pending - arrived
+        conversions, pending = conversions + arrived, pending - arrived
+
         lost = lost + (factor * (rates.max() - rates) * today).sum(axis=0)
-        share, leader = split(known, seen)
-        z = np.abs(z_scores(known, seen)).max(axis=0)
+        share, leader = split(conversions, visitors)
+        z = np.abs(z_scores(conversions, visitors)).max(axis=0)
         history.append((z, leader, lost, today.max(axis=0) / plan.visitors))
     return History(*(np.array(column) for column in zip(*history, strict=True)))
 
 
-def _multinomial(uniforms: FloatArray, visitors: int, share: FloatArray) -> IntArray:
+def _draw_multinomial(uniforms: FloatArray, visitors: int, share: FloatArray) -> IntArray:
     """Draw the visitors of each variant from a multinomial distribution, shape (K, B)."""
     today = np.zeros(share.shape, dtype=np.int64)
-    left = np.full(share.shape[1], visitors)
-    rest = np.ones(share.shape[1])
+    visitors_left = np.full(share.shape[1], visitors)
+    share_left = np.ones(share.shape[1])
     for k, uniform in enumerate(uniforms):
-        today[k] = binomials(uniform[None], left, np.minimum(share[k] / np.maximum(rest, 1e-300), 1.0))[0]
-        left = left - today[k]
-        rest = rest - share[k]
-    today[-1] = left
+        today[k] = binomials(uniform[None], visitors_left, np.minimum(share[k] / np.maximum(share_left, 1e-300), 1.0))[
+            0
+        ]
+        visitors_left = visitors_left - today[k]
+        share_left = share_left - share[k]
+    today[-1] = visitors_left
     return today

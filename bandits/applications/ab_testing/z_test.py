@@ -23,7 +23,7 @@ from scipy.special import ndtri
 from ...errors import BadParameter
 from ...numerics.arrays import FloatArray, IntArray
 
-POWER = 0.8  # with which a test of the length that we name finds a difference
+POWER = 0.8  # for which sample sizes are planned
 
 
 def check_alpha(alpha: float) -> None:
@@ -36,7 +36,7 @@ def check_alpha(alpha: float) -> None:
 
 
 def z_scores(conversions: IntArray, visitors: IntArray) -> FloatArray:
-    """Z of each other variant against the first, with pooled variance: shape (K - 1, B); 0 where nothing is known."""
+    """Compute each variant's z score against the first, with pooled variance: shape (K - 1, B); 0 if undefined."""
     pooled = (conversions[1:] + conversions[0]) / np.maximum(visitors[1:] + visitors[0], 1)
     rates = conversions / np.maximum(visitors, 1)
     spread = np.sqrt(pooled * (1 - pooled) * (1 / np.maximum(visitors[1:], 1) + 1 / np.maximum(visitors[0], 1)))
@@ -46,19 +46,19 @@ def z_scores(conversions: IntArray, visitors: IntArray) -> FloatArray:
 
 
 def visitors_needed(first: float, second: float, alpha: float = 0.05) -> float:
-    """Visitors of each variant for a power of 80 %; infinite if the rates are equal."""
+    """Return the visitors per variant that give a power of 80 %; infinite if the rates are equal."""
     if first == second:
         return math.inf
     mean = (first + second) / 2
-    bar = -ndtri(alpha / 2) * math.sqrt(2 * mean * (1 - mean))
-    spread = ndtri(POWER) * math.sqrt(first * (1 - first) + second * (1 - second))
-    return float(((bar + spread) / (first - second)) ** 2)
+    null_margin = -ndtri(alpha / 2) * math.sqrt(2 * mean * (1 - mean))
+    power_margin = ndtri(POWER) * math.sqrt(first * (1 - first) + second * (1 - second))
+    return float(((null_margin + power_margin) / (first - second)) ** 2)
 
 
 def sample_size_factor(gap: float, error: float, tail: float) -> float:
     """Return the factor on the sample size that gives a power of 80 %; infinite if there is no difference.
 
-    It must be ``z_tail + z_power`` standard errors, which shrink with the square root of the visitors.
+    The gap must reach ``z_tail + z_power`` standard errors, and the error shrinks with the square root of the visitors.
     """
     return float((ndtri(POWER) - ndtri(tail)) * error / gap) ** 2 if gap > 0 else math.inf
 
@@ -79,7 +79,7 @@ def group_sequential(looks: FloatArray, alpha: float = 0.05) -> FloatArray:
 
 
 def _probability_within(c: float, looks: FloatArray, nodes: FloatArray, weights: FloatArray) -> float:
-    """Probability that a Brownian motion lies within [-c, c] at all of these times."""
+    """Return the probability that a Brownian motion lies within [-c, c] at all of these times."""
     from scipy.stats import norm  # takes a second to import, and only plans need it
 
     positions, weights = c * nodes, c * weights
@@ -93,7 +93,7 @@ def always_valid(seen: FloatArray, alpha: float = 0.05) -> FloatArray:
     """Always-valid boundary: the critical value of ``|z|``, for a type I error of at most alpha over all time.
 
     Args:
-        seen: Visitors so far, as a share of those for whom the test is made sharpest.
+        seen: Visitors so far, as a share of the sample size at which the boundary is tightest.
         alpha: Significance level.
     """
     evidence = 2 * math.log(1 / alpha)

@@ -31,10 +31,10 @@ class Kind:
 
     Attributes:
         errors: How many errors are of this kind.
-        checked: How many checked answers lie there.
+        checked: Number of checked predictions in the cluster and among its neighbours.
         mistake: The most frequent mistake, such as "9 instead of 3"; None if the table does not say.
         rows: Typical rows of the table, which count from 1.
-        text: What the first of them says; None if the table has no texts.
+        text: Text of the first typical row; None if the table has no texts.
     """
 
     errors: int
@@ -49,10 +49,10 @@ class FailureResult:
     """Result of `failures`. ``print`` it for a summary.
 
     Attributes:
-        answers: Rows of the table.
-        checked: How many of them were checked.
-        errors: How many of these are wrong.
-        kinds: Errors that are alike, the largest group first.
+        answers: Number of predictions, one per row of the table.
+        checked: Number of checked predictions.
+        errors: Number of checked predictions that are wrong.
+        kinds: Clusters of similar errors, the largest first.
         next: Rows to check next, the most promising first.
         note: What was assumed while the table was read; None if nothing was.
     """
@@ -69,14 +69,14 @@ class FailureResult:
         """The first line: the number of errors, and how many of them belong to a pattern."""
         if not self.checked:
             return "Nothing is checked yet."
-        begin = f"{count(self.errors, 'error')} in {count(self.checked, 'checked answer')}"
+        opening = f"{count(self.errors, 'error')} in {count(self.checked, 'checked answer')}"
         if not self.kinds:
-            return f"{begin}. No group of them is larger than by chance."
-        alike = sum(kind.errors for kind in self.kinds)
-        share = "All" if alike == self.errors else f"{alike:,}"
+            return f"{opening}. No group of them is larger than by chance."
+        n_clustered = sum(kind.errors for kind in self.kinds)
+        share = "All" if n_clustered == self.errors else f"{n_clustered:,}"
         if len(self.kinds) == 1:
-            return f"{begin}. {share} of them are of one kind:"
-        return f"{begin}. {share} of them are of {len(self.kinds)} kinds:"
+            return f"{opening}. {share} of them are of one kind:"
+        return f"{opening}. {share} of them are of {len(self.kinds)} kinds:"
 
     @property
     def remarks(self) -> list[str]:
@@ -89,10 +89,11 @@ class FailureResult:
         return lines
 
     def parts(self) -> Parts:
-        """The title, a table of the kinds, and the remarks."""
+        """Return the title, a table of the kinds, and the remarks."""
         kinds = self.kinds
         if not kinds:
             return [self.title, *self.remarks]
+
         columns = {
             "errors": [f"{kind.errors:,}" for kind in kinds],
             "of checked\nanswers there": [f"{kind.checked:,}" for kind in kinds],
@@ -104,7 +105,7 @@ class FailureResult:
         return [self.title, table, *self.remarks]
 
     def as_json(self) -> dict[str, Any]:
-        """The result as plain data."""
+        """Return the result as plain data."""
         return asdict(self)
 
     def __str__(self) -> str:
@@ -151,6 +152,7 @@ def failures(
     """
     if next < 0:
         raise BadParameter(f"next must be at least 0, got {next}")
+
     table = read_table(data, choose_digest(data, [label, guess, right, features]), decimal)
     guesses = read_guesses(table, label, guess, right, features)
     checked = np.flatnonzero(guesses.checked)
@@ -158,51 +160,54 @@ def failures(
         answers=len(guesses.wrong),
         checked=checked.size,
         errors=int(np.nansum(guesses.wrong)),
-        kinds=tuple(_kinds(guesses, checked)),
-        next=tuple((_to_check(guesses, min(next, len(guesses.wrong) - checked.size)) + 1).tolist()),
+        kinds=tuple(_find_patterns(guesses, checked)),
+        next=tuple((_choose_rows_to_check(guesses, min(next, len(guesses.wrong) - checked.size)) + 1).tolist()),
         note=guesses.note,
     )
 
 
-def _kinds(guesses: Guesses, checked: IntArray) -> list[Kind]:
-    """Groups of errors that are larger than by chance."""
+def _find_patterns(guesses: Guesses, checked: IntArray) -> list[Kind]:
+    """Find the clusters of errors that are larger than chance explains."""
     wrong = guesses.wrong[checked] == 1.0
     features = guesses.features[checked]
     if wrong.sum() < 2:
         return []
+
     links = links_between(features, NEIGHBOURS)
-    least = most_by_chance(links, wrong)
+    chance_size = most_by_chance(links, wrong)
     kinds = []
     for group in groups_of(links, wrong):
-        if len(group) <= least:
+        if len(group) <= chance_size:
             break
+
         nearby = np.unique(np.concatenate([group, links[group].indices]))
         mistake = None
         if guesses.mistakes:
             mistake = Counter(guesses.mistakes[k] for k in checked[group]).most_common(1)[0][0]
-        shown = checked[typical(features, group)]
+        examples = checked[typical(features, group)]
         kinds.append(
             Kind(
                 errors=len(group),
                 checked=len(nearby),
                 mistake=mistake,
-                rows=tuple((shown + 1).tolist()),
-                text=None if guesses.texts is None else guesses.texts[shown[0]],
+                rows=tuple((examples + 1).tolist()),
+                text=None if guesses.texts is None else guesses.texts[examples[0]],
             )
         )
     return kinds
 
 
-def _to_check(guesses: Guesses, n: int) -> IntArray:
-    """Rows next to known errors, and others at random."""
+def _choose_rows_to_check(guesses: Guesses, n: int) -> IntArray:
+    """Choose n rows to check: neighbours of known errors, and other rows at random."""
     n_rows = len(guesses.wrong)
-    away = np.repeat(guesses.checked[:, None], 2, axis=1)
+    absent = np.repeat(guesses.checked[:, None], 2, axis=1)
     checked = np.flatnonzero(guesses.checked)
-    problem = Problem(n_arms=n_rows, reward_range=(0.0, 1.0), arm_values=guesses.features, absent=lambda t: away)
+    problem = Problem(n_arms=n_rows, reward_range=(0.0, 1.0), arm_values=guesses.features, absent=lambda t: absent)
     player = agent("ask_neighbours").build(problem, Streams(0, 2))
     player.learn_each(1, checked, guesses.wrong[checked], np.zeros(checked.size, dtype=np.int64))
+
     rows = np.zeros(n, dtype=np.int64)
     for i in range(n):
         rows[i] = player.act(checked.size + i + 1)[0]
-        away[rows[i]] = True
+        absent[rows[i]] = True
     return rows

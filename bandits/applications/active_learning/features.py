@@ -1,4 +1,4 @@
-"""Features of the rows of a table: its numbers by default, and categories where they are named."""
+"""Features of a table's rows: the numeric columns by default, and categorical columns that the user names."""
 
 from __future__ import annotations
 
@@ -20,37 +20,38 @@ def text_columns(table: Table, names: Sequence[str]) -> list[str]:
     return [name for name in names if is_words(table.column(name)) and not is_lists(table.column(name))]
 
 
-def features_of(
+def extract_features(
     table: Table, others: Sequence[str], named: Sequence[str] | None, *, categories: bool = False
 ) -> tuple[FloatArray, str | None]:
-    """The features (K, n), and a note on what was assumed or left out.
+    """Return the features (K, n), and a note on what was assumed or left out.
 
     Args:
         table: The table.
-        others: Its columns without another role. By default, all but words and identifiers are the features.
+        others: The columns without another role. By default, all but texts and identifiers are features.
         named: The columns that the user chose.
-        categories: Whether one of these may hold words. It gives a 0/1 feature for each word but the first.
+        categories: Whether a chosen column may be categorical. Each category but the first gives a 0/1 feature.
     """
     words = text_columns(table, others if named is None else named)
-    usable = [name for name in words if categories and _holds_categories(table.column(name))]
+    categorical = [name for name in words if categories and _holds_categories(table.column(name))]
     if named is None:
         numeric, left_out = without_identifiers(table, [name for name in others if name not in words])
         notes = [table.note, left_out]
         if words:
             notes.append(f"Columns of words are left out of the features: {some(words, 'and')}.")
-        if usable:
-            notes.append(f"To use {some(usable, 'or')} as categories, name all features with --features.")
+        if categorical:
+            notes.append(f"To use {some(categorical, 'or')} as categories, name all features with --features.")
         return table.features(numeric), " ".join(filter(None, notes)) or None
+
     indicators: dict[str, Any] = {}
-    for name in usable:
+    for name in categorical:
         kinds, code = table.choices(name, "category")
         indicators |= {f"{name} is {kind}": 1.0 * (code == k) for k, kind in enumerate(kinds) if k}
-    names = [*(name for name in named if name not in usable), *indicators]
+    names = [*(name for name in named if name not in categorical), *indicators]
     return replace(table, frame=table.frame.assign(**indicators)).features(names), table.note
 
 
 def _holds_categories(column: Any) -> bool:
-    """Whether it has a few different words, which are no mistakes among numbers."""
+    """Whether a column holds a few distinct words, rather than numbers with some typing errors."""
     import pandas as pd
 
     return bool(1 < column.nunique() <= MOST_CATEGORIES and pd.to_numeric(column, errors="coerce").isna().mean() >= 0.5)

@@ -12,7 +12,7 @@ from ...errors import BadParameter
 from ...io.tables.table import Table, as_text
 from ...numerics.arrays import BoolArray
 from ...protocol import FloatArray, IntArray
-from .features import features_of, text_columns
+from .features import extract_features, text_columns
 
 
 @dataclass(frozen=True, eq=False)
@@ -24,7 +24,7 @@ class Guesses:
         wrong: 1 for an error, 0 for a right guess, NaN for one that nobody has checked, (K,).
         mistakes: What was guessed, and what is right, such as "9 instead of 3", (K,); None if the table has neither.
         guesses: The class that was guessed, as a number, int64 (K,); None if the table has none.
-        texts: What describes each input to people, (K,); None if there is no such column.
+        texts: A readable description of each input, (K,); None if there is no such column.
         note: What was assumed while the table was read; None if nothing was.
     """
 
@@ -44,7 +44,7 @@ class Guesses:
 def read_guesses(
     table: Table, label: str | None, guess: str | None, right: str | None, features: Sequence[str] | None
 ) -> Guesses:
-    """The guesses in a table; the names of its columns are as in `bandits.failures`.
+    """Read the predictions from a table. The column arguments are as in `bandits.failures`.
 
     Raises:
         BadParameter: One line that says what is wrong with the table.
@@ -55,7 +55,7 @@ def read_guesses(
         if not np.isin(wrong[~np.isnan(wrong)], (0.0, 1.0)).all():
             raise BadParameter(f"{table.name}: column '{right}' must hold 1 for right and 0 for wrong")
     elif right is None and label is not None and guess is not None:
-        true, guessed = _comparable(table, label, guess)
+        true, guessed = _read_class_columns(table, label, guess)
         if None in guessed:
             row = guessed.index(None) + 1
             raise BadParameter(f"{table.name}: column '{guess}', row {row} is empty, expected a guess")
@@ -72,31 +72,35 @@ def read_guesses(
             f"name the columns of {table.name} with the true label and the prediction (label and guess), or else one "
             "column that is 1 where the prediction is correct (right)"
         )
+
     others = table.others(label, guess, right)
     words = text_columns(table, others)
     texts = None
     if words:
-        texts = [as_text(cell) for cell in _cells(table, words[0])]
-    points, note = features_of(table, others, features)
+        texts = [as_text(cell) for cell in _read_cells(table, words[0])]
+    points, note = extract_features(table, others, features)
     return Guesses(points, wrong, mistakes, texts, guesses, note)
 
 
-def _comparable(table: Table, *names: str) -> list[list[Any]]:
-    """Columns of classes. Numbers count by value, so 01 is 1, unless one column has both: then all count as texts."""
-    columns = [_cells(table, name) for name in names]
+def _read_class_columns(table: Table, *names: str) -> list[list[Any]]:
+    """Read columns of class labels so that their cells can be compared.
+
+    Numbers are compared by value, so 01 equals 1. If one column has both spellings, all cells are compared as texts.
+    """
+    columns = [_read_cells(table, name) for name in names]
     if any(table.is_empty(name) or table.find(name) not in table.labels for name in names):
         return columns
     if any(table.as_written(name).nunique() > table.column(name).nunique() for name in names):
-        return [_listed(table.as_written(name).map(as_text, na_action="ignore")) for name in names]
-    return [_listed(table.column(name)) for name in names]
+        return [_column_to_list(table.as_written(name).map(as_text, na_action="ignore")) for name in names]
+    return [_column_to_list(table.column(name)) for name in names]
 
 
-def _cells(table: Table, name: str) -> list[Any]:
-    """A column, with None for an empty cell."""
+def _read_cells(table: Table, name: str) -> list[Any]:
+    """Return a column, with None for an empty cell."""
     if table.is_empty(name):
         return [None] * len(table)
-    return _listed(table.as_written(name))
+    return _column_to_list(table.as_written(name))
 
 
-def _listed(column: Any) -> list[Any]:
+def _column_to_list(column: Any) -> list[Any]:
     return [cell if filled else None for cell, filled in zip(column.tolist(), column.notna(), strict=True)]

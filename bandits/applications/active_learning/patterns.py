@@ -22,19 +22,19 @@ def links_between(features: FloatArray, neighbours: int) -> Any:
 
     Args:
         features: A row for each item, (K, n).
-        neighbours: How many count as the nearest.
+        neighbours: Number of nearest neighbours of each item.
     """
     from scipy.sparse import csr_array
 
     near = nearest(features, neighbours)
-    n, each = near.shape
+    n, n_neighbours = near.shape
     ones = np.ones(near.size, dtype=np.int8)
-    one_way = csr_array((ones, (np.repeat(np.arange(n), each), near.ravel())), shape=(n, n))
+    one_way = csr_array((ones, (np.repeat(np.arange(n), n_neighbours), near.ravel())), shape=(n, n))
     return one_way.minimum(one_way.T).tocsr()
 
 
 def groups_of(links: Any, wrong: BoolArray) -> list[IntArray]:
-    """Items of each group of errors, the largest group first.
+    """Return the items of each group of errors, the largest group first.
 
     Args:
         links: The graph of `links_between`.
@@ -50,15 +50,15 @@ def groups_of(links: Any, wrong: BoolArray) -> list[IntArray]:
 
 
 def most_by_chance(links: Any, wrong: BoolArray) -> int:
-    """Threshold of a permutation test: the 95 % quantile of the largest group's size if errors lie at random."""
-    draw = np.random.default_rng(0)
-    sizes = [len(groups_of(links, draw.permutation(wrong))[0]) for _ in range(SHUFFLES)]
+    """Return the 95 % quantile of the largest group's size if errors lie at random (a permutation test)."""
+    rng = np.random.default_rng(0)
+    sizes = [len(groups_of(links, rng.permutation(wrong))[0]) for _ in range(SHUFFLES)]
     return int(np.quantile(sizes, 0.95, method="higher"))
 
 
 def typical(features: FloatArray, group: IntArray, most: int = 3) -> IntArray:
     """Return the items of a group that are closest to its centroid."""
     points = features[group]
-    away = ((points - points.mean(axis=0)) ** 2).sum(axis=1)
-    items: IntArray = group[np.argsort(away, kind="stable")[:most]]
+    squared_distance = ((points - points.mean(axis=0)) ** 2).sum(axis=1)
+    items: IntArray = group[np.argsort(squared_distance, kind="stable")[:most]]
     return items

@@ -1,7 +1,7 @@
 """Active learning for polynomial regression: choose the rows to label by leverage score sampling.
 
-Rows are drawn as in `bandits.numerics.leverage`, always the same ones for the same table. Leaving out each known label
-in turn tells how far a prediction is off.
+Rows are drawn as in `bandits.numerics.leverage`; the same table always gives the same rows. Leave-one-out
+cross-validation estimates the prediction error.
 """
 
 from __future__ import annotations
@@ -15,16 +15,17 @@ import numpy as np
 
 from ...errors import BadParameter
 from ...io.tables.files import choose_digest, read_table
+from ...numerics.arrays import BoolArray
 from ...numerics.leverage import chances, leverages, pivotal, polynomials, tree_order
 from ...numerics.streams import Streams
 from ...protocol import FloatArray
 from ...text.numbers import count_text
 from ...text.wording import count as counted
 from ...text.wording import listed
-from .features import features_of
+from .features import extract_features
 
-SPARE = 1.5  # labels for each term of the polynomial
-HIGHEST = 10  # degree that is chosen by default
+LABELS_PER_TERM = 1.5  # labels for each term of the polynomial
+MAX_DEFAULT_DEGREE = 10  # degree that is chosen by default
 
 
 @dataclass(frozen=True, eq=False)
@@ -35,8 +36,8 @@ class Prediction:
         known: How many rows are measured.
         next: Rows to measure next, which count from 1.
         degree: Total degree of the polynomial.
-        terms: Number of its terms.
-        predicted: Its value in each row, (K,); None while there are too few labels.
+        terms: Number of terms of the polynomial.
+        predicted: The polynomial's value in each row, (K,); None while there are too few labels.
         error: Weighted root mean squared leave-one-out error; None without predictions.
         spread: Standard deviation of the labels; None without predictions.
         frame: The table, with a column ``predicted`` if there are predictions.
@@ -76,7 +77,7 @@ class Prediction:
         return "\n".join(self.lines)
 
     def as_json(self) -> dict[str, Any]:
-        """All but the table as plain data."""
+        """Return all but the table as plain data."""
         named = ("known", "next", "degree", "terms", "error", "spread", "note")
         values = None if self.predicted is None else self.predicted.tolist()
         return {name: getattr(self, name) for name in named} | {"predicted": values}
@@ -126,24 +127,28 @@ def predict(
     if label is not None:
         labels = table.numbers(label, "labels", empty=np.nan)
     measured = ~np.isnan(labels)
-    points, note = features_of(table, table.others(label), features, categories=True)
+    points, note = extract_features(table, table.others(label), features, categories=True)
+
     if degree is None:
-        degree = _highest_degree(points.shape[1], count)
+        degree = _choose_degree(points.shape[1], count)
     if degree < 1 or comb(points.shape[1] + degree, degree) > count:
-        least = int(np.ceil(SPARE * comb(points.shape[1] + max(degree, 1), max(degree, 1))))
+        count_needed = int(np.ceil(LABELS_PER_TERM * comb(points.shape[1] + max(degree, 1), max(degree, 1))))
         raise BadParameter(
-            f"count is {count}, too few labels for {points.shape[1]} features: use a count of {least}, or choose fewer "
-            "features"
+            f"count is {count}, too few labels for {points.shape[1]} features: use a count of {count_needed}, or "
+            "choose fewer features"
         )
+
     terms = polynomials(points, degree)
-    chance = chances(leverages(terms), min(count, len(points)))
+    inclusion = chances(leverages(terms), min(count, len(points)))
     uniforms = Streams(0, 1).agent.uniforms(1, len(points))[:, 0]
-    chosen = pivotal(chance, tree_order(points), uniforms)
-    # Rows that were measured unasked use up the budget, too. What is left of it goes to the rows of most leverage.
+    chosen = pivotal(inclusion, tree_order(points), uniforms)
+
+    # Labels that were not requested use up the budget, too. The rest goes to the rows with the highest leverage.
     budget_left = max(count - int(measured.sum()), 0)
-    lacking = chosen[~measured[chosen]]
-    lacking = lacking[np.argsort(-chance[lacking].round(12), kind="stable")][:budget_left]
-    predicted, error = _fitted(terms, chance, measured, labels[measured])
+    to_measure = chosen[~measured[chosen]]
+    to_measure = to_measure[np.argsort(-inclusion[to_measure].round(12), kind="stable")][:budget_left]
+
+    predicted, error = _fit_polynomial(terms, inclusion, measured, labels[measured])
     frame = table.frame
     spread = None
     if predicted is not None:
@@ -151,7 +156,7 @@ def predict(
         spread = float(labels[measured].std())
     return Prediction(
         known=int(measured.sum()),
-        next=tuple(sorted((lacking + 1).tolist())),
+        next=tuple(sorted((to_measure + 1).tolist())),
         degree=degree,
         terms=terms.shape[1],
         predicted=predicted,
@@ -162,21 +167,29 @@ def predict(
     )
 
 
-def _highest_degree(numbers: int, count: int) -> int:
-    """The highest degree for which there are labels to spare; 0 if there is none."""
-    fitting = (degree for degree in range(HIGHEST, 0, -1) if SPARE * comb(numbers + degree, degree) <= count)
-    return next(fitting, 0)
+def _choose_degree(n_features: int, count: int) -> int:
+    """Return the highest degree for which there are labels to spare; 0 if there is none."""
+    affordable = (
+        degree
+        for degree in range(MAX_DEFAULT_DEGREE, 0, -1)
+        if LABELS_PER_TERM * comb(n_features + degree, degree) <= count
+    )
+    return next(affordable, 0)
 
 
-def _fitted(terms: FloatArray, chance: FloatArray, measured: Any, labels: FloatArray) -> tuple[FloatArray | None, Any]:
+def _fit_polynomial(
+    terms: FloatArray, inclusion: FloatArray, measured: BoolArray, labels: FloatArray
+) -> tuple[FloatArray | None, float | None]:
     """Fit by weighted least squares: predictions and leave-one-out error, or None for both with too few labels."""
     if labels.size <= terms.shape[1]:
         return None, None
-    weight = 1 / chance[measured]
+
+    weight = 1 / inclusion[measured]
     basis, triangle = np.linalg.qr(terms[measured] * np.sqrt(weight)[:, None])
     if np.abs(np.diag(triangle)).min() < 1e-9 * np.abs(np.diag(triangle)).max():
         return None, None  # these rows cannot tell the terms apart
-    fit = np.linalg.solve(triangle, basis.T @ (np.sqrt(weight) * labels))
-    predicted = terms @ fit
-    left_out = (labels - predicted[measured]) / np.maximum(1 - (basis**2).sum(axis=1), 1e-12)
-    return predicted, float(np.sqrt((weight * left_out**2).sum() / weight.sum()))
+
+    coefficients = np.linalg.solve(triangle, basis.T @ (np.sqrt(weight) * labels))
+    predicted = terms @ coefficients
+    held_out_errors = (labels - predicted[measured]) / np.maximum(1 - (basis**2).sum(axis=1), 1e-12)
+    return predicted, float(np.sqrt((weight * held_out_errors**2).sum() / weight.sum()))

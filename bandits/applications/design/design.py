@@ -11,15 +11,15 @@ from ...io.tables.table import Table
 from ...numerics.arrays import FloatArray
 from ...text.wording import listed
 from . import names
-from .columns import find_columns, unused
+from .columns import find_columns, list_unused_columns
 from .estimates import Sample
-from .layouts import melted, upright, with_visitors
-from .measures import find_goal, is_surely_a_gain, sample_of, settle_missing
+from .layouts import convert_contingency_table, melt_variants, upright
+from .measures import build_sample, find_goal, is_surely_a_gain, settle_missing
 from .questions import Goal, Reading
-from .rows import Rows, combined, crossed, reshaped
-from .strata import Period, alternates, find_period, find_strata
-from .totals import count_once, keep_variants, refuse_several_tests
-from .units import Unit, describe, find_unit, join_visits, row_as_unit, rows_are_drawn, unit_of_totals
+from .rows import Rows, combine_levels, crossed, replace_frame
+from .strata import Period, find_period, find_strata, is_switchback
+from .totals import keep_variants, refuse_several_tests, remove_double_counting
+from .units import Unit, describe, find_unit, find_unit_of_totals, join_visits, row_as_unit, rows_are_drawn
 
 
 @dataclass(frozen=True)
@@ -28,10 +28,10 @@ class Design:
 
     Attributes:
         rows: The rows that count, with the roles of their columns, notes and doubts.
-        sample: Their outcomes, units and strata.
+        sample: Outcomes, units and strata of the rows.
         goal: Whether less or more of the outcome is better.
         unit: What was randomised, or pairs the rows; None if each visitor was randomised.
-        period: When visitors came; None if the table does not say it.
+        period: When visitors came; None if unknown.
         strata: Columns within whose entries the variants are compared.
         assigned: How many units of randomisation each row stands for, (n,).
     """
@@ -45,7 +45,7 @@ class Design:
     assigned: FloatArray
 
     def as_dict(self) -> dict[str, Any]:
-        """The column of each part of the design, and all of it in ``words``."""
+        """Return the column of each part of the design, and a description in ``words``."""
         columns = self.rows.columns
         return {
             "variant": columns["variant"],
@@ -62,20 +62,24 @@ class Design:
         rows = self.rows
         variant = rows.columns["variant"]
         outcome = rows.columns[rows.outcome]
-        parts = [f"variant '{variant}'", f"outcome '{outcome}', {self._direction_text()}", f"unit {self._unit_text()}"]
+        parts = [
+            f"variant '{variant}'",
+            f"outcome '{outcome}', {self._describe_direction()}",
+            f"unit {self._describe_unit()}",
+        ]
         parts.append(f"period '{self.period.column}'" if self.period else "no period")
         if self.strata:
             parts.append(f"compared within {listed([repr(name) for name in self.strata], 'and')}")
         return f"Design: {'; '.join(parts)}."
 
-    def _direction_text(self) -> str:
+    def _describe_direction(self) -> str:
         if self.goal == "min":
             return "less is better"
         if self.rows.reading.goal is None and not is_surely_a_gain(self.rows):
             return "more is taken to be better (else add --goal min)"
         return "more is better"
 
-    def _unit_text(self) -> str:
+    def _describe_unit(self) -> str:
         columns = self.rows.columns
         if self.unit:
             return describe(self.unit)
@@ -94,6 +98,7 @@ class Design:
             )
         if not self.strata:
             return None
+
         seen = self.sample.seen[:, self.sample.seen.any(axis=0)]
         by_day = self.period is not None and self.strata == (self.period.column,) and self.period.days is not None
         columns = listed([repr(name) for name in self.strata], "and")
@@ -103,6 +108,7 @@ class Design:
                 f"No {part} had visitors of several variants, so a difference may be one between these. Show all "
                 "variants at the same time"
             )
+
         shares = 100 * seen / seen.sum(axis=0)
         k = int(np.ptp(shares, axis=1).argmax())
         spread = f"{self.sample.names[k]} had between {shares[k].min():.0f} % and {shares[k].max():.0f} %"
@@ -118,71 +124,79 @@ def find_design(table: Table, reading: Reading) -> Design:
     """Find the design of a table of results.
 
     Raises:
-        BadParameter: The table does not say it, or it can mean two things.
+        BadParameter: The design is missing from the table, or ambiguous.
     """
-    rows = _rows(table, reading)
+    rows = _prepare_rows(table, reading)
     keep_variants(rows)
     refuse_several_tests(rows)
     if rows.are_totals:
-        count_once(rows)
+        remove_double_counting(rows)
+
     goal = find_goal(rows)
     if not rows.are_totals:
         settle_missing(rows)
         join_visits(rows, goal)
-    return design_of(rows, sample_of(rows), goal)
+    return build_design(rows, build_sample(rows), goal)
 
 
-def design_of(rows: Rows, sample: Sample, goal: Goal, *, stratify: bool = True) -> Design:
-    """Find the units and periods of rows that all count, and their strata unless propensities take care of these."""
+def build_design(rows: Rows, sample: Sample, goal: Goal, *, stratify: bool = True) -> Design:
+    """Find the units, periods and strata of cleaned rows. Turn ``stratify`` off if propensities correct the split."""
     period = find_period(rows, sample)
     unit = find_unit(rows, sample, period.column if period else None)
-    if unit is None and period is not None and alternates(period, sample):
+    if unit is None and period is not None and is_switchback(period, sample):
         unit = Unit(period.column, period.number, is_nested=True)
-    assigned = _assigned(sample, unit)
-    if unit is None and rows.are_totals and (by_row := row_as_unit(rows, sample)) and rows_are_drawn(rows, sample):
-        assigned = _assigned(sample, by_row)  # if rows are users, chance changes the split more than visitors suggest
+
+    assigned = _count_assigned_units(sample, unit)
+    if unit is None and rows.are_totals:
+        by_row = row_as_unit(rows, sample)
+        if by_row and rows_are_drawn(rows, sample):
+            # If rows are users, the split varies more by chance than the visitor counts suggest.
+            assigned = _count_assigned_units(sample, by_row)
+
     strata = find_strata(rows, sample, period, assigned, unit) if stratify else {}
     levels = list(strata.values())
     if unit and unit.is_stratum:
         levels.append(unit.number)
-    sample = replace(sample, stratum=combined(levels))
+    sample = replace(sample, stratum=combine_levels(levels))
+
     if unit is None and rows.are_totals:
-        unit = unit_of_totals(rows, sample, (period.column, period.number) if period else None)
+        unit = find_unit_of_totals(rows, sample, (period.column, period.number) if period else None)
     if unit is not None:
         sample = replace(sample, unit=unit.number)
     return Design(rows, sample, goal, unit, period, tuple(strata), assigned)
 
 
-def _assigned(sample: Sample, unit: Unit | None) -> FloatArray:
+def _count_assigned_units(sample: Sample, unit: Unit | None) -> FloatArray:
     """Count the units of randomisation that each row stands for: a unit counts once in each of its variants."""
     if unit is None or not (unit.is_nested or (sample.size == 1).all()):
         return sample.size
     return np.asarray(1 / crossed(unit.number, sample.variant)[sample.variant, unit.number])
 
 
-def _rows(table: Table, reading: Reading) -> Rows:
-    """The table with a row or more for each variant, and the roles of its columns."""
+def _prepare_rows(table: Table, reading: Reading) -> Rows:
+    """Bring a table into long format, and find the roles of its columns."""
     named = dict(reading.columns)
     variant = named.get("variant")
     if variant and "+" in variant and variant not in table.frame.columns:
-        table = melted(table, variant.split("+"))
+        table = melt_variants(table, variant.split("+"))
         named = named | {"variant": "variant", "revenue": "value"}
     elif "variant" not in named:
-        turned = upright(table)
-        if turned is not table and "value" in turned.frame.columns:
+        long_table = upright(table)
+        if long_table is not table and "value" in long_table.frame.columns:
             named = {"revenue": "value", "visitors": None} | named
-        table = turned
+        table = long_table
+
     if "visitors" not in named:
-        table = with_visitors(table)
-    return labelled_rows(table, find_columns(table, named), reading)
+        table = convert_contingency_table(table)
+    return build_labelled_rows(table, find_columns(table, named), reading)
 
 
-def labelled_rows(table: Table, columns: dict[str, str], reading: Reading) -> Rows:
-    """Rows whose variants and ids are as they were written: 2.1 and 2.10 are two."""
+def build_labelled_rows(table: Table, columns: dict[str, str], reading: Reading) -> Rows:
+    """Build `Rows` whose variants and ids keep their original spelling, so that 2.1 and 2.10 stay distinct."""
     labels = [columns[role] for role in ("variant", "user", "unit") if role in columns]
-    labels += [name for name in unused(table, columns) if names.IDENTIFIER.search(names.phrase(name))]
+    labels += [name for name in list_unused_columns(table, columns) if names.IDENTIFIER.search(names.phrase(name))]
     if "visitors" in columns:  # parts of a test, such as releases
-        spelt = [name for name in unused(table, columns) if name in table.labels]
+        spelt = [name for name in list_unused_columns(table, columns) if name in table.labels]
         labels += [name for name in spelt if table.as_written(name).nunique() > table.frame[name].nunique()]
     frame = table.frame.assign(**{name: table.as_written(name) for name in labels})
-    return Rows(reshaped(table, frame), columns, reading=reading)
+    return Rows(replace_frame(table, frame), columns, reading=reading)

@@ -25,7 +25,7 @@ from .rows import crossed
 
 Pair = tuple[Group, Group]
 
-UNEQUAL = 1.4  # times as many visitors in one group as in the other
+UNEQUAL_RATIO = 1.4  # ratio of two groups' sizes from which they count as unequal
 MOST_SKEW = 0.05  # of the difference of two means, for Welch's test to keep its level
 
 
@@ -36,11 +36,11 @@ class Sample:
     Attributes:
         names: Names of the variants.
         variant: Number of each row's variant, (n,).
-        size: Its visitors, (n,).
-        total: Sum of their outcomes, (n,).
-        within: Sum of the squared distances of these from their mean, (n,); NaN if unknown. None for yes or no.
-        unit: Number of its unit of randomisation, or of its pair, (n,). None if visitors are independent.
-        stratum: Number of its period or segment, (n,). None if the split is the same in all.
+        size: Visitors in each row, (n,).
+        total: Sum of the outcomes in each row, (n,).
+        within: Sum of squared deviations from each row's mean, (n,); NaN if unknown. None for a binary outcome.
+        unit: Index of each row's unit of randomisation or pair, (n,). None if visitors are independent.
+        stratum: Index of each row's period or segment, (n,). None if the split is the same everywhere.
     """
 
     names: tuple[str, ...]
@@ -67,15 +67,15 @@ class Sample:
         return crossed(self.strata, self.variant, self.total) / np.maximum(self.seen, 1)
 
     def scatter(self, mean: FloatArray) -> FloatArray:
-        """For each row, the sum of its visitors' squared distances from a mean (n,)."""
+        """Return each row's sum of squared deviations of the visitors' outcomes from ``mean`` (n,)."""
         within = self.within
-        if within is None:  # for yes and no, the total determines it
+        if within is None:  # a binary outcome's total determines the sum of squares
             within = self.total * (1 - self.total / np.maximum(self.size, 1))
         return np.asarray(np.maximum(within, 0) + (self.total - self.size * mean) ** 2 / np.maximum(self.size, 1))
 
     @cached_property
     def groups(self) -> tuple[Group, ...]:
-        """Each variant as if its visitors were independent and alike."""
+        """Summary statistics of each variant, assuming independent and identically distributed visitors."""
         n = np.bincount(self.variant, self.size)
         mean = np.bincount(self.variant, self.total) / n
         if self.within is None:
@@ -86,12 +86,12 @@ class Sample:
 
 @dataclass(frozen=True)
 class Comparison:
-    """Two variants in the strata that both have.
+    """Comparison of two variants within their shared strata.
 
     Attributes:
-        sides: Each by itself, for its interval.
-        test: The two for a test of their difference.
-        dispersion: Variance of the difference, over what it would be if visitors were independent.
+        sides: The groups from which each variant's own interval is computed.
+        test: The groups from which the test of the difference is computed.
+        dispersion: Variance of the difference, divided by the variance for independent visitors.
     """
 
     sides: Pair
@@ -99,8 +99,8 @@ class Comparison:
     dispersion: float = 1.0
 
 
-def error_of(pair: Pair) -> float:
-    """Standard error of the difference."""
+def compute_standard_error(pair: Pair) -> float:
+    """Return the standard error of the difference between two groups' means."""
     return math.sqrt(sum(group.spread**2 / group.n for group in pair))
 
 
@@ -110,36 +110,39 @@ def compare(sample: Sample, first: int, second: int) -> Comparison | None:
     groups = (sample.groups[first], sample.groups[second])
     if sample.unit is None and sample.stratum is None:
         return _compare_independent(sample, both, groups)
+
     shared = (sample.seen[both] > 0).all(axis=0)
     if not shared.any():
         return None
+
     weight = sample.seen.sum(axis=0) * shared / sample.seen[:, shared].sum()
     seen = np.maximum(sample.seen[both], 1)
     mean = sample.means[both] @ weight
     n = (seen * shared).sum(axis=1)
     variance = np.array([group.spread**2 for group in groups]) * (1 / seen @ weight**2)
     if sample.stratum is not None and variance.sum() > 0:  # a variant may be rare just where outcomes vary most
-        variance *= max(1.0, _pooled(sample, both) * (1 / seen).sum(axis=0) @ weight**2 / variance.sum())
+        variance *= max(1.0, _pool_variances(sample, both) * (1 / seen).sum(axis=0) @ weight**2 / variance.sum())
+
     if sample.unit is not None:
         return _compare_clustered(sample, sample.unit, both, weight, mean, variance)
-    return _compare_independent(sample, both, _pair(n, mean, variance))
+    return _compare_independent(sample, both, _build_pair(n, mean, variance))
 
 
 def _compare_independent(sample: Sample, both: list[int], sides: Pair) -> Comparison:
     """Compare two variants whose visitors are independent. The test of amounts allows for their skewness."""
     if sample.within is None:
         return Comparison(sides, sides)
-    return Comparison(sides, _skew_adjusted(sides, _skew(sample, both)))
+    return Comparison(sides, _adjust_for_skewness(sides, _estimate_skewness(sample, both)))
 
 
-def _pair(n: FloatArray, mean: FloatArray, variance: FloatArray) -> Pair:
-    """Two groups whose means have these variances."""
+def _build_pair(n: FloatArray, mean: FloatArray, variance: FloatArray) -> Pair:
+    """Build two groups whose means have these variances."""
     first, second = (Group(round(n[k]), float(mean[k]), math.sqrt(variance[k] * round(n[k]))) for k in (0, 1))
     return first, second
 
 
-def _pooled(sample: Sample, both: list[int]) -> FloatArray:
-    """Variance of a visitor's outcome in each stratum, if two variants are equal: (S,)."""
+def _pool_variances(sample: Sample, both: list[int]) -> FloatArray:
+    """Return the pooled variance of a visitor's outcome under two variants, for each stratum: (S,)."""
     n = np.maximum(sample.seen[both].sum(axis=0), 1)
     mean = (sample.seen * sample.means)[both].sum(axis=0) / n
     return np.asarray(crossed(sample.strata, sample.variant, sample.scatter(mean[sample.strata]))[both].sum(axis=0) / n)
@@ -153,31 +156,36 @@ def _compare_clustered(
     s = sample.strata
     effect = np.zeros(len(sample.names))
     effect[both] = mean
-    base = (sample.seen * (sample.means - effect[:, None]))[both].sum(axis=0)
-    base /= np.maximum(sample.seen[both].sum(axis=0), 1)
-    of_visitor = weight[s] / np.maximum(sample.seen[k, s], 1)
-    residual = crossed(unit, k, of_visitor * (sample.total - sample.size * (base[s] + effect[k])))[both]
-    share = crossed(unit, k, of_visitor * sample.size)[both]
+    stratum_effect = (sample.seen * (sample.means - effect[:, None]))[both].sum(axis=0)
+    stratum_effect /= np.maximum(sample.seen[both].sum(axis=0), 1)
+
+    visitor_weight = weight[s] / np.maximum(sample.seen[k, s], 1)
+    residual = crossed(unit, k, visitor_weight * (sample.total - sample.size * (stratum_effect[s] + effect[k])))[both]
+    share = crossed(unit, k, visitor_weight * sample.size)[both]
     if (share > 0).sum(axis=1).min() < 2:
-        unknown = _pair(np.ones(2), mean, np.full(2, np.nan))
+        unknown = _build_pair(np.ones(2), mean, np.full(2, np.nan))
         return Comparison(unknown, unknown)
-    n = np.maximum(1 / (share**2).sum(axis=1), 2)  # as many equal units would be as sure
+
+    n = np.maximum(1 / (share**2).sum(axis=1), 2)  # effective number of units
     variance = (residual**2 / (1 - share)).sum(axis=1)
-    sides = _pair(n, mean, np.fmax(variance, independent))
+    sides = _build_pair(n, mean, np.fmax(variance, independent))
     if not (share > 0).all(axis=0).any():
         values = (residual * n[:, None])[share > 0]
         return Comparison(
-            sides, _skew_adjusted(sides, _skew_of(values)), _dispersion(variance.sum(), independent.sum())
+            sides,
+            _adjust_for_skewness(sides, _compute_skewness(values)),
+            _compute_dispersion(variance.sum(), independent.sum()),
         )
+
     paired = float(((residual[1] - residual[0]) ** 2 / (1 - share.mean(axis=0))).sum())
-    test = _pair(np.full(2, n.min()), mean, np.array([paired, 0.0]))
+    test = _build_pair(np.full(2, n.min()), mean, np.array([paired, 0.0]))
     if sample.within is None and crossed(unit, k, sample.size)[both].max() == 1:
-        test = _mcnemar(test, crossed(unit, k, sample.total)[both][:, (share > 0).all(axis=0)])
-    return Comparison(sides, test, _dispersion(paired, independent.sum()))
+        test = _match_mcnemar(test, crossed(unit, k, sample.total)[both][:, (share > 0).all(axis=0)])
+    return Comparison(sides, test, _compute_dispersion(paired, independent.sum()))
 
 
-def _dispersion(variance: float, independent: float) -> float:
-    """Divide a variance by that of independent visitors, which is NaN where totals do not show it."""
+def _compute_dispersion(variance: float, independent: float) -> float:
+    """Divide a variance by the variance for independent visitors, which is NaN if the table has only totals."""
     if independent > 0:
         return float(variance / independent)
     if math.isnan(independent):
@@ -185,8 +193,8 @@ def _dispersion(variance: float, independent: float) -> float:
     return 1.0
 
 
-def _mcnemar(test: Pair, yes: FloatArray) -> Pair:
-    """Widen the error of pairs of yes and no (2, units) until the t test gives the p-value of McNemar's exact test."""
+def _match_mcnemar(test: Pair, yes: FloatArray) -> Pair:
+    """Widen the error of paired binary outcomes (2, units) until the t test gives McNemar's exact p-value."""
     from scipy.special import bdtr, stdtrit
 
     wins = int((yes[0] > yes[1]).sum()), int((yes[1] > yes[0]).sum())
@@ -198,30 +206,31 @@ def _mcnemar(test: Pair, yes: FloatArray) -> Pair:
     return replace(first, sd=error * math.sqrt(first.n)), second
 
 
-def _skew(sample: Sample, both: list[int]) -> float:
-    """Skewness of amounts. Totals do not show it: it is then twice the least that amounts above 0 can have."""
+def _estimate_skewness(sample: Sample, both: list[int]) -> float:
+    """Estimate the skewness of amounts. For totals, take twice the least skewness that positive amounts can have."""
     rows = np.isin(sample.variant, both)
     if (sample.size[rows] == 1).all():
-        return _skew_of((sample.total - sample.means[sample.variant, sample.strata])[rows])
+        return _compute_skewness((sample.total - sample.means[sample.variant, sample.strata])[rows])
     spreads = [group.spread / group.mean for group in (sample.groups[k] for k in both) if group.spread > group.mean > 0]
     return max((2 * (spread - 1 / spread) for spread in spreads), default=0.0)
 
 
-def _skew_of(residuals: FloatArray) -> float:
+def _compute_skewness(residuals: FloatArray) -> float:
     variance = float((residuals**2).mean())
     return float((residuals**3).mean()) / variance**1.5 if variance > 0 else 0.0
 
 
-def _skew_adjusted(pair: Pair, skew: float) -> Pair:
+def _adjust_for_skewness(pair: Pair, skew: float) -> Pair:
     """Give the smaller group at least the pooled variance, if amounts are skewed and the groups differ in size.
 
     A small group that happens to lack the rare large amounts has a low mean and a low variance, and Welch's test then
     calls it worse far too often.
     """
     small, large = sorted(pair, key=lambda group: group.n)
-    of_difference = skew * (small.n**-2 - large.n**-2) / (1 / small.n + 1 / large.n) ** 1.5
-    if abs(of_difference) <= MOST_SKEW or large.n < UNEQUAL * small.n or not small.spread < large.spread:
+    skew_of_difference = skew * (small.n**-2 - large.n**-2) / (1 / small.n + 1 / large.n) ** 1.5
+    if abs(skew_of_difference) <= MOST_SKEW or large.n < UNEQUAL_RATIO * small.n or not small.spread < large.spread:
         return pair
+
     pooled = math.sqrt(sum(group.n * group.spread**2 for group in pair) / (small.n + large.n))
     wider = replace(small, sd=pooled)
     return (wider, large) if small is pair[0] else (large, wider)

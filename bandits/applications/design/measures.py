@@ -1,4 +1,4 @@
-"""The outcome of each row: its direction, its missing values, and its visitors, total and spread."""
+"""Outcomes of the rows: direction, missing values, and each row's visitors, total and spread."""
 
 from __future__ import annotations
 
@@ -22,34 +22,36 @@ MANY_SUCCESSES = 5  # in a row, on average
 
 
 def find_goal(rows: Rows) -> Goal:
-    """Whether less or more is better. More, unless the outcome's name or a placebo suggests less: then ask."""
+    """Decide whether less or more is better. Assume more, but ask if the outcome's name or a placebo suggests less."""
     name = rows.columns[rows.outcome]
     reading = rows.reading
     if reading.goal is not None:
         return reading.goal
+
     column = rows.column(rows.outcome)
-    yes = names.affirmed(column.dropna().unique()[:3]) or ""
+    positive_label = names.find_positive_label(column.dropna().unique()[:3]) or ""
     has_placebo = any(names.PLACEBO.search(phrase(label)) for label in rows.column("variant").unique()[:100])
-    suggests_less = names.LESS_IS_BETTER.search(phrase(f"{name} {yes}")) or names.is_negated(name)
+    suggests_less = names.LESS_IS_BETTER.search(phrase(f"{name} {positive_label}")) or names.is_negated(name)
     if suggests_less or (has_placebo and not names.names_a_gain(name)):
-        what = f"cannot tell whether less or more of '{name}' is better"
-        raise rows.question(what, replace(reading, goal="min"), replace(reading, goal="max"))
+        ambiguity = f"cannot tell whether less or more of '{name}' is better"
+        raise rows.question(ambiguity, replace(reading, goal="min"), replace(reading, goal="max"))
+
     is_flag = not rows.are_totals and len(column) > FEW_ROWS and names.role_of(name) == "conversions"
     if is_flag and set(column.dropna().unique()) == {1, 2}:
-        what = f"'{name}' holds only 1 and 2, which may be codes: less is better if 1 means yes"
-        raise rows.question(what, replace(reading, goal="min"), replace(reading, goal="max"))
+        ambiguity = f"'{name}' holds only 1 and 2, which may be codes: less is better if 1 means yes"
+        raise rows.question(ambiguity, replace(reading, goal="min"), replace(reading, goal="max"))
     return "max"
 
 
 def is_surely_a_gain(rows: Rows) -> bool:
-    """Whether more is better beyond doubt, by the outcome's name and by the word that counts as yes, if it has one."""
-    yes = names.affirmed(rows.column(rows.outcome).dropna().unique()[:3])
+    """Whether the outcome's name, and its positive label if any, leave no doubt that more is better."""
+    yes = names.find_positive_label(rows.column(rows.outcome).dropna().unique()[:3])
     is_plain_yes = yes is None or str(yes).lower() in YES_NO or names.has_direction(str(yes))
     return is_plain_yes and names.has_direction(rows.columns[rows.outcome])
 
 
 def settle_missing(rows: Rows) -> None:
-    """Leave out visitors without an outcome, unless empty cells stand for 0: then no cell says 0."""
+    """Drop visitors without an outcome, unless empty cells stand for 0, as a column without any zeros suggests."""
     column = rows.column(rows.outcome)
     name = rows.columns[rows.outcome]
     reading = rows.reading
@@ -57,32 +59,34 @@ def settle_missing(rows: Rows) -> None:
     missing = reading.missing
     if not empty.any():
         return
+
     if missing is None:
         has_zeros = (replace(rows, notes=[]).numbers(rows.outcome, empty_is_0=True)[~empty] == 0).any()
         if not has_zeros and (names.has_direction(name) or is_yes_no(column)):
             return
         zero = replace(reading, missing="zero")
         drop = replace(reading, missing="drop")
-        what = f"'{name}' is empty in {count(int(empty.sum()), 'row')}, which may mean 0 or unknown"
+        ambiguity = f"'{name}' is empty in {count(int(empty.sum()), 'row')}, which may mean 0 or unknown"
         if not has_zeros and (names.is_gain(name) or empty.mean() > 0.5):
             missing = "zero"
-            rows.doubts.append(Doubt(what, zero, drop))
+            rows.doubts.append(Doubt(ambiguity, zero, drop))
         else:
             missing = "drop"
-            rows.doubts.append(Doubt(what, drop, zero))
+            rows.doubts.append(Doubt(ambiguity, drop, zero))
+
     if missing == "drop":
         rows.keep(~empty, f"where '{name}' is empty (--missing zero counts them as 0)")
 
 
-def sample_of(rows: Rows) -> Sample:
-    """The visitors and the outcome of each row."""
+def build_sample(rows: Rows) -> Sample:
+    """Collect the visitors and the outcome of each row."""
     labels, variant = rows.variants()
     if rows.are_totals:
-        return _sample_of_totals(rows, labels, variant)
-    return _sample_of_visitors(rows, labels, variant)
+        return _build_sample_from_totals(rows, labels, variant)
+    return _build_sample_from_visitors(rows, labels, variant)
 
 
-def _sample_of_visitors(rows: Rows, labels: tuple[str, ...], variant: IntArray) -> Sample:
+def _build_sample_from_visitors(rows: Rows, labels: tuple[str, ...], variant: IntArray) -> Sample:
     file = rows.table.name
     role = rows.outcome
     if role == "rate":
@@ -90,12 +94,14 @@ def _sample_of_visitors(rows: Rows, labels: tuple[str, ...], variant: IntArray) 
             f"{file} has rates, but no numbers of visitors, which a significance test needs. Add a column with them"
         )
     if len(variant) == len(labels):
-        what = "cannot tell which column says how many visitors each variant had"
-        raise rows.question(what, rows.reading.naming(visitors="NAME"))
+        ambiguity = "cannot tell which column says how many visitors each variant had"
+        raise rows.question(ambiguity, rows.reading.with_columns(visitors="NAME"))
+
     name = rows.columns[role]
     values = rows.numbers(role, empty_is_0=True)
     ask_if_totals(rows, values)
     _ask_if_frequencies(rows, variant, values)
+
     if (values > 0).all():
         if is_yes_no(rows.column(role)):
             raise BadParameter(
@@ -103,6 +109,7 @@ def _sample_of_visitors(rows: Rows, labels: tuple[str, ...], variant: IntArray) 
             )
         if names.names_a_gain(name):
             rows.notes.append(f"{name} is above 0 in every row: if visitors without it are missing, add them")
+
     within = None if np.isin(values, (0, 1)).all() else np.zeros(len(values))
     return Sample(labels, variant, np.ones(len(values)), values, within)
 
@@ -115,14 +122,15 @@ def ask_if_totals(rows: Rows, values: FloatArray) -> None:
         return
     if not (values % 1 == 0).all():
         return
+
     for name in rows.others():
         if frame[name].dtype.kind in "iu" and (frame[name] >= values).all() and not is_id(rows.table, name):
-            what = f"cannot tell whether each row is one visitor, or '{name}' counts visitors"
-            totals = rows.reading.naming(visitors=name)
+            ambiguity = f"cannot tell whether each row is one visitor, or '{name}' counts visitors"
+            totals = rows.reading.with_columns(visitors=name)
             if rows.outcome == "revenue":
                 others = {role: column for role, column in totals.columns.items() if role != "revenue"}
                 totals = replace(totals, columns=others | {"conversions": rows.columns["revenue"]})
-            raise rows.question(what, rows.reading.naming(visitors="none"), totals)
+            raise rows.question(ambiguity, rows.reading.with_columns(visitors="none"), totals)
 
 
 def _ask_if_frequencies(rows: Rows, variant: IntArray, values: FloatArray) -> None:
@@ -131,11 +139,13 @@ def _ask_if_frequencies(rows: Rows, variant: IntArray, values: FloatArray) -> No
         return
     counts = [name for name in rows.others() if rows.table.frame[name].dtype.kind in "iu" and name not in keys(rows)]
     if counts and _are_frequencies(rows, variant, values):
-        what = f"cannot tell whether each row is one visitor, or '{counts[-1]}' counts visitors"
-        raise rows.question(what, rows.reading.naming(visitors=counts[-1]), rows.reading.naming(visitors="none"))
+        ambiguity = f"cannot tell whether each row is one visitor, or '{counts[-1]}' counts visitors"
+        raise rows.question(
+            ambiguity, rows.reading.with_columns(visitors=counts[-1]), rows.reading.with_columns(visitors="none")
+        )
 
 
-def _sample_of_totals(rows: Rows, labels: tuple[str, ...], variant: IntArray) -> Sample:
+def _build_sample_from_totals(rows: Rows, labels: tuple[str, ...], variant: IntArray) -> Sample:
     file = rows.table.name
     size = rows.numbers("visitors")
     visitors = np.bincount(variant, size)
@@ -143,42 +153,47 @@ def _sample_of_totals(rows: Rows, labels: tuple[str, ...], variant: IntArray) ->
         raise BadParameter(
             f"{file}: column '{rows.columns['visitors']}' must hold how many visitors each variant had, at least 1"
         )
+
     if rows.outcome in ("mean", "revenue"):
-        return Sample(labels, variant, size, *_amounts(rows, size))
-    yes = np.round(_shares(rows) * size) if rows.outcome == "rate" else rows.numbers("conversions")
+        return Sample(labels, variant, size, *_read_amounts(rows, size))
+    conversions = np.round(_read_rates(rows) * size) if rows.outcome == "rate" else rows.numbers("conversions")
     if rows.outcome == "conversions" and is_yes_no(rows.column("conversions")):
-        if _are_frequencies(rows, variant, yes):
-            yes = yes * size
+        if _are_frequencies(rows, variant, conversions):
+            conversions = conversions * size
         elif len(size) > 10 * len(labels) and "visitors" not in rows.reading.columns:
             name = rows.columns["visitors"]
-            what = f"cannot tell whether each row is one visitor, or '{name}' counts visitors"
-            raise rows.question(what, rows.reading.naming(visitors="none"), rows.reading.naming(visitors=name))
-    converted = np.bincount(variant, yes)
+            ambiguity = f"cannot tell whether each row is one visitor, or '{name}' counts visitors"
+            raise rows.question(
+                ambiguity, rows.reading.with_columns(visitors="none"), rows.reading.with_columns(visitors=name)
+            )
+
+    converted = np.bincount(variant, conversions)
     if (converted > visitors).any():
         k = int((converted > visitors).argmax())
         raise BadParameter(
             f"{file}: {labels[k]} has {converted[k]:,.0f} conversions of {visitors[k]:,.0f} visitors. Count "
             "visitors who converted at least once, or bring a row for each visitor"
         )
-    return Sample(labels, variant, size, yes, None)
+    return Sample(labels, variant, size, conversions, None)
 
 
 def _are_frequencies(rows: Rows, variant: IntArray, yes: FloatArray) -> bool:
-    """Whether each variant has, in each part of the test, a row for those who converted and one for the others."""
+    """Whether each variant has, in each part of the test, one row for converted visitors and one for the rest."""
     cell = np.unique(rows.levels(*keys(rows)) * (variant.max() + 1) + variant, return_inverse=True)[1]
-    of_yes = np.bincount(cell, yes)
-    of_no = np.bincount(cell, 1 - yes)
-    return bool(max(of_yes.max(), of_no.max()) == 1 and (of_yes == of_no).mean() > 0.5)
+    n_yes_rows = np.bincount(cell, yes)
+    n_no_rows = np.bincount(cell, 1 - yes)
+    return bool(max(n_yes_rows.max(), n_no_rows.max()) == 1 and (n_yes_rows == n_no_rows).mean() > 0.5)
 
 
-def _amounts(rows: Rows, size: FloatArray) -> tuple[FloatArray, FloatArray]:
-    """The total of each row, and the sum of its visitors' squared distances from their mean; NaN if unknown."""
+def _read_amounts(rows: Rows, size: FloatArray) -> tuple[FloatArray, FloatArray]:
+    """Return each row's total and sum of squared deviations from the row's mean; the latter is NaN if unknown."""
     name = rows.columns[rows.outcome]
     values = rows.numbers(rows.outcome)
-    is_open = rows.outcome == "revenue" and "revenue" not in rows.reading.columns and "squares" not in rows.columns
-    if is_open and ("sd" in rows.columns or _look_like_means(values, size)):
-        what = f"cannot tell whether '{name}' is the total of a row's visitors, or their mean"
-        raise rows.question(what, rows.reading.naming(revenue=name), rows.reading.naming(mean=name))
+    may_be_mean = rows.outcome == "revenue" and "revenue" not in rows.reading.columns and "squares" not in rows.columns
+    if may_be_mean and ("sd" in rows.columns or _look_like_means(values, size)):
+        ambiguity = f"cannot tell whether '{name}' is the total of a row's visitors, or their mean"
+        raise rows.question(ambiguity, rows.reading.with_columns(revenue=name), rows.reading.with_columns(mean=name))
+
     total = values * size if rows.outcome == "mean" else values
     if "sd" in rows.columns:
         return total, np.maximum(size - 1, 0) * rows.numbers("sd") ** 2
@@ -188,18 +203,18 @@ def _amounts(rows: Rows, size: FloatArray) -> tuple[FloatArray, FloatArray]:
 
 
 def _look_like_means(values: FloatArray, size: FloatArray) -> bool:
-    """Whether rows differ much in their visitors, and the amounts do not follow."""
+    """Whether the rows' visitor counts differ widely, but the amounts do not grow with the counts."""
     known = (values > 0) & (size > 0)
     amounts = np.log(values[known])
     visitors = np.log(size[known])
     return bool(known.any() and np.ptp(visitors) > np.log(1.5) and amounts.std() < (amounts - visitors).std() / 2)
 
 
-def _shares(rows: Rows) -> FloatArray:
-    """Conversion rates as shares, from 0.05 or 5 % or, below "rate (%)", 5."""
+def _read_rates(rows: Rows) -> FloatArray:
+    """Read conversion rates as fractions. A cell may say 0.05, 5 %, or 5 under a header such as "rate (%)"."""
     name = rows.columns["rate"]
     share = rows.numbers("rate")
-    if name in rows.table.written:  # its cells had a sign of percent, and are shares already
+    if name in rows.table.written:  # the cells had percent signs, and are fractions already
         return share
     if share.max() > 1 or "%" in name:
         return share / 100

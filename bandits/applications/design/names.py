@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from ...io.tables.layout import phrase as phrase
 from ...io.tables.layout import words_of as words_of
 
-# The first name that a table has is taken. They are written as `key_of` has them.
+# The names of each role, in order of preference, normalised by `key_of`.
 USUAL = {
     "variant": "variant variation variantname variationname variantid variationid testgroup experimentgroup abgroup "
     "group groupname arm version bucket treatment treated condition experience cohort branch cell option design "
@@ -46,44 +46,48 @@ NEUTRAL = FILLERS | {
 }  # fmt: skip  # a list of words
 
 
-def _words(pattern: str) -> re.Pattern[str]:
-    """A pattern for whole words of a `phrase`."""
+def _compile_words(pattern: str) -> re.Pattern[str]:
+    """Compile a pattern for whole words of a `phrase`."""
     return re.compile(rf"\b(?:{pattern})\b")
 
 
-LESS_IS_BETTER = _words(
+LESS_IS_BETTER = _compile_words(
     r"(?:bounc|churn|unsub|latenc|error|fail|crash|refund|cancel|complain|abandon|delay|wait|death|defect|drop|fraud"
     r"|mortal|relaps|infect|readmi|uninstall|timeout|chargeback|hallucinat|toxic|attrition|advers)\w*|loss(?:es)?|lost"
     r"|costs?|cp[acm]|died|dead|pain|spam|exits?|exited|bugs?|wrong|incorrect|default(?:s|ed)|returns|returned"
     r"|opt(?:ed)? ?outs?|regret|r?mse|mae|wer|perplexity|ms|millis\w*|ttfb|lcp|time to"
     r"|(?:load|loading|response|run|render) ?time"
 )
-MEAN = _words(r"mean|avg|average|arpu|aov|rpv|per")
-NO_SUM = _words(r"mean|avg|average|score|rating|rate|ratio|share|percent|accuracy")
-SD = _words(r"sd|std|stdev|stddev|standard deviation")
-RUNNING = _words(r"cum|cumul\w*|running|to date|so far")
-ASSIGNMENT = _words(r"variant|variation|treatment|treat|treated|trt|arm|group|bucket")
+MEAN = _compile_words(r"mean|avg|average|arpu|aov|rpv|per")
+NO_SUM = _compile_words(r"mean|avg|average|score|rating|rate|ratio|share|percent|accuracy")
+SD = _compile_words(r"sd|std|stdev|stddev|standard deviation")
+RUNNING = _compile_words(r"cum|cumul\w*|running|to date|so far")
+ASSIGNMENT = _compile_words(r"variant|variation|treatment|treat|treated|trt|arm|group|bucket")
 SEVERAL_TESTS = re.compile(r"(?:.* )?(?:experiment|test|metric|kpi|event|goal|feature flag)(?: ?(?:name|id|key|slug))?")
 ROW_NUMBER = re.compile(r"(?:row )?(?:number|no|nr|n|i|index|idx)|row|unnamed.*|")
-TEST_ITEM = _words(r"(?:question|prompt|item|task|example|sample|problem|query|seed|fold|dataset|instance|pair)s?")
-IDENTIFIER = _words(r"id|uid|uuid|key")
+TEST_ITEM = _compile_words(
+    r"(?:question|prompt|item|task|example|sample|problem|query|seed|fold|dataset|instance|pair)s?"
+)
+IDENTIFIER = _compile_words(r"id|uid|uuid|key")
 NEGATION = re.compile(r"(?:did |does )?(?:not|non|no|didn t|without|un)\s?(?=\w)")
-NEGATED = _words(rf"not|non|no(?! of\b)|never|without|zero|didn ?t|(?:un|non|not|no)(?:{'|'.join(sorted(GAINS))})")
-EARLIER = _words(r"prior|prev|previous\w*|past|pre|before|histor\w*|existing|last|ever|already")
+NEGATED = _compile_words(
+    rf"not|non|no(?! of\b)|never|without|zero|didn ?t|(?:un|non|not|no)(?:{'|'.join(sorted(GAINS))})"
+)
+EARLIER = _compile_words(r"prior|prev|previous\w*|past|pre|before|histor\w*|existing|last|ever|already")
 NO = {"no", "none", "nein", "non", "não", "nee", "nej", "nie", "нет"}
-TOGETHER = re.compile(r"(?:grand )?totals?|overall|all")
-# As tools call visitors who are in no variant, or in several
+TOTAL_LABEL = re.compile(r"(?:grand )?totals?|overall|all")
+# Labels that analytics tools give to visitors in no variant, or in several
 NO_VARIANT = re.compile(
     r"\$.*|\(.*\)|__.*__|<.*>|multiple.*|mixed|unknown|unassigned|not set|undefined|null|average|sum"
 )
-CONTROL = _words(r"control|ctrl|placebo|baseline|holdout|treatment|treated|variant|variation")
-PLACEBO = _words(r"placebo|sham")
+CONTROL = _compile_words(r"control|ctrl|placebo|baseline|holdout|treatment|treated|variant|variation")
+PLACEBO = _compile_words(r"placebo|sham")
 VARIANT = re.compile(r"(control|treatment|test|original|baseline|old|new|[a-z]?\d{1,2}|[a-z])( (group|page|version))?")
 PREFIX = re.compile(r"(variant|variation|version|group|page|ad|arm|option|design) ?(?=[a-z\d])")
 
 
 def key_of(name: str) -> str:
-    """A name without what differs between dashboards: letter case, spaces, and words such as "total"."""
+    """Normalise a name by removing what differs between dashboards: case, spaces, and words such as "total"."""
     words = phrase(name).split()
     return "".join([word for word in words if word not in FILLERS] or words)
 
@@ -96,7 +100,7 @@ def role_of(name: str) -> str | None:
 
 
 def is_gain(name: str) -> bool:
-    """Whether a name is that of conversions or of money."""
+    """Whether a name denotes conversions or money."""
     return role_of(name) in ("conversions", "rate", "revenue") or not GAINS.isdisjoint(phrase(name).split())
 
 
@@ -119,29 +123,30 @@ def is_negated(name: str) -> bool:
 
 
 def is_outcome(name: str) -> bool:
-    """Whether a name is that of a result, good or bad."""
+    """Whether a name denotes an outcome, good or bad."""
     return is_gain(name) or LESS_IS_BETTER.search(phrase(name)) is not None
 
 
 def is_variant(name: str) -> bool:
-    """Whether a column or a sheet is called like a variant: control, B, "ad 3"."""
+    """Whether a column or a sheet is named like a variant: control, B, "ad 3"."""
     return VARIANT.fullmatch(PREFIX.sub("", phrase(name))) is not None
 
 
 def are_variants(labels: Iterable[object]) -> bool:
-    """Whether the entries of a column are those of an experiment: one is a control, or they are A, B and so on."""
+    """Whether labels look like an experiment's variants: one is a control, or they are A, B and so on."""
     names = sorted({phrase(label) for label in labels})
     letters = [PREFIX.sub("", name) for name in names] == [chr(ord("a") + k) for k in range(len(names))]
     return letters or any(CONTROL.search(name) for name in names)
 
 
-def affirmed(labels: Iterable[object]) -> object | None:
+def find_positive_label(labels: Iterable[object]) -> object | None:
     """Return the positive one of two labels such as "click" and "no click"; None for any other labels."""
     names = {phrase(label): label for label in labels}
     if len(names) != 2:
         return None
     for yes, no in (names, reversed(names)):
-        negated = (start := NEGATION.match(no)) and no[start.end() :][:3] == yes[:3]
+        negation = NEGATION.match(no)
+        negated = negation and no[negation.end() :][:3] == yes[:3]
         if negated or no in NO or (yes.startswith(("succe", "pass")) and no.startswith("fail")):
             return names[yes]
     return None

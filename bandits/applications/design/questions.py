@@ -16,7 +16,7 @@ Missing = Literal["zero", "drop"]
 
 @dataclass(frozen=True)
 class Reading:
-    """The options that the user gave for a table; those left open are inferred from it.
+    """The user's options for interpreting a table. Options left unset are inferred from the table.
 
     Attributes:
         columns: Names of columns by their role; None or "none" where there is no such column.
@@ -35,17 +35,17 @@ class Reading:
             if value is not None and value not in allowed:
                 raise BadParameter(f"{name} must be '{allowed[0]}' or '{allowed[1]}', got {value!r}")
 
-    def naming(self, **columns: str) -> Reading:
+    def with_columns(self, **columns: str) -> Reading:
         """Return a copy with more columns named."""
         return replace(self, columns={**self.columns, **columns})
 
     def question(self, file: str, what: str, answers: Sequence[Reading]) -> BadParameter:
-        """The error that says what is open, and which options give each answer."""
+        """Build the error that states an ambiguity, and the options that select each answer."""
         changes = [
             {name: value for name, value in vars(answer).items() if value != getattr(self, name)}
             for answer in answers[:MOST_NAMED]
         ]
-        flags = " or ".join(" ".join(_flag(*option) for option in change.items()) for change in changes)
+        flags = " or ".join(" ".join(_format_flag(*option) for option in change.items()) for change in changes)
         keywords = ", ".join(f"{name}={value!r}" for name, value in changes[0].items())
         return BadParameter(f"{file}: {what}. Add {flags} (in Python {keywords})")
 
@@ -55,9 +55,9 @@ class Doubt:
     """A second way to read a table. It becomes a question only if it gives another verdict.
 
     Attributes:
-        what: What is open, as the beginning of the question.
+        what: The ambiguity, worded as the beginning of the question.
         taken: The reading that was followed.
-        other: The one that may be right as well.
+        other: The alternative reading.
     """
 
     what: str
@@ -65,7 +65,7 @@ class Doubt:
     other: Reading
 
 
-def _flag(name: str, value: Any) -> str:
+def _format_flag(name: str, value: Any) -> str:
     if isinstance(value, bool):
         return f"--{name}" if value else f"--no-{name}"
     if isinstance(value, Mapping):

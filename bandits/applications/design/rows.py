@@ -13,8 +13,8 @@ from ...io.tables.columns import is_number
 from ...io.tables.table import Table, as_text
 from ...numerics.arrays import FloatArray, IntArray
 from ...text.wording import count
-from .columns import MOST_VARIANTS, OUTCOMES, is_yes_no, unused
-from .names import USUAL, affirmed
+from .columns import MOST_VARIANTS, OUTCOMES, is_yes_no, list_unused_columns
+from .names import USUAL, find_positive_label
 from .questions import Doubt, Reading
 
 
@@ -49,58 +49,67 @@ class Rows:
         return "visitors" in self.columns
 
     def others(self) -> list[str]:
-        """The date and all columns without a role, if they vary."""
+        """List the date column and the columns without a role, except constant columns."""
         roles = {role: name for role, name in self.columns.items() if role != "date"}
-        return [name for name in unused(self.table, roles) if self.table.frame[name].nunique(dropna=False) > 1]
+        return [
+            name for name in list_unused_columns(self.table, roles) if self.table.frame[name].nunique(dropna=False) > 1
+        ]
 
     def levels(self, *names: str) -> IntArray:
-        """For each row, the number of its entry in a column, or of its entries in several; an empty one counts, too."""
-        codes = combined([self.table.frame[name].factorize(use_na_sentinel=False)[0] for name in names])
+        """Return an integer code for each row's combination of values in these columns. Empty cells get a code, too."""
+        codes = combine_levels([self.table.frame[name].factorize(use_na_sentinel=False)[0] for name in names])
         return np.zeros(len(self.table), dtype=np.int64) if codes is None else codes
 
     def is_label(self, name: str) -> bool:
-        """Whether the entries of a column may name something: they are no fractions."""
+        """Whether a column may hold labels, that is, has no fractional numbers."""
         column = self.table.frame[name]
         return column.dtype.kind != "f" or bool((column.dropna() % 1 == 0).all())
 
     def question(self, what: str, *answers: Reading) -> BadParameter:
-        """The error that says what is open, and which options give each answer."""
+        """Build the error that states an ambiguity, and the options that select each answer."""
         return self.reading.question(self.table.name, what, answers)
 
-    def decisive(self, doubt: Doubt, first: str, second: str) -> BadParameter:
-        """The question for a doubt whose two readings have these winners."""
+    def ask_about_doubt(self, doubt: Doubt, first: str, second: str) -> BadParameter:
+        """Build the error for a doubt whose two readings have the different winners ``first`` and ``second``."""
         return self.question(f"{doubt.what}. That decides whether {first} or {second} wins", doubt.taken, doubt.other)
 
     def column(self, role: str) -> Any:
-        """The column that has a role."""
+        """Return the column that has a role."""
         return self.table.frame[self.columns[role]]
 
     def keep(self, wanted: Any, what: str) -> None:
-        """Go on with the wanted rows, and note how many were left out; ``what`` describes those."""
+        """Keep the ``wanted`` rows, and note how many were dropped; ``what`` describes the dropped rows."""
         if not wanted.all():
             self.table = self.table.rows(wanted)
             self.notes.append(f"left out {count(int((~wanted).sum()), 'row')} {what}")
 
     def numbers(self, role: str, *, empty_is_0: bool = False) -> FloatArray:
-        """A column as numbers."""
+        """Read the column of a role as numbers."""
         name = self.columns[role]
         whole = role in ("visitors", "conversions")
         column = self.column(role)
         table = self.table
-        if not is_number(column) and is_yes_no(column) and (yes := affirmed(column.dropna().unique())) is not None:
-            table = replace(table, frame=(column == yes).astype(float).where(column.notna()).to_frame())
+        if not is_number(column) and is_yes_no(column):
+            yes = find_positive_label(column.dropna().unique())
+            if yes is not None:
+                table = replace(table, frame=(column == yes).astype(float).where(column.notna()).to_frame())
+
         values = table.numbers(name, "results", whole=whole, empty=0.0 if empty_is_0 else None)
         n_empty = int(column.isna().sum())
         note = f"counted {count(n_empty, 'empty cell')} of '{name}' as 0"
         if n_empty and note not in self.notes:
             self.notes.append(note)
+
         if role in ("visitors", "conversions", "rate", "squares", "sd") and values.size and values.min() < 0:
             raise BadParameter(f"{self.table.name}: column '{name}' holds {values.min():g}, expected 0 or more")
         self.used.append(role)
         return values
 
     def variants(self) -> tuple[tuple[str, ...], IntArray]:
-        """Names in the order of the table, sorted if rows are visitors, and the index of each row's variant."""
+        """Return the variants' names and the index of each row's variant.
+
+        The names are sorted if rows are visitors, and otherwise in the order of the table.
+        """
         import pandas as pd
 
         codes, entries = pd.factorize(self.column("variant"), sort="visitors" not in self.columns)
@@ -108,41 +117,45 @@ class Rows:
         if entries.dtype.kind in "biuf":
             prefix = self.columns["variant"] if self.table.named else "variant"
             names = [f"{prefix} {name}" for name in names]
-        first = dict[str, str]()  # the first spelling of each name
-        same = [first.setdefault(unicodedata.normalize("NFKC", name).casefold(), name) for name in names]
-        if not 2 <= len(first) <= MOST_VARIANTS:
+
+        spellings = dict[str, str]()  # the first spelling of each name
+        canonical = [spellings.setdefault(unicodedata.normalize("NFKC", name).casefold(), name) for name in names]
+        if not 2 <= len(spellings) <= MOST_VARIANTS:
             raise BadParameter(
-                f"{self.table.name}: column '{self.columns['variant']}' has {len(first):,} different entries, expected "
-                f"2 to {MOST_VARIANTS} variants; if another column names them, add --columns variant=NAME"
+                f"{self.table.name}: column '{self.columns['variant']}' has {len(spellings):,} different entries, "
+                f"expected 2 to {MOST_VARIANTS} variants; if another column names them, add --columns variant=NAME"
             )
-        self.notes += [f"took '{name}' for '{other}'" for name, other in zip(names, same, strict=True) if name != other]
-        order = {name: k for k, name in enumerate(first.values())}
-        return tuple(order), np.array([order[name] for name in same], dtype=np.int64)[codes]
+
+        self.notes += [
+            f"took '{name}' for '{other}'" for name, other in zip(names, canonical, strict=True) if name != other
+        ]
+        order = {name: k for k, name in enumerate(spellings.values())}
+        return tuple(order), np.array([order[name] for name in canonical], dtype=np.int64)[codes]
 
     def read(self) -> str:
-        """A remark that says which column was read for which role."""
+        """Return a remark that says which column was read for which role."""
         roles = ("variant", *(role for role in USUAL if role in self.used))
         return "read " + ", ".join(f"{role} from '{self.columns[role]}'" for role in roles)
 
 
-def reshaped(table: Table, frame: Any, *remarks: str) -> Table:
-    """A table with other rows or columns. Of the cells as they were written, it remembers only which had a unit."""
+def replace_frame(table: Table, frame: Any, *remarks: str) -> Table:
+    """Return the table with a new frame. Original spellings are lost, except for which columns had a unit."""
     written = {name: frame[name] for name in table.written if name in frame.columns}
     return replace(table, frame=frame, remarks=(*table.remarks, *remarks), written=written, labels={})
 
 
-def combined(levels: list[IntArray]) -> IntArray | None:
-    """One number for each combination of entries; None without any."""
+def combine_levels(levels: list[IntArray]) -> IntArray | None:
+    """Combine several arrays of codes into one code for each combination; None if the list is empty."""
     if not levels:
         return None
-    number = levels[0]
-    for more in levels[1:]:
-        number = np.unique(number * (more.max() + 1) + more, return_inverse=True)[1]
-    return number
+    codes = levels[0]
+    for next_codes in levels[1:]:
+        codes = np.unique(codes * (next_codes.max() + 1) + next_codes, return_inverse=True)[1]
+    return codes
 
 
 def crossed(levels: IntArray, variant: IntArray, weights: FloatArray | None = None) -> FloatArray:
-    """Rows, or the sum of their weights, for each variant and level: (K, L)."""
+    """Count the rows, or sum their weights, for each variant and level: (K, L)."""
     n_variants = int(variant.max()) + 1
     n_levels = int(levels.max()) + 1
     sums = np.bincount(variant * n_levels + levels, weights, n_variants * n_levels)

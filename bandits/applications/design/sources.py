@@ -21,7 +21,7 @@ def read_results(data: Any, decimal: str | None, variant: str | None) -> Table:
 
     Args:
         data: A file or a frame; a list of files; or files or frames by the names of their variants.
-        decimal: The decimal mark, where a number does not show it.
+        decimal: The decimal mark, for ambiguous numbers.
         variant: The column with the variants, if the user named one.
     """
     if isinstance(data, list | tuple):
@@ -31,39 +31,44 @@ def read_results(data: Any, decimal: str | None, variant: str | None) -> Table:
         if len(set(labels)) < len(labels):  # the same name in several folders
             labels = [str(path) for path in data]
         data = dict(zip(labels, data, strict=True))
+
     if isinstance(data, Mapping):
         if not data or not all(is_frame(part) or isinstance(part, str | Path) for part in data.values()):
             raise BadParameter("expected a file or a data frame for each variant; make a frame of a dict of columns")
         tables = {str(name): read_table(part, decimal=decimal) for name, part in data.items()}
         return _stacked(tables, "file", some([table.name for table in tables.values()], "and"))
-    alike = alike_sheets(data, decimal)
-    if alike and not _has_variants(next(iter(alike.values())), variant):
-        return _stacked(alike, "sheet", str(data))
+
+    sheets = read_matching_sheets(data, decimal)
+    if sheets and not _has_variants(next(iter(sheets.values())), variant):
+        return _stacked(sheets, "sheet", str(data))
+
     table = read_table(data, decimal=decimal)
-    if variant is None and not table.named and looks_like_prices(names := find_doubtful_names(content_of(str(data)))):
-        raise BadParameter(
-            f"the first line of {data} may name the variants or hold data: write names with a word, such as "
-            f"'price {names[0]}', in its place or above it"
-        )
+    if variant is None and not table.named:
+        names = find_doubtful_names(content_of(str(data)))
+        if looks_like_prices(names):
+            raise BadParameter(
+                f"the first line of {data} may name the variants or hold data: write names with a word, such as "
+                f"'price {names[0]}', in its place or above it"
+            )
     return table
 
 
-def alike_sheets(data: Any, decimal: str | None) -> dict[str, Table]:
-    """The first sheet of a workbook and those with its columns; none unless these are several."""
+def read_matching_sheets(data: Any, decimal: str | None) -> dict[str, Table]:
+    """Read the sheets of a workbook that have the first sheet's columns; empty unless there are at least two."""
     sheets = read_sheets(data, decimal)
     columns = [set(sheet.frame.columns) for sheet in sheets.values()]
     alike = {name: sheet for name, sheet in sheets.items() if set(sheet.frame.columns) == columns[0]}
     return alike if len(alike) > 1 else {}
 
 
-def all_sheets(data: Any, decimal: str | None, variant: str | None) -> Table | None:
-    """The rows of all sheets that may continue the first, if `read_results` takes only that; else None."""
+def stack_all_sheets(data: Any, decimal: str | None, variant: str | None) -> Table | None:
+    """Stack the sheets that may continue the first sheet, if `read_results` reads only the first; else None."""
     if not isinstance(data, str | Path):
         return None
-    alike = alike_sheets(data, decimal)
-    if not alike or not _has_variants(next(iter(alike.values())), variant):
+    sheets = read_matching_sheets(data, decimal)
+    if not sheets or not _has_variants(next(iter(sheets.values())), variant):
         return None
-    return _stacked(alike, "sheet", f"{data}, sheets {some([repr(name) for name in alike], 'and')}")
+    return _stacked(sheets, "sheet", f"{data}, sheets {some([repr(name) for name in sheets], 'and')}")
 
 
 def _has_variants(table: Table, variant: str | None) -> bool:
@@ -75,7 +80,7 @@ def _has_variants(table: Table, variant: str | None) -> bool:
 
 
 def _stacked(tables: Mapping[str, Table], source: str, name: str) -> Table:
-    """The rows of all tables. The name of a row's table is its variant, unless a column says that."""
+    """Concatenate tables. Unless a column holds the variants, each table's name becomes the variant of its rows."""
     import pandas as pd
 
     first = next(iter(tables.values()))
@@ -85,12 +90,14 @@ def _stacked(tables: Mapping[str, Table], source: str, name: str) -> Table:
                 f"{table.name} has the columns {', '.join(table.frame.columns)}, but {first.name} has "
                 f"{', '.join(first.frame.columns)}: give all the same columns"
             )
+
     frame = pd.concat([table.frame for table in tables.values()], ignore_index=True)
     remarks = [*dict.fromkeys(remark for table in tables.values() for remark in table.remarks)]
     if not _has_variants(Table(name, frame), None):
         remarks.append(f"took each {source} for a variant: {', '.join(tables)}")
         source = "variant"
     frame[source] = [label for label, table in tables.items() for _ in range(len(table))]
+
     written = {
         column: pd.concat([table.as_written(column) for table in tables.values()], ignore_index=True)
         for column in first.written

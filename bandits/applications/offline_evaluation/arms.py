@@ -29,14 +29,13 @@ class ArmComparison:
     """Estimated value of each arm, and whether the best is significantly better.
 
     Attributes:
-        rows: One for each arm, the best first: ``arm``, ``visitors`` who saw it, what it brings ``per_1000`` visitors
-            with its interval from ``low`` to ``high``, and ``p``: of no difference to the best arm, corrected for the
-            number of arms, None for the best.
+        rows: One dict per arm, the best first: ``arm``, ``visitors``, the reward ``per_1000`` visitors with an interval
+            from ``low`` to ``high``, and ``p``. The p-value tests for no difference from the best arm, is corrected for
+            the number of arms, and is None for the best arm.
         decided: Whether the best arm is significantly better than every other.
-        beats_some: Whether it is significantly better than at least one. Else it may look best by chance.
+        beats_some: Whether the best arm significantly beats at least one arm. If not, the lead may be chance.
         words: The conclusion, in a few sentences.
-        page: Where a page shows several arms, the row of the best ones together. All the above then says of each of
-            them what it says of the best arm.
+        page: For slates, a row for the best arms together. "The best arm" above then means each of these arms.
     """
 
     rows: tuple[dict[str, Any], ...]
@@ -47,15 +46,16 @@ class ArmComparison:
 
     @property
     def best(self) -> dict[str, Any]:
-        """The row of the best arm, or of the best ones together."""
+        """The row of the best arm, or of the best slate."""
         return self.page or self.rows[0]
 
 
 def compare_arms(about: Mapping[str, Any]) -> ArmComparison:
-    """Compare the arms of a log, of which `Logged.about` or `LoggedPages.about` says this."""
+    """Compare the arms of a log, given its summary from `Logged.about` or `LoggedPages.about`."""
     arms = sorted(about["by_arm"], key=lambda arm: -arm["mean"])
-    groups = [_group(arm) for arm in arms]
+    groups = [_to_group(arm) for arm in arms]
     n_best = len(about["by_place"]) if "by_place" in about else 1
+
     rows = []
     for k, (arm, group) in enumerate(zip(arms, groups, strict=True)):
         low, high = interval(Group(arm["counts_as"], arm["mean"], arm["sd"]), LEVEL)
@@ -74,17 +74,20 @@ def compare_arms(about: Mapping[str, Any]) -> ArmComparison:
                 "p": p,
             }
         )
+
     worse = [row for row in rows if row["p"] is not None and row["p"] < 1 - LEVEL]
     decided = len(worse) == len(rows) - n_best
-    page = _slate_row(rows[:n_best]) if "by_place" in about else None
+    page = _build_slate_row(rows[:n_best]) if "by_place" in about else None
+
     unit = Unit(about["clicks"] is not None)
-    shown = 1000 * about["mean"]
+    logged_value = 1000 * about["mean"]
     if page is not None:
-        words = f"{_best_page(page, rows[n_best:], worse, unit, shown, n_best)} {_best_place(about, unit)}"
+        best_slate = _describe_best_slate(page, rows[n_best:], worse, unit, logged_value, n_best)
+        words = f"{best_slate} {_describe_best_position(about, unit)}"
     elif decided:
-        words = _winner(rows, unit, shown)
+        words = _describe_winner(rows, unit, logged_value)
     else:
-        words = _undecided(rows, worse, unit)
+        words = _describe_tie(rows, worse, unit)
         if len(rows) == 2 and not is_adaptive(about):  # a bandit would not go on showing both
             error = math.hypot(*(group.spread / math.sqrt(group.n) for group in groups))
             words += longer(sample_size_factor(groups[0].mean - groups[1].mean, error, (1 - LEVEL) / 2), rows[0]["arm"])
@@ -103,35 +106,36 @@ def called(arm: str, column: str) -> str:
     return f"arm {arm}" if column.isdigit() else f"{column} {arm}"
 
 
-def _group(entry: Row) -> Group:
+def _to_group(entry: Row) -> Group:
     return Group(entry.get("compared_as", entry["counts_as"]), entry["mean"], entry["sd"])
 
 
-def _winner(rows: Sequence[Row], unit: Unit, shown: float) -> str:
-    """The conclusion where one arm is significantly better than all others."""
+def _describe_winner(rows: Sequence[Row], unit: Unit, logged_value: float) -> str:
+    """State the conclusion for when one arm is significantly better than all others."""
     best, second = (unit.text(row["per_1000"]) for row in rows[:2])
     p = p_text(max(row["p"] for row in rows[1:]))
-    advice = f"Show {rows[0]['arm']} to everybody: {best} {unit.name} instead of {unit.text(shown)}. It is better than "
+    logged = unit.text(logged_value)
+    advice = f"Show {rows[0]['arm']} to everybody: {best} {unit.name} instead of {logged}. It is better than "
     if len(rows) == 2:
         return advice + f"{rows[1]['arm']}: {best} against {second}, {p}."
     return advice + f"every other arm: {rows[1]['arm']} comes next, with {second}; {p}."
 
 
-def _undecided(rows: Sequence[Row], worse: Sequence[Row], unit: Unit) -> str:
-    """The conclusion where some arms may be as good as the best."""
+def _describe_tie(rows: Sequence[Row], worse: Sequence[Row], unit: Unit) -> str:
+    """State the conclusion for when some arms may be as good as the best."""
     best = rows[0]
     others = [row["arm"] for row in rows[1:] if row not in worse]
-    looks = f"{best['arm']} looks best, with {unit.text(best['per_1000'])} {unit.name}"
+    lead = f"{best['arm']} looks best, with {unit.text(best['per_1000'])} {unit.name}"
     if best["per_1000"] == rows[-1]["per_1000"]:
         return f"All arms did equally well: {unit.text(best['per_1000'])} {unit.name}."
     if not worse:
-        return f"The log does not show which arm is best for everybody. {looks}."
+        return f"The log does not show which arm is best for everybody. {lead}."
     beaten = some([row["arm"] for row in worse], "and")
-    return f"{looks}. It is better than {beaten}. The log cannot tell whether it is better than {some(others, 'or')}."
+    return f"{lead}. It is better than {beaten}. The log cannot tell whether it is better than {some(others, 'or')}."
 
 
-def _slate_row(rows: Sequence[Row]) -> dict[str, Any]:
-    """Return the total value of these arms, shown together in a random order, as a row like theirs."""
+def _build_slate_row(rows: Sequence[Row]) -> dict[str, Any]:
+    """Return a row with the total value of these arms, shown together in a random order."""
     total = sum(row["per_1000"] for row in rows)
     half = math.sqrt(sum(((row["high"] - row["low"]) / 2) ** 2 for row in rows))
     low = total - half
@@ -147,26 +151,28 @@ def _slate_row(rows: Sequence[Row]) -> dict[str, Any]:
     }
 
 
-def _best_page(page: Row, others: Sequence[Row], worse: Sequence[Row], unit: Unit, shown: float, n: int) -> str:
-    """Say which n arms to show together; of the ``others``, the ``worse`` are significantly below each of them."""
+def _describe_best_slate(
+    page: Row, others: Sequence[Row], worse: Sequence[Row], unit: Unit, logged_value: float, n: int
+) -> str:
+    """Say which n arms to show together. ``worse`` lists the ``others`` that are significantly below all n."""
     together = f"{unit.text(page['per_1000'])} {unit.name}"
     if len(worse) < len(others):
-        looks = f"{page['arm']} look best, with {together} together."
-        words = f"The log does not show which {n} arms are best for everybody. {looks}"
+        lead = f"{page['arm']} look best, with {together} together."
+        words = f"The log does not show which {n} arms are best for everybody. {lead}"
         if worse:
             words += f" Each is better than {some([row['arm'] for row in worse], 'and')}."
         return words
-    words = f"Show {page['arm']} to everybody: together {together} instead of {unit.text(shown)}."
+    words = f"Show {page['arm']} to everybody: together {together} instead of {unit.text(logged_value)}."
     if others:
         p = p_text(max(row["p"] for row in others))
         words += f" Each is better than every other arm: {others[0]['arm']} comes next; {p}."
     return words
 
 
-def _best_place(about: Mapping[str, Any], unit: Unit) -> str:
+def _describe_best_position(about: Mapping[str, Any], unit: Unit) -> str:
     """Say whether the position matters, and which one is the best."""
     places = sorted(about["by_place"], key=lambda place: -place["mean"])
-    best, last = _group(places[0]), _group(places[-1])
+    best, last = _to_group(places[0]), _to_group(places[-1])
     p = difference(last, best, LEVEL, groups=len(places)).p
     if not p < 1 - LEVEL:
         return "It does not show that the place matters."

@@ -30,8 +30,8 @@ import numpy as np
 
 from ...numerics.arrays import FloatArray, IntArray
 
-STRICT = 0.999  # level of the interval of the mean weight
-SLACK = 0.025  # by which the mean weight may be off, for propensities are often rounded
+WEIGHT_LEVEL = 0.999  # level of the interval of the mean weight
+WEIGHT_TOLERANCE = 0.025  # by which the mean weight may be off, for propensities are often rounded
 
 
 class Estimate(NamedTuple):
@@ -55,11 +55,11 @@ class Estimates:
 
     Attributes:
         values: The policy's value by "ips", "snips", "dm" and "dr".
-        differences: Each of these minus the logging policy's value, paired by row.
+        differences: Each value minus the logging policy's value, paired by row.
         logging: The logging policy's value: the mean reward.
         effective_n: Kish's effective sample size of the importance weights.
-        mean_weight: The mean importance weight, with a 99.9 % interval; it is 1 but for chance.
-        unsupported: Share of the policy's choices of which the log says nothing.
+        mean_weight: The mean importance weight, which is 1 in expectation, with a 99.9 % interval.
+        unsupported: Share of the policy's choices that have no support in the log.
     """
 
     values: dict[str, Estimate]
@@ -72,7 +72,7 @@ class Estimates:
     @property
     def contradicted(self) -> bool:
         """Whether the weights are too large for a policy that does not know the logged arms."""
-        return self.mean_weight.low > 1 + SLACK
+        return self.mean_weight.low > 1 + WEIGHT_TOLERANCE
 
 
 def estimate(
@@ -87,7 +87,7 @@ def estimate(
     """Estimate a policy's value.
 
     Args:
-        policy: Its probabilities of the log's arms, (n, K). What they lack of 1 is on arms that the log never shows.
+        policy: The policy's probabilities of the log's arms, (n, K). Missing mass is on arms that the log never shows.
         action: Logged arms, (n,).
         reward: Logged rewards, (n,).
         propensity: The logging policy's probabilities of these arms, (n,).
@@ -106,24 +106,31 @@ def estimate(
         "dm": Terms(direct, 0.0),
         "dr": Terms(direct - weight * predicted[logged], weight),
     }
-    mean_weight = mean_of(Terms(0.0, 1.0), weight, unit, STRICT)
+
+    mean_weight = estimate_mean(Terms(0.0, 1.0), weight, unit, WEIGHT_LEVEL)
     supported = float(policy.sum(axis=1).mean().round(9))  # which is what the mean weight should be
-    unsupported = 1 - (mean_weight.value if mean_weight.high < supported - SLACK else supported)
-    unknown = unsupported * float(max(reward.max(), 0) - min(reward.min(), 0))  # these choices may earn anything
+    unsupported = 1 - (mean_weight.value if mean_weight.high < supported - WEIGHT_TOLERANCE else supported)
+    support_margin = unsupported * float(max(reward.max(), 0) - min(reward.min(), 0))  # these choices may earn anything
 
-    def less(baseline: float) -> dict[str, Estimate]:
-        """The estimates minus this multiple of the logged reward."""
-        found = {name: mean_of(Terms(a, b - baseline), reward, unit, level) for name, (a, b) in estimators.items()}
-        dm, dr = found["dm"], found["dr"]  # only the weights can show the bias of the model
-        found["dm"] = Estimate(dm.value, min(dm.low, dr.low), max(dm.high, dr.high))
-        return {name: Estimate(value, low - unknown, high + unknown) for name, (value, low, high) in found.items()}
+    def subtract_baseline(baseline: float) -> dict[str, Estimate]:
+        """Return each estimate minus ``baseline`` times the logged reward."""
+        estimates = {
+            name: estimate_mean(Terms(a, b - baseline), reward, unit, level) for name, (a, b) in estimators.items()
+        }
+        dm, dr = estimates["dm"], estimates["dr"]  # only the weights can show the bias of the model
+        estimates["dm"] = Estimate(dm.value, min(dm.low, dr.low), max(dm.high, dr.high))
+        return {
+            name: Estimate(value, low - support_margin, high + support_margin)
+            for name, (value, low, high) in estimates.items()
+        }
 
-    values, differences = less(0.0), less(1.0)
-    logging = mean_of(Terms(0.0, 1.0), reward, unit, level)
+    values, differences = subtract_baseline(0.0), subtract_baseline(1.0)
+    logging = estimate_mean(Terms(0.0, 1.0), reward, unit, level)
     if is_binary(reward):
-        logging = _within(logging, 0.0, 1.0)
-        values = {name: _within(found, 0.0, 1.0) for name, found in values.items()}
-        differences = {name: _within(found, -1.0, 1.0) for name, found in differences.items()}
+        logging = _clip_interval(logging, 0.0, 1.0)
+        values = {name: _clip_interval(value, 0.0, 1.0) for name, value in values.items()}
+        differences = {name: _clip_interval(difference, -1.0, 1.0) for name, difference in differences.items()}
+
     effective_n = float(weight.sum() ** 2 / (weight**2).sum())
     return Estimates(values, differences, logging, effective_n, mean_weight, unsupported)
 
@@ -133,26 +140,27 @@ def is_binary(reward: FloatArray) -> bool:
     return bool(np.isin(reward, (0.0, 1.0)).all())
 
 
-def mean_of(terms: Terms, reward: FloatArray, unit: IntArray | None, level: float) -> Estimate:
-    """The mean of the terms, and its interval."""
+def estimate_mean(terms: Terms, reward: FloatArray, unit: IntArray | None, level: float) -> Estimate:
+    """Estimate the mean of the terms, with a confidence interval."""
     from scipy.special import stdtrit
 
     values = terms.offset + terms.slope * reward
     mean = float(values.mean())
-    possible = np.array([terms.offset + terms.slope * end for end in (reward.min(), reward.max())]) - mean
+    extremes = np.array([terms.offset + terms.slope * end for end in (reward.min(), reward.max())]) - mean
     errors = values - mean
     if unit is not None:  # a unit's rows count as one, with their sum
         share = (unit.max() + 1) / len(unit)
         errors = share * np.bincount(unit, errors)
-        possible = share * possible
+        extremes = share * extremes
+
     z = float(stdtrit(len(errors) - 1, (1 + level) / 2))
-    low = _quantile(np.append(errors, min(errors.min(), possible.min())), -z)
-    high = _quantile(np.append(errors, max(errors.max(), possible.max())), z)
+    low = _approximate_quantile(np.append(errors, min(errors.min(), extremes.min())), -z)
+    high = _approximate_quantile(np.append(errors, max(errors.max(), extremes.max())), z)
     return Estimate(mean, mean + low, mean + high)
 
 
-def _quantile(points: FloatArray, z: float) -> float:
-    """Quantile of a mean of points with uniform Dirichlet weights, at the normal score z (Wilson-Hilferty)."""
+def _approximate_quantile(points: FloatArray, z: float) -> float:
+    """Return the quantile at normal score z of a mean with uniform Dirichlet weights (Wilson-Hilferty)."""
     n = len(points)
     centre = float(points.mean())
     sd = math.sqrt(points.var() / (n + 1))
@@ -163,6 +171,6 @@ def _quantile(points: FloatArray, z: float) -> float:
     return centre + sd * (c + skew * c**2 / 6 + skew**2 * c**3 / 108)
 
 
-def _within(found: Estimate, least: float, most: float) -> Estimate:
-    """The interval without impossible values; the estimate stays as its formula has it."""
-    return Estimate(found.value, min(max(found.low, least), most), min(max(found.high, least), most))
+def _clip_interval(interval: Estimate, least: float, most: float) -> Estimate:
+    """Clip an interval to the possible values, and leave the point estimate unchanged."""
+    return Estimate(interval.value, min(max(interval.low, least), most), min(max(interval.high, least), most))

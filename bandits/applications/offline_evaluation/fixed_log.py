@@ -24,7 +24,7 @@ from ...simulation.specs import Spec, environment
 from ..design.design import Design
 from ..design.questions import Reading
 from ..serving.policy import Policy
-from .log_design import ask_for_action, check_roles, log_design, rewritten
+from .log_design import ask_for_action, check_roles, list_parameter_changes, log_design
 
 
 @dataclass(frozen=True, eq=False)
@@ -32,15 +32,15 @@ class FixedLog:
     """A log of n rows.
 
     Attributes:
-        about: Its summary, from `Logged.about`.
-        feedback: Its arrays, from `Logged.bandit_feedback`.
-        rows: A data frame of what was known before each arm was chosen, cleaned as tables are.
-        raw: The same with the user's own cells, if the log was given as a data frame; of a file, codes as texts.
+        about: The log's summary, from `Logged.about`.
+        feedback: The log's arrays, from `Logged.bandit_feedback`.
+        rows: A cleaned data frame of what was known before each arm was chosen.
+        raw: ``rows`` with the original cells of the user's data frame. For a file, codes such as 007 stay texts.
         contexts: The contexts that came with the log as an array, (n, d), or as sparse rows; None for a table.
-        numbered: Whether its arms are known by number, as those of an environment are.
+        numbered: Whether the arms are identified by number, as in an environment.
         table: The table as it was read; None for a built-in log.
-        design: Its units and strata; None if they were not looked for.
-        kept: Which of the rows count, if strata leave some out. ``about`` and ``feedback`` then are of these alone.
+        design: The log's units and strata; None if the design was not analysed.
+        kept: Indices of the rows that remain, if strata drop some. ``about`` and ``feedback`` cover only these rows.
         index: The index of the user's pandas frame; None for any other log.
         is_shuffled: Whether the arms of each pool are in another order than in the file.
     """
@@ -67,7 +67,7 @@ class FixedLog:
         """Number of the independent unit of each row that counts; None if rows are independent."""
         if self.design is None or self.design.unit is None:
             return None
-        return np.unique(self.counted(self.design.unit.number), return_inverse=True)[1]
+        return np.unique(self.select_kept(self.design.unit.number), return_inverse=True)[1]
 
     def with_features(self, defaults: Mapping[str, float | str]) -> Any:
         """Return `rows` with these columns, which a log of events may keep sparse, or omit if all are default."""
@@ -83,16 +83,17 @@ class FixedLog:
         }
         return pd.concat([self.rows, pd.DataFrame(added, self.rows.index)], axis=1)
 
-    def counted(self, values: Any) -> Any:
-        """The entries of the rows that count."""
+    def select_kept(self, values: Any) -> Any:
+        """Select the values of the ``kept`` rows."""
         return values if self.kept is None else values[self.kept]
 
 
 def declared(log: Any, options: Mapping[str, Any]) -> dict[str, Any]:
-    """The parameters of `Logged` for a log in any form."""
+    """Return the parameters of `Logged` for a log in any form."""
     given = {name: value for name, value in options.items() if value is not None}
     if isinstance(log, Spec) and (log.kind, log.name) == ("environment", "logged"):
         return {**log.given, **given}
+
     if isinstance(log, Mapping):
         try:
             log = frame_of_feedback(log)
@@ -100,7 +101,8 @@ def declared(log: Any, options: Mapping[str, Any]) -> dict[str, Any]:
             raise BadParameter(f"the log is a dictionary: {error}. Pass other columns as a data frame") from error
         if "position" in log.columns:
             raise BadParameter("the log has several positions, and slates are not supported: keep the rows of one")
-        given = {"features": _context_columns(log), **given}
+        given = {"features": _list_context_columns(log), **given}
+
     if not (isinstance(log, str | os.PathLike) or is_frame(log)):
         what = log.label if isinstance(log, Spec) else type(log).__name__
         raise BadParameter(
@@ -112,7 +114,7 @@ def declared(log: Any, options: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def has_events_for(policy: Any, data: Any) -> bool:
-    """Whether a policy takes named features, and the log is one of Vowpal Wabbit, whose events have them."""
+    """Whether a policy takes named features, and the log is a Vowpal Wabbit file with such features."""
     if not isinstance(policy, Policy) or not is_file(data) or policy.problem.preparation is not None:
         return False
     context = policy.problem.context
@@ -123,16 +125,18 @@ def read_log(parameters: Mapping[str, Any], numbered: bool) -> FixedLog:
     """Read a log, and test its propensities."""
     import pandas as pd
 
-    about, feedback = _summary_and_arrays(parameters)
+    about, feedback = _load_summary_and_arrays(parameters)
     data = parameters["data"]
     if isinstance(data, str) and not is_file(data):
         rows = pd.DataFrame(feedback["context"][:, :-1], columns=about["features"])
         return FixedLog(about, feedback, rows, rows, feedback["context"], numbered=True)
+
     events = read_events(data) if isinstance(data, str) and parameters.get("encoder") else None
     if events is None:
         table = read_log_table(data, None, parameters.get("decimal"), parameters.get("features"))
     else:
         table = events.table
+
     if "action" not in parameters and "action" not in table.frame.columns:
         ask_for_action(table, table.find(about["action"]))
     if np.ptp(feedback["reward"]) == 0:
@@ -140,12 +144,15 @@ def read_log(parameters: Mapping[str, Any], numbered: bool) -> FixedLog:
             f"{table.name}: column '{about['reward']}' is {about['mean']:g} in every row, so no policy can do better "
             "than another: use a longer log"
         )
+
     rows = table.frame[table.others(about["action"], about["reward"], about["propensity"])]
-    names = _context_columns(rows)
-    if is_frame(data) and len(frame := pandas_frame(data)) == len(rows):  # a rule may ask for the text "007"
+    names = _list_context_columns(rows)
+    frame = pandas_frame(data) if is_frame(data) else None
+    if frame is not None and len(frame) == len(rows):  # a rule may ask for the text "007"
         raw = frame[[name for name in frame.columns if str(name).strip() in rows.columns]]
     else:
         raw = rows.assign(**{name: table.as_written(name) for name in rows.columns if _holds_codes(table, name)})
+
     contexts: FloatArray | SparseRows | None = table.matrix(names) if names else None
     if events is not None:
         contexts = events.rows
@@ -162,41 +169,43 @@ def _holds_codes(table: Table, name: str) -> bool:
     return any(re.fullmatch(r"0\d+", str(cell)) for cell in table.as_written(name).unique())
 
 
-def with_design(log: FixedLog, parameters: Mapping[str, Any], reading: Reading) -> FixedLog:
-    """The log with its units, and with the propensities of each stratum if a fixed split changed."""
+def apply_design(log: FixedLog, parameters: Mapping[str, Any], reading: Reading) -> FixedLog:
+    """Return the log with its units, and with the propensities of each stratum if a fixed split changed."""
     check_roles(reading)
     if log.table is None:
         if reading.columns:
             raise BadParameter(f"{parameters['data']} is built in, and its design is known: leave out columns")
         return log
+
     design = log_design(log.table, log.about, reading)
-    if not (changes := rewritten(design, log.about)):
+    changes = list_parameter_changes(design, log.about)
+    if not changes:
         return replace(log, design=design)
-    about, feedback = _summary_and_arrays({**parameters, "digest": None, **changes})
+    about, feedback = _load_summary_and_arrays({**parameters, "digest": None, **changes})
     kept = log.table.frame.index.get_indexer(changes["data"].index)
     return replace(log, about=about, feedback=feedback, design=design, kept=kept)
 
 
-def _summary_and_arrays(parameters: Mapping[str, Any]) -> tuple[dict[str, Any], dict[str, Any]]:
+def _load_summary_and_arrays(parameters: Mapping[str, Any]) -> tuple[dict[str, Any], dict[str, Any]]:
     """Build the environment `logged`, and return its summary and its arrays."""
     spec = environment("logged", **parameters)
     try:
         logged = spec.build(Streams(0, 2))
-    except BadParameter as error:  # which names the file, too: the label of the environment would be in the way
-        raise BadParameter(_without_cache_name(str(error.__cause__ or error), spec, parameters)) from error
+    except BadParameter as error:  # the cause already names the file, so drop the environment's label
+        raise BadParameter(_hide_cache_name(str(error.__cause__ or error), spec, parameters)) from error
     about = logged.about()
     if about["note"]:
-        about = about | {"note": _without_cache_name(about["note"], spec, parameters)}
+        about = about | {"note": _hide_cache_name(about["note"], spec, parameters)}
     return about, logged.bandit_feedback()
 
 
-def _without_cache_name(text: str, spec: Spec, parameters: Mapping[str, Any]) -> str:
-    """A message without the name that a data frame has in the cache."""
+def _hide_cache_name(text: str, spec: Spec, parameters: Mapping[str, Any]) -> str:
+    """Replace a data frame's cache name in a message by "the table"."""
     if is_frame(parameters["data"]):
         return text.replace(spec.given["data"], "the table")
     return text
 
 
-def _context_columns(frame: Any) -> list[str]:
-    """The columns that `frame_of_feedback` makes of an array of contexts."""
+def _list_context_columns(frame: Any) -> list[str]:
+    """Return the columns that `frame_of_feedback` makes of an array of contexts."""
     return [name for name in frame.columns if re.fullmatch(r"context \d+", name)]

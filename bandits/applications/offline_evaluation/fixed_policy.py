@@ -15,10 +15,10 @@ from ...text.wording import some
 from ..design.questions import Reading
 from ..serving.observed import check_whole
 from .estimators import estimate
-from .fixed_log import FixedLog, declared, has_events_for, read_log, with_design
+from .fixed_log import FixedLog, apply_design, declared, has_events_for, read_log
 from .policy_value import PolicyValue, doubts
 from .reward_model import cross_fitted
-from .targets import Target, target_of
+from .targets import Target, build_target
 
 
 def evaluate_policy(
@@ -87,30 +87,36 @@ def evaluate_policy(
     check_level(level)
     check_whole("folds", folds, 2)
     check_whole("seed", seed, 0)
+
     options = {"action": action, "reward": reward, "propensity": propensity, "features": features, "decimal": decimal}
     parameters = declared(log, options)
     if absent is not None:
         parameters["changing_pool"] = True
     if contexts is None and has_events_for(policy, parameters["data"]):
         parameters["encoder"] = HASHING
-    plain = read_log(parameters, numbered=isinstance(log, Spec))
-    read = with_design(plain, parameters, Reading(columns or {}, goal="max"))  # which leaves the rewards as they are
-    target = target_of(policy, plain, arms, contexts, draws, absent)
-    result = _evaluated(target, read, model, folds, level, seed)
-    if read.design is not None:
-        for doubt in read.design.rows.doubts:
-            other = _evaluated(target, with_design(plain, parameters, doubt.other), model, folds, level, seed)
-            if other.direction != result.direction:
-                what = f"{doubt.what}. That decides whether the policy differs from the logging policy"
-                raise read.design.rows.question(what, doubt.taken, doubt.other)
+    raw_log = read_log(parameters, numbered=isinstance(log, Spec))
+    # The goal "max" leaves the rewards unchanged.
+    adjusted_log = apply_design(raw_log, parameters, Reading(columns or {}, goal="max"))
+
+    target = build_target(policy, raw_log, arms, contexts, draws, absent)
+    result = _evaluate_target(target, adjusted_log, model, folds, level, seed)
+
+    if adjusted_log.design is not None:
+        for doubt in adjusted_log.design.rows.doubts:
+            alternative = _evaluate_target(
+                target, apply_design(raw_log, parameters, doubt.other), model, folds, level, seed
+            )
+            if alternative.direction != result.direction:
+                ambiguity = f"{doubt.what}. That decides whether the policy differs from the logging policy"
+                raise adjusted_log.design.rows.question(ambiguity, doubt.taken, doubt.other)
     return result
 
 
-def _evaluated(target: Target, log: FixedLog, model: Any, folds: int, level: float, seed: int) -> PolicyValue:
+def _evaluate_target(target: Target, log: FixedLog, model: Any, folds: int, level: float, seed: int) -> PolicyValue:
     action, reward, propensity, x = (log.feedback[name] for name in ("action", "reward", "pscore", "context"))
     probabilities, never_shown = target.on(log.arms)
     unit = log.unit
-    probabilities = log.counted(probabilities)
+    probabilities = log.select_kept(probabilities)
     if not probabilities[np.arange(len(action)), action].any():
         chosen, shown = (some([*map(repr, arms)], "and") for arms in (target.arms, log.arms))
         raise BadParameter(
@@ -119,11 +125,17 @@ def _evaluated(target: Target, log: FixedLog, model: Any, folds: int, level: flo
         )
     if unit is not None and not unit.any():
         raise BadParameter("all rows belong to one unit, which gives no standard error: name another column")
+
     predicted = cross_fitted(model, x, action, reward, unit, folds, seed)
-    found = estimate(probabilities, action, reward, propensity, predicted, unit, level)
+    estimates = estimate(probabilities, action, reward, propensity, predicted, unit, level)
+
     notes = []
     if log.design:
         notes = [f"{note[0].upper()}{note[1:]}." for note in log.design.rows.notes]
-    used = f"Features of the reward model: {some(log.about['features'] or ['none'], 'and')}."
-    remarks = tuple(filter(None, [*doubts(found, log, never_shown), *target.remarks, log.about["note"], *notes, used]))
-    return PolicyValue(**vars(found), reward=log.about["reward"], rows=len(reward), level=level, remarks=remarks)
+    features_remark = f"Features of the reward model: {some(log.about['features'] or ['none'], 'and')}."
+    remarks = tuple(
+        filter(
+            None, [*doubts(estimates, log, never_shown), *target.remarks, log.about["note"], *notes, features_remark]
+        )
+    )
+    return PolicyValue(**vars(estimates), reward=log.about["reward"], rows=len(reward), level=level, remarks=remarks)

@@ -1,6 +1,6 @@
-"""The design of a click log, found as that of an A/B test, and what it changes in the estimates.
+"""The design of a click log, inferred as for an A/B test, and its effects on the estimates.
 
-less is better        the reward is turned round, so that policies can go on maximising it
+less is better        the reward is inverted, so that policies can still maximise
 units                 effective sample sizes are divided by the design effect
 a split that changed  propensities that claim a fixed split are replaced by the arms' shares in each stratum
 """
@@ -17,17 +17,17 @@ import numpy as np
 from ...errors import BadParameter
 from ...io.tables.table import Table
 from ...numerics.arrays import FloatArray, IntArray
-from ..design.columns import LIKELY, say_the_same, unused, variant_evidence
-from ..design.design import Design, design_of, labelled_rows
-from ..design.estimates import Sample, compare, error_of
+from ..design.columns import LIKELY, are_equivalent, list_unused_columns, variant_evidence
+from ..design.design import Design, build_design, build_labelled_rows
+from ..design.estimates import Sample, compare, compute_standard_error
 from ..design.measures import ask_if_totals, find_goal
 from ..design.questions import Reading
 from ..design.rows import crossed
 from ..design.totals import refuse_several_tests
 
 ROLES = ("unit", "date", "stratum", "visitors")  # the others have their own options
-MOST_ARMS = 10  # that are told apart while the design is found; the rarer ones count as one
-MOST_EFFECT = 1.2  # of the design, for tests that take visitors to be independent
+MOST_ARMS = 10  # the most frequent arms stay distinct while the design is found; the rest are pooled
+MOST_EFFECT = 1.2  # largest design effect at which tests may treat visitors as independent
 PROPENSITY = "propensity within strata"
 
 
@@ -41,10 +41,12 @@ def check_roles(reading: Reading) -> None:
 
 
 def ask_for_action(table: Table, action: str) -> None:
-    """Ask which column is the arm, if one was taken by its name, and another looks as much like it."""
-    least = max(LIKELY, variant_evidence(table, action) or 0)
-    for name in unused(table, {"variant": action}):
-        if (variant_evidence(table, name) or 0) >= least and not say_the_same(table.frame[action], table.frame[name]):
+    """Ask which column holds the arm, if ``action`` was chosen by its name and another column is as likely."""
+    threshold = max(LIKELY, variant_evidence(table, action) or 0)
+    for name in list_unused_columns(table, {"variant": action}):
+        if (variant_evidence(table, name) or 0) >= threshold and not are_equivalent(
+            table.frame[action], table.frame[name]
+        ):
             raise BadParameter(
                 f"{table.name}: cannot tell which column says what a visitor was shown. Add --action {action} or "
                 f"--action {name} (in Python action=)"
@@ -52,56 +54,61 @@ def ask_for_action(table: Table, action: str) -> None:
 
 
 def log_design(table: Table, about: Mapping[str, Any], reading: Reading) -> Design:
-    """The design of a log, of which `Logged.about` or `LoggedPages.about` says this."""
+    """Find the design of a log, given its summary from `Logged.about` or `LoggedPages.about`."""
     given = {role: reading.columns.get(role) or "none" for role in ("unit", "date")}
     named = {role: table.find(name) for role, name in given.items() if name != "none"}
     table = table.with_columns(named.values())
     columns = {"variant": table.find(about["action"]), "conversions": table.find(about["reward"]), **named}
     logged = {role: table.find(about[role]) for role in ("propensity", "position") if about.get(role)}
-    rows = labelled_rows(table, columns | logged, reading)
+    rows = build_labelled_rows(table, columns | logged, reading)
     refuse_several_tests(rows)
+
     goal = find_goal(rows)
     reward = table.numbers(columns["conversions"], "rewards")
     arm = rows.levels(columns["variant"])
     ask_if_totals(rows, reward)
+
     pooled = np.minimum(np.argsort(np.argsort(-np.bincount(arm), kind="stable")), MOST_ARMS)[arm]
     within = None if about["clicks"] is not None else np.zeros(len(arm))
     sample = Sample(tuple(map(str, range(pooled.max() + 1))), pooled, np.ones(len(arm)), reward, within)
     if "position" in logged:  # the rows of a page belong together by design
         return Design(rows, sample, goal, None, None, (), sample.size)
-    propensity = _propensities(table, about, arm)
+
+    propensity = _read_propensities(table, about, arm)
     is_fixed = len(np.unique(propensity + 2 * arm)) == arm.max() + 1
-    return design_of(rows, sample, goal, stratify=is_fixed)
+    return build_design(rows, sample, goal, stratify=is_fixed)
 
 
-def _propensities(table: Table, about: Mapping[str, Any], arm: IntArray) -> FloatArray:
+def _read_propensities(table: Table, about: Mapping[str, Any], arm: IntArray) -> FloatArray:
     """Return the propensity of each row: from the log's column, or else the share of the row's arm."""
     if name := about.get("propensity"):
         return table.numbers(name, "propensities")
     return np.asarray(np.bincount(arm)[arm] / len(arm))
 
 
-def rewritten(design: Design, about: Mapping[str, Any]) -> dict[str, Any]:
-    """Parameters of the environment that the design changes, with a frame as ``data``; none if it changes nothing."""
+def list_parameter_changes(design: Design, about: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the environment's parameters that the design changes, with a new frame as ``data``; empty if none."""
     rows = design.rows
     sample = design.sample
     changes: dict[str, Any] = {}
     frame = rows.table.frame
     action = rows.columns["variant"]
     reward = rows.columns["conversions"]
+
     if design.goal == "min":
         if sample.within is None:
             name = f"not {reward}"
-            turned = 1 - sample.total
+            inverted = 1 - sample.total
         else:
             name = f"minus {reward}"
-            turned = 0 - sample.total  # no negative zeros
-        frame = frame.drop(columns=reward).assign(**{name: turned})
+            inverted = 0 - sample.total  # no negative zeros
+        frame = frame.drop(columns=reward).assign(**{name: inverted})
         changes["reward"] = name
+
     if design.strata:
         arm = rows.levels(action)
-        seen = crossed(sample.strata, arm)
-        complete = seen.min(axis=0)[sample.strata] > 0
+        counts = crossed(sample.strata, arm)
+        complete = counts.min(axis=0)[sample.strata] > 0
         if not complete.any():
             raise BadParameter(
                 f"{rows.table.name}: no entry of '{design.strata[0]}' has visitors of all arms, so a difference may be "
@@ -109,8 +116,9 @@ def rewritten(design: Design, about: Mapping[str, Any]) -> dict[str, Any]:
             )
         if about.get("propensity"):
             frame = frame.drop(columns=about["propensity"])
-        frame = frame.assign(**{PROPENSITY: (seen / seen.sum(axis=0))[arm, sample.strata]})[complete]
+        frame = frame.assign(**{PROPENSITY: (counts / counts.sum(axis=0))[arm, sample.strata]})[complete]
         changes["propensity"] = PROPENSITY
+
     if not changes:
         return {}
     return {"data": frame, "action": action, "reward": reward} | changes
@@ -119,39 +127,44 @@ def rewritten(design: Design, about: Mapping[str, Any]) -> dict[str, Any]:
 def design_effect(design: Design, about: Mapping[str, Any]) -> float:
     """Return the design effect: the variance of a difference of arms over that for independent rows; at least 1.
 
-    It includes the width of Student's t for few units.
+    The effect includes the wider quantiles of Student's t for few units.
     """
     from scipy.special import ndtri, stdtrit
 
     if design.unit is None:
         return 1.0
+
     rows = design.rows
     sample = design.sample
     effects = [1.0]
-    weight = 1 / _propensities(rows.table, about, rows.levels(rows.columns["variant"]))
+    weight = 1 / _read_propensities(rows.table, about, rows.levels(rows.columns["variant"]))
     by_unit = replace(sample, size=weight, total=weight * sample.total, within=np.zeros(len(weight)))
     by_row = replace(by_unit, unit=np.arange(len(weight)))
+
     for k in range(1, len(sample.names)):
         units = compare(by_unit, 0, k)
         independent = compare(by_row, 0, k)
-        if units is None or independent is None or error_of(independent.test) == 0:
+        if units is None or independent is None or compute_standard_error(independent.test) == 0:
             continue
-        if math.isnan(error_of(units.test)):
+        if math.isnan(compute_standard_error(units.test)):
             raise BadParameter(
                 f"{rows.table.name}: an arm was shown to one entry of '{design.unit.column}' only, which gives no "
                 "standard error. If these were not randomised, add --columns unit=none"
             )
         width = stdtrit(min(group.n for group in units.test) - 1, 0.975) / ndtri(0.975)
-        effects.append(float(width * error_of(units.test) / error_of(independent.test)) ** 2)
+        effects.append(
+            float(width * compute_standard_error(units.test) / compute_standard_error(independent.test)) ** 2
+        )
     return max(effects)
 
 
-def with_design(about: Mapping[str, Any], design: Design, effect: float) -> dict[str, Any]:
-    """The summary of a log with its design, and with effective sample sizes that respect it."""
+def add_design_to_summary(about: Mapping[str, Any], design: Design, effect: float) -> dict[str, Any]:
+    """Add the design to a log's summary, and divide the effective sample sizes by the design effect."""
     by_arm = about["by_arm"]
     if effect > 1:
         sizes = ("counts_as", "compared_as")
         by_arm = [arm | {size: max(round(arm[size] / effect), 2) for size in sizes if size in arm} for arm in by_arm]
+
     notes = [about["note"], *(f"{note[0].upper()}{note[1:]}." for note in design.rows.notes)]
     if design.goal == "min":
         notes.append(f"Less is better, so all figures are those of '{about['reward']}'.")
@@ -165,6 +178,7 @@ def with_design(about: Mapping[str, Any], design: Design, effect: float) -> dict
             f"Rows with the same '{design.unit.column}' are alike, so {effect:.1f} rows count as one for the arms. "
             "Intervals of policies that learn ignore this, and are too narrow."
         )
+
     return {
         **about,
         "by_arm": by_arm,

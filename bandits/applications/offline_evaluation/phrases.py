@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from ...text.numbers import count_text, number
 
-MOST_TIMES = 100  # as long as the log is: nobody has a longer one
+MOST_TIMES = 100  # a log more than this many times longer is not worth suggesting
 
 
 @dataclass(frozen=True)
@@ -22,15 +22,15 @@ class Unit:
 
     @property
     def name(self) -> str:
-        """The unit as it stands behind a figure."""
+        """The unit as written after a number."""
         return "per 1,000 visitors" if self.clicks else "per visitor"
 
     def cell(self, per_1000: float) -> str:
-        """A number for a table."""
+        """Format a number for a table."""
         return f"{per_1000:.1f}" if self.clicks else number(per_1000 / 1000)
 
     def text(self, per_1000: float) -> str:
-        """A number for a sentence."""
+        """Format a number for a sentence."""
         if self.clicks:
             return f"{per_1000:.1f}".removesuffix(".0")
         return count_text(per_1000 / 1000)

@@ -1,8 +1,8 @@
 """Off-policy evaluation of learning policies by replay, and their comparison with a baseline that does not learn.
 
-The replay decides. A fitted simulator (the direct method) stands beside it, with a check after Dudik, Langford and Li
-(2011): the rates that it was fitted with, held out, must predict the clicks of the visitors and arms that the replay
-chose. That residual is the correction term of a doubly robust estimator. Here it is only a diagnostic: no doubly robust
+Conclusions rest on the replay. A fitted simulator (the direct method) is shown too, with a check after Dudik, Langford
+and Li (2011): the simulator's held-out rates must predict the clicks of the visitors and arms that the replay chose.
+The residual is the correction term of a doubly robust estimator, but serves only as a diagnostic here: no doubly robust
 estimate is reported.
 """
 
@@ -23,41 +23,42 @@ REPLAY, SIMULATOR = "replay", "simulator"  # titles of the environments
 
 
 def rate_policies(log: Log, about: Mapping[str, Any]) -> list[dict[str, Any]]:
-    """Clicks per 1,000 visitors of each policy, the best first."""
+    """Estimate the clicks per 1,000 visitors of each policy, the best first."""
     summary = log.summary(column="reward").set_index(["environment", "agent"])
     rows = []
-    for facts in log.select(None, [REPLAY]).cells:
-        unit = 1000 / facts.horizon
-        replay = summary.loc[(REPLAY, facts.agent)]
-        low = unit * replay["low"]
-        high = unit * replay["high"]
+    for cell in log.select(None, [REPLAY]).cells:
+        scale = 1000 / cell.horizon
+        replay = summary.loc[(REPLAY, cell.agent)]
+        low = scale * replay["low"]
+        high = scale * replay["high"]
         if about["clicks"] is not None:
             low = max(0.0, low)
         if not replay["reward"]:
-            high = 3 * unit * about["largest"]  # the rule of three
+            high = 3 * scale * about["largest"]  # the rule of three
         row = {
-            "policy": facts.agent,
-            "per_1000": unit * replay["reward"],
+            "policy": cell.agent,
+            "per_1000": scale * replay["reward"],
             "low": low,
             "high": high,
             "chance": _monte_carlo_share(replay),
             "simulator": None,
             "missed": None,
         }
-        if (SIMULATOR, facts.agent) in summary.index:
-            clicks, fitted = (log.values(facts, name, facts.horizon)[1].mean() for name in ("reward", "fitted"))
-            missed = unit * float(clicks - fitted)  # clicks beyond those that held-out rates predict for these rounds
-            row |= {"simulator": unit * summary.loc[(SIMULATOR, facts.agent)]["reward"], "missed": missed}
-            half = unit * (replay["high"] - replay["low"]) / 2
-            row["rates_are_off"] = bool(abs(missed) > half > 0)
-            apart = abs(row["simulator"] - row["per_1000"])
-            row["simulator_is_off"] = row["rates_are_off"] or bool(apart > 2 * half > 0)
+
+        if (SIMULATOR, cell.agent) in summary.index:
+            clicks, fitted = (log.values(cell, name, cell.horizon)[1].mean() for name in ("reward", "fitted"))
+            missed = scale * float(clicks - fitted)  # clicks beyond those that held-out rates predict for these rounds
+            row |= {"simulator": scale * summary.loc[(SIMULATOR, cell.agent)]["reward"], "missed": missed}
+            half_width = scale * (replay["high"] - replay["low"]) / 2
+            row["rates_are_off"] = bool(abs(missed) > half_width > 0)
+            discrepancy = abs(row["simulator"] - row["per_1000"])
+            row["simulator_is_off"] = row["rates_are_off"] or bool(discrepancy > 2 * half_width > 0)
         rows.append(row)
     return sorted(rows, key=lambda row: -row["per_1000"])
 
 
 def _monte_carlo_share(replay: Mapping[str, Any]) -> float:
-    """The share of an interval's variance that more replays would take away."""
+    """Return the share of an interval's variance that more replays would take away."""
     width = (replay["high"] - replay["low"]) / 3.92
     if width > 0:
         return float(min(1.0, replay["sd"] ** 2 / replay["replications"] / width**2))
@@ -71,8 +72,8 @@ def conclusions(
 
     Args:
         policies: Rows of `rate_policies`.
-        pairs: Which of them are ``separated``.
-        against: The baseline, as a row like theirs.
+        pairs: Pairwise comparisons of the policies; ``separated`` marks a significant difference.
+        against: The baseline, as a row of the same form.
         unit: Unit of the figures.
     """
     best = policies[0]
@@ -81,12 +82,15 @@ def conclusions(
     gain = best["per_1000"] - against["per_1000"]
     error = math.hypot((best["high"] - best["per_1000"]) / 1.96, (against["high"] - against["low"]) / 3.92)
     tail = 0.025 / len(policies)  # the best of several looks better than it is
-    if wins := gain > -ndtri(tail) * error:
+
+    wins = gain > -ndtri(tail) * error
+    if wins:
         figures = f"{unit.text(best['per_1000'])} {unit.name} instead of {unit.text(against['per_1000'])}"
         lines = [f"{name} would have done better than {against['policy']}: {figures}."]
     else:
         lines = [f"The log does not show that any of these policies would have done better than {against['policy']}."]
         lines[0] += longer(sample_size_factor(gain, error, tail), name)
+
     worse = {pair["other"] for pair in pairs if pair["separated"] and pair["agent"] == name}
     if others:
         beaten = [row["policy"] for row in others if row["policy"] in worse]
@@ -104,17 +108,18 @@ def conclusions(
 def doubts(policies: Sequence[Mapping[str, Any]], unit: Unit) -> list[str]:
     """Return a warning for each way in which the replay and the simulator contradict each other."""
     lines = []
-    off = [row for row in policies if row.get("simulator_is_off")]
-    if any(not row["rates_are_off"] for row in off):
+    contradicted = [row for row in policies if row.get("simulator_is_off")]
+    if any(not row["rates_are_off"] for row in contradicted):
         lines.append(
             "(!) Replay and simulator contradict each other. Perhaps a feature was only known after the click, such as "
             "the time on a page: name those known before with --features."
         )
-    if off := [row for row in off if row["rates_are_off"]]:
-        most = max(off, key=lambda row: abs(row["missed"]))
-        direction = "more" if most["missed"] > 0 else "fewer"
+    misfits = [row for row in contradicted if row["rates_are_off"]]
+    if misfits:
+        worst = max(misfits, key=lambda row: abs(row["missed"]))
+        direction = "more" if worst["missed"] > 0 else "fewer"
         lines.append(
-            f"(!) The simulator does not fit: {most['policy']} got {unit.text(abs(most['missed']))} {direction} clicks "
-            "per 1,000 visitors than its fitted rates predict. Rely on the replay."
+            f"(!) The simulator does not fit: {worst['policy']} got {unit.text(abs(worst['missed']))} {direction} "
+            "clicks per 1,000 visitors than its fitted rates predict. Rely on the replay."
         )
     return lines

@@ -15,7 +15,7 @@ from .estimators import Estimate, Estimates
 from .fixed_log import FixedLog
 
 NAMES = {"dr": "doubly robust", "snips": "SNIPS", "ips": "IPS", "dm": "direct method"}
-FEW_ROWS = 100  # of effective sample size, below which a result says so
+FEW_ROWS = 100  # an effective sample size below this gets a warning
 FEW_UNITS = 30
 
 
@@ -57,18 +57,20 @@ class PolicyValue(Estimates):
         return None
 
     def as_json(self) -> dict[str, Any]:
-        """The result as plain data."""
-        return {name: _plain(value) for name, value in vars(self).items()} | {"direction": self.direction}
+        """Return the result as plain data."""
+        return {name: _to_plain_data(value) for name, value in vars(self).items()} | {"direction": self.direction}
 
     def __str__(self) -> str:
-        """The conclusion, a table of the estimates, and the remarks."""
+        """Return the conclusion, a table of the estimates, and the remarks."""
         verdict = f"{self.direction} than" if self.direction else "not significantly different from"
-        decimals = max(0, 1 - math.floor(math.log10((self.logging.high - self.logging.low) / 2)))  # two of its error
+        # Show two significant digits of the error.
+        decimals = max(0, 1 - math.floor(math.log10((self.logging.high - self.logging.low) / 2)))
         rows = [
-            [label, *_cells(self.values[name], decimals), *_cells(self.differences[name], decimals)]
+            [label, *_format_estimate(self.values[name], decimals), *_format_estimate(self.differences[name], decimals)]
             for name, label in NAMES.items()
         ]
-        rows.append(["logging policy", *_cells(self.logging, decimals), "", ""])
+        rows.append(["logging policy", *_format_estimate(self.logging, decimals), "", ""])
+
         head = f"{100 * self.level:g} % interval"
         title = f"{self.rows:,} rows; effective sample size {self.effective_n:,.0f}"
         table = TextTable(title, ["estimator", "value", head, "difference", head], rows)
@@ -78,50 +80,54 @@ class PolicyValue(Estimates):
         return "\n".join([conclusion, str(table), *self.remarks])
 
 
-def doubts(found: Estimates, log: FixedLog, never_shown: Sequence[Any]) -> Iterator[str]:
+def doubts(estimates: Estimates, log: FixedLog, never_shown: Sequence[Any]) -> Iterator[str]:
     """Yield a remark for each limit of the estimates, such as missing support or a small effective sample size."""
-    weight = found.mean_weight
-    dm = found.values["dm"]
-    dr = found.values["dr"]
-    if found.unsupported:
+    weight = estimates.mean_weight
+    dm = estimates.values["dm"]
+    dr = estimates.values["dr"]
+    if estimates.unsupported:
         why = f"its weights have the mean {weight.value:.2f}, not 1"
         if never_shown:
             why = f"it never shows {some([*map(repr, never_shown)], 'or')}"
         yield (
-            f"The log has no support for {percent(found.unsupported)} of the policy's choices: {why}. The estimates "
-            "miss their rewards, and the intervals allow for any."
+            f"The log has no support for {percent(estimates.unsupported)} of the policy's choices: {why}. The "
+            "estimates miss their rewards, and the intervals allow for any."
         )
-    if found.contradicted:
+    if estimates.contradicted:
         yield (
             f"Do not trust the estimates: the weights have the mean {weight.value:.2f}, not 1. The policy knows which "
             "arms were logged, or the propensities are wrong."
         )
-    if found.effective_n < FEW_ROWS:
+
+    if estimates.effective_n < FEW_ROWS:
         yield "Few rows decide the estimates, and rare large rewards or weights may be missing from the intervals."
     if not dr.low <= dm.value <= dr.high:
         yield "The direct method lies outside the doubly robust interval: its reward model is probably biased."
     if is_adaptive(log.about):
         yield "The logging policy changed over time, as a bandit's does. The estimates are means over the whole period."
+
     if log.design is not None and log.design.strata:
         yield (
             f"The split changed along '{log.design.strata[0]}', so propensities are the arms' shares within its "
             "entries, and only rows count whose entry has all arms."
         )
-    if log.design is not None and log.design.unit is not None and (unit := log.unit) is not None:
+    unit = log.unit
+    if log.design is not None and log.design.unit is not None and unit is not None:
         remark = f"Rows with the same '{log.design.unit.column}' count as one unit."
-        if (n_units := unit.max() + 1) < FEW_UNITS:
+        n_units = unit.max() + 1
+        if n_units < FEW_UNITS:
             remark += f" With only {n_units} of them, intervals may be too narrow."
         yield remark
 
 
-def _cells(found: Estimate, decimals: int) -> list[str]:
-    value, low, high = (f"{round(figure, decimals) + 0.0:,.{decimals}f}" for figure in found)
+def _format_estimate(estimate: Estimate, decimals: int) -> list[str]:
+    value, low, high = (f"{round(figure, decimals) + 0.0:,.{decimals}f}" for figure in estimate)
     return [value, f"{low} to {high}"]
 
 
-def _plain(value: Any) -> Any:
+def _to_plain_data(value: Any) -> Any:
     if isinstance(value, dict):
-        return {name: _plain(entry) for name, entry in value.items()}
+        return {name: _to_plain_data(entry) for name, entry in value.items()}
     if isinstance(value, Estimate):
         return value._asdict()
     if isinstance(value, tuple):

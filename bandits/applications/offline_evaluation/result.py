@@ -30,7 +30,7 @@ class ClickResult:
         arms: Estimate of each arm's value: ``arms.rows``, ``arms.best``, and ``arms.words``.
         learning: How each policy that was replayed did, the best first.
         pairs: Comparisons of these policies.
-        visitors: How many each of them served.
+        visitors: Number of visitors that each policy served.
         replications: How often the log was replayed.
         played: The log of the replays, for `Log.plot` and the like; None if no policy was played.
     """
@@ -64,14 +64,14 @@ class ClickResult:
 
     @property
     def policies(self) -> list[dict[str, Any]]:
-        """The value of each policy, the best first: those that learn, and the best arm if it beats another."""
+        """The value of each policy, the best first: the learning policies, and the best arm if it beats another."""
         rows = [dict(row) for row in self.learning]
         if self.arms.beats_some:
-            rows.append(self._always)
+            rows.append(self._best_arm_row)
         return sorted(rows, key=lambda row: -row["per_1000"])
 
     @property
-    def _always(self) -> dict[str, Any]:
+    def _best_arm_row(self) -> dict[str, Any]:
         """The row of the policy that shows the best arm to everybody."""
         best = self.arms.best
         fixed = {name: best[name] for name in ("per_1000", "low", "high")}
@@ -96,10 +96,10 @@ class ClickResult:
 
     @property
     def conclusions(self) -> list[str]:
-        """Whether a policy that learns would have done better."""
+        """Sentences on whether a learning policy would have done better."""
         if not self.learning:
             return []
-        against = self._always if self.arms.decided else self._shown
+        against = self._best_arm_row if self.arms.decided else self._shown
         return conclusions(self.learning, self.pairs, against, self.unit)
 
     @property
@@ -119,9 +119,10 @@ class ClickResult:
             if about["rounds"] < LEAST_ROUNDS:
                 lines.append("The log has too few visitors for each arm to try policies that learn.")
             return lines
+
         lines += doubts(self.learning, self.unit)
         if "by_place" not in about:
-            lines.append(self._features_line())
+            lines.append(self._describe_features())
         replays_help = any(row["chance"] > 0.4 for row in self.learning)
         remedy = "More replays make" if replays_help else "Only a longer log makes"
         return [
@@ -131,7 +132,7 @@ class ClickResult:
             "With other hyperparameters, a policy may do better or worse.",
         ]
 
-    def _features_line(self) -> str:
+    def _describe_features(self) -> str:
         """Name the features of the context, and the columns that were left out."""
         line = f"Known of visitors: {', '.join(self.log['features']) or 'nothing'}."
         left_out = list(self.log["left_out"])
@@ -147,43 +148,43 @@ class ClickResult:
         return [line for line in (self.arms.words, self.rule) if line]
 
     def arm_parts(self) -> Parts:
-        """The recommendation, and a table of the arms."""
-        return [*self.first, self._arm_table()]
+        """Return the recommendation, and a table of the arms."""
+        return [*self.first, self._tabulate_arms()]
 
     def policy_parts(self) -> Parts:
-        """Whether policies do better, a table of them, and the remarks."""
+        """Return the conclusions about the policies, their table, and the remarks."""
         if not self.learning:
             return [*self.remarks]
-        return [*self.conclusions, self._policy_table(), *self.remarks]
+        return [*self.conclusions, self._tabulate_policies(), *self.remarks]
 
-    def _figures(self, rows: Sequence[Mapping[str, Any]]) -> dict[str, list[str]]:
-        """The columns that arms and policies have alike."""
+    def _format_figures(self, rows: Sequence[Mapping[str, Any]]) -> dict[str, list[str]]:
+        """Format the columns that the tables of arms and of policies share."""
         cell = self.unit.cell
         return {
             self.unit.head: [cell(row["per_1000"]) for row in rows],
             "95 % interval": [f"{cell(row['low'])} to {cell(row['high'])}" for row in rows],
         }
 
-    def _arm_table(self) -> TextTable:
+    def _tabulate_arms(self) -> TextTable:
         rows = self.arms.rows[:MOST_ARMS]
         rest = self.arms.rows[MOST_ARMS:]
         where = "at one of the places" if "by_place" in self.log else "shown to everybody"
         columns = {where: [row["arm"] for row in rows], "visitors": [f"{row['visitors']:,}" for row in rows]}
-        table = TextTable.of(self.title, columns | self._figures(rows))
+        table = TextTable.of(self.title, columns | self._format_figures(rows))
         if rest:
             table.rows.append([f"{len(rest)} more", "", "", ""])
         return table
 
-    def _policy_table(self) -> TextTable:
-        """The policies, and what was shown."""
+    def _tabulate_policies(self) -> TextTable:
+        """Tabulate the evaluated policies and the logging policy."""
         rows = [*self.policies, self._shown]
-        columns = {"policy": [row["policy"] for row in rows], **self._figures(rows)}
-        simulated = [self._simulator_cell(row) for row in rows]
+        columns = {"policy": [row["policy"] for row in rows], **self._format_figures(rows)}
+        simulated = [self._format_simulator_cell(row) for row in rows]
         if any(simulated):
             columns["in a fitted\nsimulator"] = simulated
         return TextTable.of("", columns)
 
-    def _simulator_cell(self, row: Mapping[str, Any]) -> str:
+    def _format_simulator_cell(self, row: Mapping[str, Any]) -> str:
         """Format a policy's value in the simulator, with a mark if the replay contradicts it."""
         if row.get("simulator") is None:
             return ""
@@ -191,7 +192,7 @@ class ClickResult:
         return f"{cell} (!)" if row["simulator_is_off"] else cell
 
     def as_json(self) -> dict[str, Any]:
-        """The result as plain data."""
+        """Return the result as plain data."""
         return {
             "data": self.data,
             "visitors": self.visitors,
@@ -204,5 +205,5 @@ class ClickResult:
         }
 
     def __str__(self) -> str:
-        """The words and tables."""
+        """Return the words and tables."""
         return "\n".join(map(str, [*self.arm_parts(), *self.policy_parts()]))

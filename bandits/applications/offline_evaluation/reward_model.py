@@ -32,11 +32,13 @@ def cross_fitted(
     if model is None:
         fit = partial(_predict_by_default_model, binary)
     else:
-        _check(model, binary)
+        _check_model(model, binary)
         fit = partial(_predict_by_estimator, model, seed)
+
     if unit is None:
         unit = np.arange(len(action))
     fold = np.random.default_rng(seed).permutation(int(unit.max()) + 1)[unit] % folds
+
     predicted = np.empty((len(action), n_arms))
     for held_out in (fold == f for f in np.unique(fold)):
         rest = ~held_out
@@ -45,51 +47,55 @@ def cross_fitted(
 
 
 def _predict_by_default_model(
-    binary: bool, x: FloatArray, action: IntArray, reward: FloatArray, new: FloatArray, n_arms: int
+    binary: bool, x: FloatArray, action: IntArray, reward: FloatArray, x_test: FloatArray, n_arms: int
 ) -> FloatArray:
-    """The default model's predictions for the features ``new``."""
+    """Fit the default model, and predict each arm's reward for the features ``x_test``."""
     fit = logistic_regression if binary else ridge_regression
     d = x.shape[1]
     mean, sd = (0.0, 1.0) if binary else (reward.mean(), reward.std() or 1.0)
     y = (reward - mean) / sd
     ones = np.ones(len(reward))
     shared = fit(x, y, ones, np.zeros(d), np.append(np.full(d - 1, d), 1e-3))
+
     theta = np.tile(shared, (n_arms, 1))
     for k in np.unique(action):
-        mine = action == k
-        theta[k] = fit(x[mine], y[mine], ones[mine], shared, np.append(np.full(d - 1, d), 1.0))
-    linear = new @ theta.round(6).T  # rounded, so that every machine has the same
+        of_arm = action == k
+        theta[k] = fit(x[of_arm], y[of_arm], ones[of_arm], shared, np.append(np.full(d - 1, d), 1.0))
+
+    linear = x_test @ theta.round(6).T  # rounded, so that every machine has the same
     if binary:
         return logistic(linear)
     return np.asarray(np.clip(mean + sd * linear, reward.min(), reward.max()))
 
 
 def _predict_by_estimator(
-    model: Any, seed: int, x: FloatArray, action: IntArray, reward: FloatArray, new: FloatArray, n_arms: int
+    model: Any, seed: int, x: FloatArray, action: IntArray, reward: FloatArray, x_test: FloatArray, n_arms: int
 ) -> FloatArray:
-    """The predictions of a copy of the estimator for each arm; the mean where there is nothing to fit."""
-    predicted = np.empty((len(new), n_arms))
+    """Fit a copy of the estimator to each arm, and predict. An arm with nothing to fit gets the mean reward."""
+    predicted = np.empty((len(x_test), n_arms))
     for k in range(n_arms):
-        mine = action == k
-        if x.shape[1] == 1 or len(np.unique(reward[mine])) < 2:
-            predicted[:, k] = reward[mine].mean() if mine.any() else reward.mean()
+        of_arm = action == k
+        if x.shape[1] == 1 or len(np.unique(reward[of_arm])) < 2:
+            predicted[:, k] = reward[of_arm].mean() if of_arm.any() else reward.mean()
             continue
+
         fitted = seeded_clone(model, seed)
         try:
             with reproducibly(seed):
-                fitted.fit(x[mine, :-1], reward[mine])
+                fitted.fit(x[of_arm, :-1], reward[of_arm])
                 if hasattr(fitted, "predict_proba"):
-                    predicted[:, k] = fitted.predict_proba(new[:, :-1])[:, 1]
+                    predicted[:, k] = fitted.predict_proba(x_test[:, :-1])[:, 1]
                 else:
-                    predicted[:, k] = fitted.predict(new[:, :-1])
+                    predicted[:, k] = fitted.predict(x_test[:, :-1])
         except ValueError as error:
-            raise BadParameter(f"model failed on an arm with {mine.sum():,} rows: {in_one_line(error)}") from error
+            raise BadParameter(f"model failed on an arm with {of_arm.sum():,} rows: {in_one_line(error)}") from error
+
     if not np.isfinite(predicted).all():
         raise BadParameter("model predicts NaN or infinity: pass another, or leave it out")
     return predicted
 
 
-def _check(model: Any, binary: bool) -> None:
+def _check_model(model: Any, binary: bool) -> None:
     if isinstance(model, type) or not (hasattr(model, "fit") and hasattr(model, "predict")):
         raise BadParameter(f"model must be an estimator of scikit-learn, such as Ridge(), got {model!r:.80}")
     if hasattr(model, "predict_proba") and not binary:

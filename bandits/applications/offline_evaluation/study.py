@@ -19,7 +19,14 @@ from ...simulation.specs import Spec, agent, environment
 from ..design.design import Design
 from ..design.questions import Reading
 from .arms import compare_arms
-from .log_design import ask_for_action, check_roles, design_effect, log_design, rewritten, with_design
+from .log_design import (
+    add_design_to_summary,
+    ask_for_action,
+    check_roles,
+    design_effect,
+    list_parameter_changes,
+    log_design,
+)
 from .policies import REPLAY, SIMULATOR, rate_policies
 from .result import LEAST_ROUNDS, ClickResult
 
@@ -37,19 +44,19 @@ FOR_PAGES = (agent("thompson_beta"), agent("kl_ucb"), agent("uniform"))
 MOST_VISITORS = 1000  # that policies serve unless asked for more
 
 
-def _for_amounts(sd: float, knows_visitors: bool) -> tuple[Spec, ...]:
-    """Policies for rewards that are no clicks: they explore as much as rewards vary, whatever the currency.
+def _choose_policies_for_amounts(sd: float, knows_visitors: bool) -> tuple[Spec, ...]:
+    """Choose policies for non-binary rewards, with exploration scaled to the rewards' standard deviation.
 
     Args:
         sd: Standard deviation of a reward.
         knows_visitors: Whether the log describes visitors.
     """
     sd = float(f"{sd:.3g}") or 1.0
-    one_for_all = (agent("thompson_gaussian", scale=sd), agent("uniform"))
+    context_free = (agent("thompson_gaussian", scale=sd), agent("uniform"))
     if not knows_visitors:
-        return (agent("epsilon_greedy", epsilon=0.1), *one_for_all)
-    optimists = (agent("linucb_disjoint", alpha=alpha) for alpha in (float(f"{0.3 * sd:.3g}"), sd))
-    return (*optimists, *FOR_VISITORS[2:4], *one_for_all)
+        return (agent("epsilon_greedy", epsilon=0.1), *context_free)
+    linucb_agents = (agent("linucb_disjoint", alpha=alpha) for alpha in (float(f"{0.3 * sd:.3g}"), sd))
+    return (*linucb_agents, *FOR_VISITORS[2:4], *context_free)
 
 
 def clicks(
@@ -154,6 +161,7 @@ class ClickStudy:
             raise BadParameter("features are not supported for a log of slates: leave out features or position")
         if features is not None and "position" not in parameters:
             parameters["features"] = features
+
         self.data = data if isinstance(data, str) else "the table"
         self.replications = replications
         self.seed = seed
@@ -165,6 +173,7 @@ class ClickStudy:
             )
         elif reading != Reading():
             raise BadParameter(f"{data} is built in, and its design is known: leave out --goal and --columns")
+
         self._knows_visitors = bool(self.about["features"])
         rounds = self.about["rounds"]
         if (visitors or 0) > rounds:
@@ -175,43 +184,44 @@ class ClickStudy:
         if self.about["clicks"] in (0, self.about["rows"]):
             column = f"{self.data}: column '{self.about['reward']}'"
             raise BadParameter(f"{column} is {self.about['mean']:g} in every row: no policy can do better than another")
+
         self._arms = compare_arms(self.about)
         self._agents = agents
         self._visitors = visitors or min(MOST_VISITORS, rounds)
 
     def _open(self, parameters: Mapping[str, Any]) -> tuple[Spec, dict[str, Any]]:
-        """The environment that replays a log, and its summary."""
+        """Return the environment that replays a log, and its summary."""
         replay = environment("logged_pages" if "position" in parameters else "logged", **parameters)
         try:
             return replay, replay.build(Streams(self.seed, 2)).about()
-        except BadParameter as error:  # which names the file, too: the label of the environment would be in the way
+        except BadParameter as error:  # the cause already names the file, so drop the environment's label
             raise BadParameter(str(error.__cause__ or error)) from error
 
     def _find_design(self, table: Table, parameters: Mapping[str, Any], reading: Reading) -> None:
         """Make the replay and its summary respect the log's design; ask where another reading has another winner."""
         check_roles(reading)
-        plain = self.replay, self.about
+        raw_replay, raw_about = self.replay, self.about
         if parameters.get("action", "action") == "action" and "action" not in table.frame.columns:
             ask_for_action(table, table.find(self.about["action"]))
 
-        def read(reading: Reading) -> tuple[Design, Spec, dict[str, Any]]:
-            design = log_design(table, plain[1], reading)
-            changes = rewritten(design, plain[1])
-            replay, about = plain
+        def apply_reading(reading: Reading) -> tuple[Design, Spec, dict[str, Any]]:
+            design = log_design(table, raw_about, reading)
+            changes = list_parameter_changes(design, raw_about)
+            replay, about = raw_replay, raw_about
             if changes:
                 replay, about = self._open({**parameters, **changes})
-            return design, replay, with_design(about, design, design_effect(design, plain[1]))
+            return design, replay, add_design_to_summary(about, design, design_effect(design, raw_about))
 
-        def winner(about: Mapping[str, Any]) -> str:
+        def find_winner(about: Mapping[str, Any]) -> str:
             arms = compare_arms(about)
             return str(arms.best["arm"]) if arms.decided else "no arm"
 
-        design, self.replay, self.about = read(reading)
+        design, self.replay, self.about = apply_reading(reading)
         for doubt in design.rows.doubts:
-            first = winner(self.about)
-            second = winner(read(doubt.other)[2])
+            first = find_winner(self.about)
+            second = find_winner(apply_reading(doubt.other)[2])
             if first != second:
-                raise design.rows.decisive(doubt, first, second)
+                raise design.rows.ask_about_doubt(doubt, first, second)
 
     @property
     def _default_policies(self) -> tuple[Spec, ...]:
@@ -219,16 +229,19 @@ class ClickStudy:
         if "by_place" in self.about:
             return FOR_PAGES
         if self.about["clicks"] is None:
-            return _for_amounts(self.about["mean_error"] * math.sqrt(self.about["rows"]), self._knows_visitors)
+            return _choose_policies_for_amounts(
+                self.about["mean_error"] * math.sqrt(self.about["rows"]), self._knows_visitors
+            )
         return FOR_VISITORS if self._knows_visitors else FOR_ARMS
 
     @cached_property
     def experiment(self) -> Experiment | None:
-        """Policies on the replayed log and in the simulator; None if there are none, or too few visitors for them."""
+        """The experiment that plays the policies on the log and the simulator; None without policies or enough rows."""
         has_simulator = self.about["clicks"] is not None and "by_place" not in self.about
         policies = self._default_policies if self._agents is None else tuple(self._agents)
         if not policies or self.about["rounds"] < LEAST_ROUNDS:
             return None
+
         environments = [self.replay.named(REPLAY)]
         if has_simulator:
             environments.append(environment("click_model", **self.replay.given).named(SIMULATOR))

@@ -26,7 +26,7 @@ DRAWS = 3, 100  # the least and the most for a row
 MOST_OTHERS = 100  # arms that a rule may choose and the log lacks
 TOLERANCE = 1e-3  # of a row's sum, as for rounded probabilities
 # Features with which a policy chooses one arm for a row, whatever it has chosen for the others.
-_EVALUATED = ONE_ARM_ONE_REWARD | DENSE_CONTEXTS | {Feature.SPARSE_CONTEXTS, Feature.SIDE_OBSERVATIONS}
+_SUPPORTED_FEATURES = ONE_ARM_ONE_REWARD | DENSE_CONTEXTS | {Feature.SPARSE_CONTEXTS, Feature.SIDE_OBSERVATIONS}
 
 
 @dataclass
@@ -34,9 +34,9 @@ class Target:
     """A policy's probabilities.
 
     Attributes:
-        arms: Names of its arms.
-        probabilities: Of each arm in each row, (n, K).
-        remarks: What a reader should know of them.
+        arms: Names of the policy's arms.
+        probabilities: Probability of each arm in each row, (n, K).
+        remarks: Notes on the probabilities, for the result.
     """
 
     arms: Sequence[Any]
@@ -48,17 +48,18 @@ class Target:
         table = np.zeros((len(self.probabilities), len(logged)))
         others = []
         for arm, column in zip(self.arms, self.probabilities.T, strict=True):
-            if (k := _find(arm, logged)) is not None:
+            k = _find_arm(arm, logged)
+            if k is not None:
                 table[:, k] += column
             elif column.any():
                 others.append(arm)
         return table, others
 
 
-def target_of(
+def build_target(
     policy: Any, log: FixedLog, arms: Sequence[Any] | None, contexts: Any, draws: int | None, absent: Any = None
 ) -> Target:
-    """The probabilities of a policy in any form that `evaluate_policy` takes."""
+    """Return the probabilities of a policy in any form that `evaluate_policy` takes."""
     n = len(log.rows)
     if log.is_shuffled and (not isinstance(policy, Policy) or contexts is not None or absent is not None):
         raise BadParameter(
@@ -66,7 +67,7 @@ def target_of(
             "evaluate a Policy that reads the features of arms, without contexts and absent"
         )
     if isinstance(policy, Policy):
-        return _target_of_policy(policy, log, arms, contexts, draws, absent)
+        return _query_policy(policy, log, arms, contexts, draws, absent)
     if absent is not None:
         raise BadParameter(
             f"absent is for a Policy, got a {type(policy).__name__}: let it choose available arms only, and declare "
@@ -78,17 +79,21 @@ def target_of(
         raise BadParameter(
             f"{policy.label} is no fixed policy: train a Policy with it, or replay it as it learns with bandits.clicks"
         )
+
     if callable(policy):
-        policy = [*map(policy, _rows_for_rule(log))]
+        policy = [*map(policy, _build_rule_rows(log))]
     elif isinstance(policy, str | int | np.number | Mapping):
         policy = [policy] * n
-    policy, remarks = _in_log_order(policy, log, "policy")
-    target = _target_of_table(policy, log, arms)
+    policy, remarks = _align_with_log(policy, log, "policy")
+    target = _convert_table(policy, log, arms)
     target.remarks += remarks
+
     if len(target.probabilities) != n:
         raise BadParameter(f"policy must have a row for each of the log's {n:,}, got {len(target.probabilities):,}")
     total = target.probabilities.sum(axis=1, keepdims=True)
-    if (bad := np.flatnonzero(~((target.probabilities >= 0) & (np.abs(total - 1) <= TOLERANCE)).all(axis=1))).size:
+    is_valid = (target.probabilities >= 0) & (np.abs(total - 1) <= TOLERANCE)
+    bad = np.flatnonzero(~is_valid.all(axis=1))
+    if bad.size:
         row = target.probabilities[bad[0]].tolist()
         raise BadParameter(f"probabilities must be at least 0 and sum to 1, got {row!r:.80} in row {bad[0] + 1}")
     target.probabilities = target.probabilities / total
@@ -96,7 +101,7 @@ def target_of(
 
 
 class _Row(dict[str, Any]):
-    """A row for a rule, which says what it has if the rule asks for more. Sparse columns that it lacks are 0."""
+    """A row for a user's rule. Missing sparse columns are 0; other missing keys raise an error that lists the keys."""
 
     def __init__(self, cells: Mapping[str, Any], sparse: Mapping[str, SparseColumn]) -> None:
         super().__init__(cells)
@@ -112,7 +117,7 @@ class _Row(dict[str, Any]):
         raise BadParameter(f"the rule reads {name!r}, but a row has only what was known before the choice: {known}")
 
 
-def _rows_for_rule(log: FixedLog) -> list[_Row]:
+def _build_rule_rows(log: FixedLog) -> list[_Row]:
     sparse = {} if log.table is None else log.table.sparse
     records = log.raw.to_dict("records") if len(log.raw.columns) else [{}] * len(log.rows)
     rows = [_Row(record, sparse) for record in records]
@@ -122,7 +127,7 @@ def _rows_for_rule(log: FixedLog) -> list[_Row]:
     return rows
 
 
-def _target_of_table(table: Any, log: FixedLog, arms: Sequence[Any] | None) -> Target:
+def _convert_table(table: Any, log: FixedLog, arms: Sequence[Any] | None) -> Target:
     """Convert a frame or array of probabilities, or a list of answers: arms, or probabilities by name or position."""
     import pandas as pd
 
@@ -134,12 +139,13 @@ def _target_of_table(table: Any, log: FixedLog, arms: Sequence[Any] | None) -> T
     if by_name and not isinstance(table, pd.DataFrame):
         table = pandas_frame(table)
     by_name = by_name and not isinstance(table.columns, pd.RangeIndex)
+
     try:
         array = np.asarray(table, dtype=None if hasattr(table, "__array__") else object)
         if array.shape[2:] == (1,):  # obp has an axis for positions
             array = array[..., 0]
         if array.ndim == 1:
-            chosen, different = pd.factorize(array)
+            chosen, distinct_arms = pd.factorize(array)
         elif array.ndim == 2:
             array = array.astype(np.float64)
         else:
@@ -149,17 +155,17 @@ def _target_of_table(table: Any, log: FixedLog, arms: Sequence[Any] | None) -> T
             "policy must be a Policy, a function of a row, or an arm or probabilities for each row, got "
             + shortened(one_line(repr(table)))
         ) from None
+
     if array.ndim == 1:
-        return _target_of_choices(chosen, different.tolist(), log, arms)
+        return _convert_choices(chosen, distinct_arms.tolist(), log, arms)
     if by_name:
-        return Target(_renamed([*table.columns], log, arms), array)
-    return Target(_arm_names(array.shape[1], log, arms), array)
+        return Target(_translate_arm_numbers([*table.columns], log, arms), array)
+    return Target(_resolve_arm_names(array.shape[1], log, arms), array)
 
 
-def _in_log_order(values: Any, log: FixedLog, name: str) -> tuple[Any, list[str]]:
+def _align_with_log(values: Any, log: FixedLog, name: str) -> tuple[Any, list[str]]:
     """Match a pandas Series or frame to the log's rows by index; a remark says so if that moves a row."""
-    own = index_of(values)
-    if own is None:
+    if index_of(values) is None:
         return values, []
     index = log.rows.index if log.index is None else log.index
     matched = aligned(values, index, name, "the log")
@@ -168,41 +174,47 @@ def _in_log_order(values: Any, log: FixedLog, name: str) -> tuple[Any, list[str]
     return matched, [f"The rows of {name}= are matched to the log by index. To match by position, use .to_numpy()."]
 
 
-def _target_of_choices(chosen: IntArray, different: list[Any], log: FixedLog, arms: Sequence[Any] | None) -> Target:
-    """A deterministic policy, which takes these of the ``different`` arms, (n,); -1 stands for an empty answer."""
+def _convert_choices(chosen: IntArray, distinct_arms: list[Any], log: FixedLog, arms: Sequence[Any] | None) -> Target:
+    """Build a deterministic target. ``chosen`` (n,) indexes ``distinct_arms``; -1 stands for an empty answer."""
     if (chosen < 0).any():
         raise BadParameter(f"the policy has no arm for row {chosen.argmin() + 1}: give one for every row")
-    if len(different) > len(log.arms) + MOST_OTHERS:
+    if len(distinct_arms) > len(log.arms) + MOST_OTHERS:
         raise BadParameter(
-            f"the policy has {len(different):,} different answers, and the log {len(log.arms)} arms: give an arm for "
-            "each row, or the probabilities of all arms"
+            f"the policy has {len(distinct_arms):,} different answers, and the log {len(log.arms)} arms: give an arm "
+            "for each row, or the probabilities of all arms"
         )
-    return Target(_renamed(different, log, arms), (chosen[:, None] == np.arange(len(different))).astype(np.float64))
+    return Target(
+        _translate_arm_numbers(distinct_arms, log, arms),
+        (chosen[:, None] == np.arange(len(distinct_arms))).astype(np.float64),
+    )
 
 
-def _target_of_policy(
+def _query_policy(
     policy: Policy, log: FixedLog, arms: Sequence[Any] | None, contexts: Any, draws: int | None, absent: Any
 ) -> Target:
     """Compute or simulate the probabilities of a `Policy` in each row of the log."""
     problem = policy.problem
     n = len(log.rows)
-    if reason := problem.why_unsupported(_EVALUATED):
+    if reason := problem.why_unsupported(_SUPPORTED_FEATURES):
         raise BadParameter(f"off-policy evaluation {reason}: use a Policy that chooses single arms, without budgets")
-    names = _arm_names(problem.n_arms, log, arms, problem.arm_names)
-    contexts, remarks = _in_log_order(contexts, log, "contexts")
+
+    names = _resolve_arm_names(problem.n_arms, log, arms, problem.arm_names)
+    contexts, remarks = _align_with_log(contexts, log, "contexts")
     if contexts is None:
-        contexts = _contexts_for(policy, log)
+        contexts = _get_contexts(policy, log)
     else:
-        got = _n_rows(contexts)
-        if got != n:
-            raise BadParameter(f"contexts must have an entry for each of the log's {n:,} rows, got {got:,}")
+        n_contexts = _count_rows(contexts)
+        if n_contexts != n:
+            raise BadParameter(f"contexts must have an entry for each of the log's {n:,} rows, got {n_contexts:,}")
+
     masks = None
     if absent is not None:
-        absent, moved = _in_log_order(absent, log, "absent")
-        remarks += moved
+        absent, order_remarks = _align_with_log(absent, log, "absent")
+        remarks += order_remarks
         masks = absent_masks(absent, n, problem.n_arms)
     if masks is not None:
         _check_shown_arms_were_there(masks, names, log)
+
     if draws is None:
         draws = int(np.clip(ALL_DRAWS // n, *DRAWS))
     if policy.t:
@@ -220,7 +232,7 @@ def _target_of_policy(
     )
 
 
-def _n_rows(contexts: Any) -> int:
+def _count_rows(contexts: Any) -> int:
     if is_scipy(contexts):  # which has no length
         return int(contexts.shape[0])
     return len(contexts) if isinstance(contexts, Sized) else 1
@@ -228,16 +240,17 @@ def _n_rows(contexts: Any) -> int:
 
 def _check_shown_arms_were_there(absent: BoolArray, names: Sequence[Any], log: FixedLog) -> None:
     """Refuse masks (n, K) of the policy's arms that call a logged arm absent: rows or arms are mixed up then."""
-    of_log, _ = Target(names, absent.astype(np.float64)).on(log.arms)
+    absent_by_logged_arm, _ = Target(names, absent.astype(np.float64)).on(log.arms)
     shown = log.feedback["action"]
-    if (wrong := np.flatnonzero(of_log[np.arange(len(shown)), shown])).size:
+    wrong = np.flatnonzero(absent_by_logged_arm[np.arange(len(shown)), shown])
+    if wrong.size:
         raise BadParameter(
             f"absent has arm {log.arms[shown[wrong[0]]]!r} in row {wrong[0] + 1}, where the log shows it: give the "
             "policy's numbers of the unavailable arms, in the order of the log's rows"
         )
 
 
-def _contexts_for(policy: Policy, log: FixedLog) -> Any:
+def _get_contexts(policy: Policy, log: FixedLog) -> Any:
     """Return the context of each row of the log, in the form that the policy takes."""
     context = policy.problem.context
     if context is None or context.features is not None:
@@ -249,6 +262,7 @@ def _contexts_for(policy: Policy, log: FixedLog) -> Any:
         return log.contexts
     if isinstance(log.contexts, np.ndarray) and log.contexts.shape[1] == context.n_features and not context.per_arm:
         return log.contexts
+
     if context.sparse:
         raise BadParameter(
             "the policy takes sparse contexts, not the rows of this log: pass contexts=, one for each row"
@@ -259,46 +273,53 @@ def _contexts_for(policy: Policy, log: FixedLog) -> Any:
     raise BadParameter(f"the policy takes arrays, not the rows of this log: pass contexts= with the shape {shape}")
 
 
-def _renamed(answers: list[Any], log: FixedLog, arms: Sequence[Any] | None) -> list[Any]:
-    """The arms that a policy names, or their entries of ``arms`` if it gives their numbers."""
+def _translate_arm_numbers(answers: list[Any], log: FixedLog, arms: Sequence[Any] | None) -> list[Any]:
+    """Translate a policy's answers to names from ``arms`` if all are arm numbers; otherwise keep the answers."""
     if arms is None or not {*answers} <= {*range(len(arms))}:
         return answers
-    return [_arm_names(len(arms), log, arms)[int(number)] for number in answers]
+    return [_resolve_arm_names(len(arms), log, arms)[int(number)] for number in answers]
 
 
-def _arm_names(
-    n_arms: int, log: FixedLog, arms: Sequence[Any] | None, own: Sequence[str] | None = None
+def _resolve_arm_names(
+    n_arms: int, log: FixedLog, arms: Sequence[Any] | None, policy_names: Sequence[str] | None = None
 ) -> Sequence[Any]:
-    """The names of the arms 0..K-1: as given, or else where the log and the policy's ``own`` names leave no doubt."""
+    """Return the names of the arms 0..K-1: ``arms`` if given, or else inferred from the log and ``policy_names``."""
     if arms is not None:
         if isinstance(arms, str) or len({*arms}) != n_arms or len(arms) != n_arms:
             raise BadParameter(f"arms must name the policy's {n_arms} arms, each once, got {arms!r:.80}")
         return list(arms)
-    numbers = [_number(arm) for arm in log.arms]
-    if own and sum(_find(arm, log.arms) is not None for arm in own) == min(n_arms, len(log.arms)):
-        return own
-    if not own and n_arms == len(log.arms) and log.numbered:
+
+    numbers = [_parse_number(arm) for arm in log.arms]
+    if policy_names and sum(_find_arm(arm, log.arms) is not None for arm in policy_names) == min(n_arms, len(log.arms)):
+        return policy_names
+    if not policy_names and n_arms == len(log.arms) and log.numbered:
         return log.arms
-    if not own and n_arms == len(log.arms) and None not in numbers:  # as words, they are sorted 1, 10, 2
-        return sorted(log.arms, key=lambda arm: _number(arm) or 0.0)
+    if not policy_names and n_arms == len(log.arms) and None not in numbers:  # as words, they are sorted 1, 10, 2
+        return sorted(log.arms, key=lambda arm: _parse_number(arm) or 0.0)
     if 0 in numbers and {*numbers} <= {*range(n_arms)}:
         return range(n_arms)
-    named = f", {some([*map(repr, own)], 'and')}," if own else ""
+
+    named = f", {some([*map(repr, policy_names)], 'and')}," if policy_names else ""
     raise BadParameter(
         f"cannot tell which of the policy's {n_arms} arms{named} are the log's {some([*map(repr, log.arms)], 'and')}: "
         "name them in the policy's order, with arms=[...]"
     )
 
 
-def _find(arm: Any, logged: Sequence[str]) -> int | None:
-    """The number of an arm in the log, where 1 and 1.0 are the same; None if it is not there."""
-    if (name := str(arm).strip()) in logged:
+def _find_arm(arm: Any, logged: Sequence[str]) -> int | None:
+    """Find an arm's index in the log, where 1 and 1.0 are the same arm; None if the log lacks the arm."""
+    name = str(arm).strip()
+    if name in logged:
         return logged.index(name)
-    same = [k for k, other in enumerate(logged) if _number(other) is not None and _number(other) == _number(arm)]
+    same = [
+        k
+        for k, other in enumerate(logged)
+        if _parse_number(other) is not None and _parse_number(other) == _parse_number(arm)
+    ]
     return same[0] if len(same) == 1 else None
 
 
-def _number(name: Any) -> float | None:
+def _parse_number(name: Any) -> float | None:
     try:
         return float({"True": 1, "False": 0}.get(name, name))
     except (TypeError, ValueError):

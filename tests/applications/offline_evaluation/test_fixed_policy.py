@@ -13,7 +13,7 @@ from scipy import stats
 
 from bandits import Context, Policy, Problem, agent, environment, evaluate_policy
 from bandits.applications.offline_evaluation.arms import called
-from bandits.applications.offline_evaluation.estimators import Terms, estimate, mean_of
+from bandits.applications.offline_evaluation.estimators import Terms, estimate, estimate_mean
 from bandits.applications.offline_evaluation.reward_model import cross_fitted
 from bandits.errors import BadParameter
 
@@ -52,7 +52,7 @@ def test_the_values_are_those_of_obp_and_vw_estimators():
 
 @pytest.mark.parametrize(("clicks", "n"), [(1, 1000), (5, 1000), (40, 100), (3000, 50_000)])
 def test_without_weights_the_interval_is_that_of_clopper_and_pearson(clicks, n):
-    found = mean_of(Terms(0.0, 1.0), (np.arange(n) < clicks).astype(float), None, 0.95)
+    found = estimate_mean(Terms(0.0, 1.0), (np.arange(n) < clicks).astype(float), None, 0.95)
     exact = stats.binomtest(clicks, n).proportion_ci()
     assert found[1:] == pytest.approx(exact, abs=0.01 * (exact.high - exact.low))
 
