@@ -18,10 +18,10 @@ ENDINGS = (".gml", ".graphml", ".gexf", ".net", ".paj", ".mtx", ".edges", ".edge
 MAX_BYTES = 1 << 28
 
 _MAX_LINES = 6 * MAX_EDGES  # GML takes up to six for an edge
-_PART = 1 << 22  # bytes that are read at once
+_CHUNK_BYTES = 1 << 22  # bytes that are read at once
 
 
-def graph_content(path: str) -> bytes:
+def read_graph_bytes(path: str) -> bytes:
     """Return the bytes of a graph's file, which may be compressed, or lie in an archive beside its documentation."""
     with Path(path).expanduser().open("rb") as file:
         start = file.read(16)
@@ -29,15 +29,16 @@ def graph_content(path: str) -> bytes:
         if start.startswith(ZIP):
             archive = zipfile.ZipFile(file)
             if not SPREADSHEET & set(archive.namelist()):
-                return _bounded(archive.open(_graph_among(archive.namelist())))
+                return _read_with_limit(archive.open(_choose_graph_file(archive.namelist())))
             file.seek(0)
         unpack = next((opener for mark, opener in PACKED.items() if re.match(mark, start)), None)
-        content = _bounded(file if unpack is None else unpack(file))
+        content = _read_with_limit(file if unpack is None else unpack(file))
+
     if content[257:262] != b"ustar":
         return content
     with tarfile.open(fileobj=io.BytesIO(content)) as tar:
-        name = _graph_among([member.name for member in tar if member.isfile()])
-        return _bounded(tar.extractfile(name) or io.BytesIO())
+        name = _choose_graph_file([member.name for member in tar if member.isfile()])
+        return _read_with_limit(tar.extractfile(name) or io.BytesIO())
 
 
 def check_edges(n_edges: int) -> None:
@@ -46,11 +47,11 @@ def check_edges(n_edges: int) -> None:
         raise ValueError(f"it has about {n_edges:,} edges, but the limit is {MAX_EDGES:,}: use a subgraph")
 
 
-def _bounded(file: IO[bytes]) -> bytes:
+def _read_with_limit(file: IO[bytes]) -> bytes:
     """Read a file in parts, and stop as soon as it is too large for any format."""
     content = bytearray()
     lines = 0
-    while part := file.read(_PART):
+    while part := file.read(_CHUNK_BYTES):
         content += part
         lines += part.count(b"\n")
         if len(content) > MAX_BYTES or lines > _MAX_LINES:
@@ -58,8 +59,8 @@ def _bounded(file: IO[bytes]) -> bytes:
     return bytes(content)
 
 
-def _graph_among(names: Sequence[str]) -> str:
-    """Choose the only file of an archive, or the only one that is named as graphs are. KONECT's begin with "out."."""
+def _choose_graph_file(names: Sequence[str]) -> str:
+    """Choose an archive's only file, or its only file named like a graph. KONECT's names begin with "out."."""
     files = [name for name in names if not name.endswith("/") and "__MACOSX" not in name]
     graphs = [name for name in files if name.lower().endswith(ENDINGS) or PurePosixPath(name).name.startswith("out.")]
     if len(graphs or files) != 1:

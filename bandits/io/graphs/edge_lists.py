@@ -10,7 +10,7 @@ from typing import Any
 
 from ..tables.cells import numbers_in, value_of
 from ..tables.matrices import Cells, Line, is_word
-from .graph import Graph, Nodes, are_whole, label_of, numbered, of_labelled_edges, weight_of
+from .graph import Graph, Nodes, are_whole, from_labelled_edges, numbered, to_label, to_weight
 
 Edge = tuple[str, str, float]
 
@@ -27,35 +27,36 @@ _KONECT = re.compile(r"%\s*(sym|asym|bip)\b")
 _DIRECTION = re.compile(r"(?<!not )\b(un)?directed\b", re.IGNORECASE)
 
 
-def end_columns(header: Sequence[Any]) -> tuple[int, int] | None:
+def find_end_columns(header: Sequence[Any]) -> tuple[int, int] | None:
     """Return the columns of source and target, if the header has one of the usual pairs of names."""
-    keys = [_key(name) for name in header]
+    keys = [_normalise_header(name) for name in header]
     for source, target in _ENDS:
         if source in keys and target in keys:
             return keys.index(source), keys.index(target)
     return None
 
 
-def of_edge_table(table: Cells, nodes: Nodes, *, weighted: bool) -> Graph:
+def read_edge_table(table: Cells, nodes: Nodes, *, weighted: bool) -> Graph:
     """Read an edge list: its columns source and target, or else its first two.
 
     Args:
         table: The rows, with their header and the comments above them.
         nodes: The expected nodes.
-        weighted: Whether weights count. If not, nothing is asked of further columns.
+        weighted: Whether to read weights. If not, further columns are not checked.
     """
-    source, target = end_columns(table.header or ()) or (0, 1)
-    lines, listed = _without_counts(table, nodes)
-    sources = _labels(table.name, lines, source)
-    targets = _labels(table.name, lines, target)
+    source, target = find_end_columns(table.header or ()) or (0, 1)
+    lines, listed = _split_off_size_row(table, nodes)
+    sources = _read_labels(table.name, lines, source)
+    targets = _read_labels(table.name, lines, target)
     nodes.check_size(len({*sources, *targets}))  # before the slower work on a huge list
-    column = _weight_column(table, (source, target), nodes) if weighted else None
-    weights = _weights(lines, column, in_file=table.in_file)
-    edges, directed = _with_directions(table, list(zip(sources, targets, weights, strict=True)))
-    return of_labelled_edges(edges, nodes, directed=directed, form="edges", listed=listed)
+
+    column = _find_weight_column(table, (source, target), nodes) if weighted else None
+    weights = _read_weights(lines, column, in_file=table.in_file)
+    edges, directed = _resolve_directions(table, list(zip(sources, targets, weights, strict=True)))
+    return from_labelled_edges(edges, nodes, directed=directed, form="edges", listed=listed)
 
 
-def of_networkx_lines(lines: Sequence[str], comments: Sequence[str], name: str) -> Cells:
+def parse_networkx_lines(lines: Sequence[str], comments: Sequence[str], name: str) -> Cells:
     """Parse the lines of ``networkx.write_edgelist``, such as ``0 1 {'weight': 2}``."""
     import networkx as nx
 
@@ -69,18 +70,20 @@ def is_konect(comments: Sequence[str]) -> bool:
     return bool(comments and _KONECT.match(comments[0]))
 
 
-def of_konect(table: Cells, nodes: Nodes, *, weighted: bool) -> Graph:
+def read_konect(table: Cells, nodes: Nodes, *, weighted: bool) -> Graph:
     """Read a file of KONECT: nodes from 1, then a weight and a time. A second comment may count edges and nodes."""
     kind = table.comments[0].lstrip("% \t").split()[0]
     lines = table.lines
     if kind == "bip":  # each side numbers its own nodes
-        sides = zip(lines, _labels(table.name, lines, 0), _labels(table.name, lines, 1), strict=True)
+        sides = zip(lines, _read_labels(table.name, lines, 0), _read_labels(table.name, lines, 1), strict=True)
         lines = [(r, [f"left {left}", f"right {right}", *row[2:]]) for (r, row), left, right in sides]
-    graph = of_edge_table(table._replace(lines=lines, comments=()), nodes, weighted=weighted)
+
+    graph = read_edge_table(table._replace(lines=lines, comments=()), nodes, weighted=weighted)
     graph = replace(graph, directed=kind == "asym")
     if kind == "bip":
         by_side = sorted(graph.labels, key=lambda label: (label[0], len(label), label))
         return replace(graph.on_nodes(by_side), lists_nodes=True)
+
     counts = table.comments[1].lstrip("%").split() if len(table.comments) > 1 else []
     if len(counts) == 3 and are_whole(counts):
         nodes.check_size(int(counts[1]))
@@ -90,39 +93,40 @@ def of_konect(table: Cells, nodes: Nodes, *, weighted: bool) -> Graph:
     return graph
 
 
-def _key(name: Any) -> str:
-    return re.sub(r"[\s_]", "", label_of(name)).lower()
+def _normalise_header(name: Any) -> str:
+    return re.sub(r"[\s_]", "", to_label(name)).lower()
 
 
-def _labels(name: str, lines: Sequence[Line], column: int) -> list[str]:
-    """The nodes in a column. Whole numbers lose the decimals that ``numpy.savetxt`` and spreadsheets give them."""
-    cells = [label_of(row[column]) if column < len(row) else "" for _, row in lines]
-    plain = {}
+def _read_labels(name: str, lines: Sequence[Line], column: int) -> list[str]:
+    """Read the nodes in a column. Whole numbers lose the decimals that ``numpy.savetxt`` and spreadsheets give them."""
+    cells = [to_label(row[column]) if column < len(row) else "" for _, row in lines]
+    normalised = {}
     for cell in dict.fromkeys(cells):
         if not cell:
             raise ValueError(
                 f"{name}: row {lines[cells.index(cell)][0]}, column {column + 1} is empty, expected a node"
             )
         if cell.isdecimal():
-            plain[cell] = cell.lstrip("0") or "0"
-        elif "." in cell and weight_of(cell).is_integer():
-            plain[cell] = label_of(float(cell))
+            normalised[cell] = cell.lstrip("0") or "0"
+        elif "." in cell and to_weight(cell).is_integer():
+            normalised[cell] = to_label(float(cell))
         else:
-            plain[cell] = cell
-    return [plain[cell] for cell in cells]
+            normalised[cell] = cell
+    return [normalised[cell] for cell in cells]
 
 
-def _weight_column(table: Cells, ends: tuple[int, int], nodes: Nodes) -> int | None:
-    """The column of weights. Columns of words are left out; one of numbers under another name raises a question."""
+def _find_weight_column(table: Cells, ends: tuple[int, int], nodes: Nodes) -> int | None:
+    """Find the column of weights. Text columns are ignored; a numeric column with another name raises an error."""
     if table.header is None:
         return 2
-    keys = [_key(name) for name in table.header]
+    keys = [_normalise_header(name) for name in table.header]
     if "weight" in keys:
         return keys.index("weight")
     if keys == ["0", "1", "2"]:  # a frame without names
         return 2
+
     for c, key in enumerate(keys):
-        cells = (label_of(row[c]) for _, row in table.lines if c < len(row))
+        cells = (to_label(row[c]) for _, row in table.lines if c < len(row))
         if c not in ends and key not in _NO_WEIGHTS and any(cell and not is_word(cell) for cell in cells):
             raise ValueError(
                 f"the edge list of the {nodes.graph} has the columns {', '.join(table.header)}. Name the weights "
@@ -131,62 +135,65 @@ def _weight_column(table: Cells, ends: tuple[int, int], nodes: Nodes) -> int | N
     return None
 
 
-def _weights(lines: Sequence[Line], column: int | None, *, in_file: bool) -> list[float]:
-    """The weight of each edge: NaN for an empty cell, unless all are empty. In lists, a pair has the weight 1."""
+def _read_weights(lines: Sequence[Line], column: int | None, *, in_file: bool) -> list[float]:
+    """Read the weight of each edge: NaN for an empty cell, unless all are empty. In lists, a pair has the weight 1."""
     if column is None:
         return [1.0] * len(lines)
     absent = None if in_file else 1.0
     cells = [row[column] if column < len(row) else absent for _, row in lines]
     if all(cell is None or cell == "" for cell in cells):
         return [1.0] * len(lines)
-    return [_weight(cell) for cell in cells]
+    return [_parse_weight_cell(cell) for cell in cells]
 
 
-def _weight(cell: Any) -> float:
+def _parse_weight_cell(cell: Any) -> float:
     if isinstance(cell, Mapping):  # the attributes of an edge of networkx
-        return weight_of(cell.get("weight", 1.0))
+        return to_weight(cell.get("weight", 1.0))
     if isinstance(cell, str) and "," in cell:  # a decimal comma
         number = (numbers_in([cell]) or {}).get(cell)
         if number is not None and not number.unclear:
             return value_of(number, ".")
     if isinstance(cell, str) and cell.strip().lower() in ("true", "false"):
         return float(cell.strip().lower() == "true")
-    return weight_of(cell)
+    return to_weight(cell)
 
 
-def _with_directions(table: Cells, edges: list[Edge]) -> tuple[list[Edge], bool | None]:
-    """The edges, and whether Gephi's column Type or a comment says that they are directed."""
-    keys = [_key(name) for name in table.header or ()]
+def _resolve_directions(table: Cells, edges: list[Edge]) -> tuple[list[Edge], bool | None]:
+    """Return the edges, and whether Gephi's column Type or a comment says that they are directed."""
+    keys = [_normalise_header(name) for name in table.header or ()]
     if "type" in keys:
         column = keys.index("type")
-        kinds = [_key(row[column]) if column < len(row) else "" for _, row in table.lines]
+        kinds = [_normalise_header(row[column]) if column < len(row) else "" for _, row in table.lines]
         if "directed" in kinds:
             mutual = [edge for edge, kind in zip(edges, kinds, strict=True) if kind in ("undirected", "mutual")]
             return edges + [(j, i, weight) for i, j, weight in mutual if i != j], True
         if "undirected" in kinds:
             return edges, False
-    said = _DIRECTION.search("\n".join(table.comments))
-    if said is None:
+
+    declaration = _DIRECTION.search("\n".join(table.comments))
+    if declaration is None:
         return edges, None
-    if said[1]:
+    if declaration[1]:
         return edges, False
     if set(edges) == {(j, i, weight) for i, j, weight in edges}:  # SNAP calls such lists directed, too
         return edges, None
     return edges, True
 
 
-def counted_nodes(table: Cells, nodes: Nodes) -> tuple[str, ...] | None:
-    """Return all nodes if a file's first row counts those of the edges below it: ``n``, ``n m`` or ``n n m``."""
+def parse_size_row(table: Cells, nodes: Nodes) -> tuple[str, ...] | None:
+    """Return all node labels if a file's first row gives the graph's size: ``n``, ``n m`` or ``n n m``."""
     if not table.in_file or table.header is not None or len(table.lines) < 2:
         return None
-    counts = [label_of(cell) for cell in table.lines[0][1]]
+    counts = [to_label(cell) for cell in table.lines[0][1]]
     if len(counts) > 3 or not _are_counts(counts):
         return None
+
     n = int(counts[0])
     n_edges = len(table.lines) - 1
     if counts[1:] not in ([], [str(n_edges)], [str(n), str(n_edges)]) or nodes.n not in (None, n):
         return None
-    ends = {label_of(cell) for _, row in table.lines[1:] for cell in row[:2]}
+
+    ends = {to_label(cell) for _, row in table.lines[1:] for cell in row[:2]}
     if not _are_counts(ends) or any(len(row) not in (2, 3) for _, row in table.lines[1:]):
         return None
     last = max(map(int, ends))
@@ -201,9 +208,9 @@ def _are_counts(labels: Collection[str]) -> bool:
     return are_whole(labels) and all(map(str.isdecimal, labels))
 
 
-def _without_counts(table: Cells, nodes: Nodes) -> tuple[list[Line], tuple[str, ...] | None]:
-    """The rows of edges, and all nodes if a first row counts them."""
-    listed = counted_nodes(table, nodes)
+def _split_off_size_row(table: Cells, nodes: Nodes) -> tuple[list[Line], tuple[str, ...] | None]:
+    """Return the rows of edges, and all node labels if the first row gives the graph's size."""
+    listed = parse_size_row(table, nodes)
     if listed is None:
         return table.lines, None
     (_, counts), *edges = table.lines

@@ -12,13 +12,13 @@ import numpy as np
 
 from ..tables.text_encodings import in_utf8
 from .archives import check_edges
-from .graph import Graph, Nodes, label_of, numbered, of_labelled_edges, weight_of
+from .graph import Graph, Nodes, from_labelled_edges, numbered, to_label, to_weight
 from .matrix_market import BANNER, parse_matrix_market
 
-_START = 1 << 14  # bytes that show the format
+_HEAD_BYTES = 1 << 14  # bytes that show the format
 _GML = re.compile(r"^\s*graph\s*\[", re.MULTILINE)
 _PAJEK = re.compile(r"^\*vertices\s+(\d+)", re.IGNORECASE | re.MULTILINE)
-_OTHERS = {  # formats that are recognised only to say how they are converted
+_UNSUPPORTED_FORMATS = {  # formats that are recognised only to say how they are converted
     r"\s*(strict\s+)?(di)?graph\b[^\n\[]*\{": "DOT: pass networkx.nx_pydot.read_dot(file)",
     r'\s*\{\s*"': "JSON: pass networkx.node_link_graph(json.load(file))",
     r"(c\b.*\n)*p \w+ \d+ \d+": "DIMACS: keep only the numbers of its edges, one edge in each line",
@@ -29,48 +29,48 @@ _OTHERS = {  # formats that are recognised only to say how they are converted
 
 
 def is_graph_object(graph: Any) -> bool:
-    """Return whether it has the interface of a networkx graph."""
+    """Return whether an object has the interface of a networkx graph."""
     return all(hasattr(graph, name) for name in ("nodes", "edges", "is_directed"))
 
 
-def of_networkx(graph: Any, nodes: Nodes) -> Graph:
+def from_networkx(graph: Any, nodes: Nodes) -> Graph:
     """Read a networkx graph. As in networkx, an edge without the attribute ``weight`` has the weight 1."""
     nodes.check_size(len(graph.nodes))
-    labels = {node: label_of(node) for node in graph.nodes}
+    labels = {node: to_label(node) for node in graph.nodes}
     if len(set(labels.values())) < len(labels):
         raise ValueError(f"two nodes of the {nodes.graph} have the same name, such as 1 and '1': give them one type")
-    return _relabelled(graph, labels, nodes, "weight", 1.0)
+    return _convert_with_labels(graph, labels, nodes, "weight", 1.0)
 
 
 def parse_graph(content: bytes, nodes: Nodes) -> Graph | None:
-    """Parse a file in one of the graph formats; None if it is in none of them, and so may be a table."""
-    start = content[:_START].decode(errors="replace").removeprefix("\ufeff")
+    """Parse a file in one of the graph formats; None for any other file, which may be a table."""
+    start = content[:_HEAD_BYTES].decode(errors="replace").removeprefix("\ufeff")
     if BANNER.match(content):
         return parse_matrix_market(content, nodes)
     if re.search(r"<(graphml|gexf)\b", start):
-        return _xml(content, nodes, is_gexf="<gexf" in start)
+        return _parse_xml(content, nodes, is_gexf="<gexf" in start)
     if _GML.search(start):
-        return _gml(in_utf8(content)[0].decode(), nodes)
+        return _parse_gml(in_utf8(content)[0].decode(), nodes)
     if _PAJEK.search(start):
-        return _pajek(in_utf8(content)[0].decode(), nodes)
-    for mark, advice in _OTHERS.items():
+        return _parse_pajek(in_utf8(content)[0].decode(), nodes)
+    for mark, advice in _UNSUPPORTED_FORMATS.items():
         if re.match(mark, start):
             raise ValueError(f"it is {advice}")
     return None
 
 
-def _xml(content: bytes, nodes: Nodes, *, is_gexf: bool) -> Graph:
+def _parse_xml(content: bytes, nodes: Nodes, *, is_gexf: bool) -> Graph:
     import networkx as nx
 
     nodes.check_size(content.count(b"<node "))
     check_edges(content.count(b"<edge "))
     if is_gexf:  # the format's default weight is 1, and Gephi leaves it out
-        return _of_parsed(nx.read_gexf(io.BytesIO(content)), nodes, 1.0)
+        return _convert_parsed_graph(nx.read_gexf(io.BytesIO(content)), nodes, 1.0)
     graph = nx.read_graphml(io.BytesIO(content))
-    return _of_parsed(graph, nodes, graph.graph.get("edge_default", {}).get("weight", math.nan))
+    return _convert_parsed_graph(graph, nodes, graph.graph.get("edge_default", {}).get("weight", math.nan))
 
 
-def _gml(text: str, nodes: Nodes) -> Graph:
+def _parse_gml(text: str, nodes: Nodes) -> Graph:
     import networkx as nx
 
     nodes.check_size(len(re.findall(r"node\s*\[", text)))
@@ -78,29 +78,30 @@ def _gml(text: str, nodes: Nodes) -> Graph:
     if not re.search(r"\bmultigraph\s+\d", text):  # networkx refuses repeated edges, which published files have
         text = _GML.sub("graph [ multigraph 1 ", text, count=1)
     in_ascii = text.encode("ascii", "xmlcharrefreplace").decode()
-    return _of_parsed(nx.parse_gml(in_ascii, label="id"), nodes, math.nan)
+    return _convert_parsed_graph(nx.parse_gml(in_ascii, label="id"), nodes, math.nan)
 
 
-def _of_parsed(graph: Any, nodes: Nodes, default_weight: float) -> Graph:
+def _convert_parsed_graph(graph: Any, nodes: Nodes, default_weight: float) -> Graph:
     """Read a parsed file. Nodes go by their labels if these are distinct, and else by their identifiers."""
-    labels = {node: label_of(node) for node in graph.nodes}
+    labels = {node: to_label(node) for node in graph.nodes}
     for attribute in ("name", "Label", "label"):  # the last that fits
-        found = {node: label_of(data.get(attribute)) for node, data in graph.nodes(data=True)}
-        if len(set(found.values()) - {""}) == len(labels):
-            labels = found
+        candidates = {node: to_label(data.get(attribute)) for node, data in graph.nodes(data=True)}
+        if len(set(candidates.values()) - {""}) == len(labels):
+            labels = candidates
+
     attributes = {name for _, _, data in graph.edges(data=True) for name in data}
     for weight in ("weight", "Weight", "value"):
         if weight in attributes:
-            return _relabelled(graph, labels, nodes, weight, default_weight)
-    return _relabelled(graph, labels, nodes, "weight", 1.0)
+            return _convert_with_labels(graph, labels, nodes, weight, default_weight)
+    return _convert_with_labels(graph, labels, nodes, "weight", 1.0)
 
 
-def _relabelled(graph: Any, labels: Mapping[Any, str], nodes: Nodes, weight: str, default: float) -> Graph:
-    edges = [(labels[i], labels[j], weight_of(data.get(weight, default))) for i, j, data in graph.edges(data=True)]
-    return of_labelled_edges(edges, nodes, directed=bool(graph.is_directed()), form="graph", listed=labels.values())
+def _convert_with_labels(graph: Any, labels: Mapping[Any, str], nodes: Nodes, weight: str, default: float) -> Graph:
+    edges = [(labels[i], labels[j], to_weight(data.get(weight, default))) for i, j, data in graph.edges(data=True)]
+    return from_labelled_edges(edges, nodes, directed=bool(graph.is_directed()), form="graph", listed=labels.values())
 
 
-def _pajek(text: str, nodes: Nodes) -> Graph:
+def _parse_pajek(text: str, nodes: Nodes) -> Graph:
     """Parse a Pajek file one section at a time: networkx takes all that follows ``*Arcs`` for arcs, even ``*Edges``."""
     check_edges(text.count("\n"))
     labels: dict[str, str] = {}
@@ -113,35 +114,36 @@ def _pajek(text: str, nodes: Nodes) -> Graph:
             break  # a project file goes on with other objects
         if kind == "vertices":
             nodes.check_size(int(counts[0]))
-            labels = _pajek_labels(lines, int(counts[0]))
+            labels = _parse_pajek_labels(lines, int(counts[0]))
         elif kind in ("arcs", "arcslist", "matrix"):
-            arcs += _pajek_links(kind, lines)
+            arcs += _parse_pajek_links(kind, lines)
         elif kind in ("edges", "edgeslist"):
-            edges += _pajek_links(kind, lines)
+            edges += _parse_pajek_links(kind, lines)
+
     if arcs:  # among arcs, an edge stands for one in each direction
         edges += [(j, i, weight) for i, j, weight in edges if i != j]
     links = arcs + edges
     if unknown := {end for link in links for end in link[:2]} - labels.keys():
         raise ValueError(f"an edge has the vertex {min(unknown)}, expected 1..{len(labels)}")
     named = [(labels[i], labels[j], weight) for i, j, weight in links]
-    return of_labelled_edges(named, nodes, directed=bool(arcs), form="graph", listed=labels.values())
+    return from_labelled_edges(named, nodes, directed=bool(arcs), form="graph", listed=labels.values())
 
 
-def _pajek_labels(lines: Sequence[str], n: int) -> dict[str, str]:
-    """The label of each vertex by its number; the number itself, unless all have distinct labels."""
+def _parse_pajek_labels(lines: Sequence[str], n: int) -> dict[str, str]:
+    """Map each vertex number to its label, or to the number itself unless all vertices have distinct labels."""
     import networkx as nx
 
     numbers = numbered(n, first=1)
     labelled = [line for line in lines if len(line.split()) > 1]
     graph = nx.parse_pajek([f"*vertices {len(labelled)}", *labelled])
-    found = {number: label_of(label) for label, number in graph.nodes(data="id")}
-    if found.keys() != set(numbers):
+    labels = {number: to_label(label) for label, number in graph.nodes(data="id")}
+    if labels.keys() != set(numbers):
         return {number: number for number in numbers}
-    return {number: found[number] for number in numbers}
+    return {number: labels[number] for number in numbers}
 
 
-def _pajek_links(kind: str, lines: Sequence[str]) -> list[tuple[str, str, float]]:
-    """The links of one section, between the numbers of vertices."""
+def _parse_pajek_links(kind: str, lines: Sequence[str]) -> list[tuple[str, str, float]]:
+    """Read the links of one section, between the numbers of vertices."""
     import networkx as nx
 
     if kind == "matrix":

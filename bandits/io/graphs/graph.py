@@ -31,7 +31,7 @@ class Nodes:
         graph: The parameter that holds the graph, such as "network".
         word: What a node is, such as "learner". The parameters ``n_{word}s`` and ``{word}_names`` count and name them.
         limit: The largest number of nodes that the environment can play.
-        n: Their number, if other parameters give it.
+        n: The number of nodes, if other parameters fix it.
     """
 
     graph: str
@@ -60,7 +60,7 @@ class Graph:
         form: "edges" for an edge list, which may repeat an edge in either direction; "matrix" for an adjacency matrix,
             which also says which nodes have no self-loop; else "graph".
         names: Name of each node; None if the source numbers them 0..n-1, too.
-        lists_nodes: Whether the source has all nodes, in an order. Most edge lists lack the isolated ones.
+        lists_nodes: Whether the source lists all nodes, in an order. Most edge lists lack isolated nodes.
     """
 
     n: int
@@ -85,13 +85,13 @@ class Graph:
         return f"({self.labels[i]}, {self.labels[j]})"
 
     def on_nodes(self, labels: Sequence[str]) -> Graph:
-        """Return the graph renumbered in the order of these labels, which include its own."""
+        """Return the graph renumbered in the order of ``labels``, which must include all of the graph's labels."""
         position = {label: k for k, label in enumerate(labels)}
-        moved = np.array([position[label] for label in self.labels], dtype=np.int64)
-        return replace(self, n=len(labels), ends=moved[self.ends], names=names_of(labels))
+        new_index = np.array([position[label] for label in self.labels], dtype=np.int64)
+        return replace(self, n=len(labels), ends=new_index[self.ends], names=names_of(labels))
 
 
-def of_labelled_edges(
+def from_labelled_edges(
     edges: Sequence[tuple[str, str, float]],
     nodes: Nodes,
     *,
@@ -109,9 +109,9 @@ def of_labelled_edges(
         listed: Labels of all nodes, if the source lists them.
     """
     ends = [label for edge in edges for label in edge[:2]]
-    found = dict.fromkeys(chain(listed or (), ends))
-    nodes.check_size(len(found))
-    labels = in_order(found)
+    distinct = dict.fromkeys(chain(listed or (), ends))
+    nodes.check_size(len(distinct))
+    labels = sort_labels(distinct)
     position = {label: k for k, label in enumerate(labels)}
     numbers = np.array([position[label] for label in ends], dtype=np.int64).reshape(-1, 2)
     weights = np.array([edge[2] for edge in edges], dtype=np.float64)
@@ -125,6 +125,7 @@ def of_matrix(matrix: Any, nodes: Nodes, labels: Sequence[str] | None = None) ->
     if len(matrix.shape) != 2 or matrix.shape[0] != matrix.shape[1]:
         raise ValueError(f"{nodes.graph} has the shape {matrix.shape}, expected a square adjacency matrix")
     nodes.check_size(matrix.shape[0])
+
     rows = sparse.csr_array(matrix, dtype=np.float64, copy=True)
     rows.sum_duplicates()
     rows.eliminate_zeros()
@@ -134,7 +135,7 @@ def of_matrix(matrix: Any, nodes: Nodes, labels: Sequence[str] | None = None) ->
     return Graph(matrix.shape[0], ends, entries.data, directed, "matrix", names_of(labels or ()))
 
 
-def label_of(node: Any) -> str:
+def to_label(node: Any) -> str:
     """Return the text that identifies a node: 7, 7.0 and "7" are the same one."""
     if isinstance(node, str):
         return node.strip()
@@ -143,7 +144,7 @@ def label_of(node: Any) -> str:
     return "" if node is None else str(node).strip()
 
 
-def weight_of(value: Any) -> float:
+def to_weight(value: Any) -> float:
     """Return an edge's weight as a number, or NaN."""
     try:
         return float(value)
@@ -156,7 +157,7 @@ def are_whole(labels: Iterable[str]) -> bool:
     return all(map(_WHOLE.fullmatch, labels))
 
 
-def in_order(labels: Iterable[str]) -> tuple[str, ...]:
+def sort_labels(labels: Iterable[str]) -> tuple[str, ...]:
     """Sort labels that are whole numbers; leave names in their order."""
     given = tuple(labels)
     return tuple(sorted(given, key=int)) if are_whole(given) else given

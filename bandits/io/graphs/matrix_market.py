@@ -37,6 +37,7 @@ def parse_matrix_market(content: bytes, nodes: Nodes) -> Graph:
     entries = lines[1:]
     if len(entries) != n_entries:
         raise ValueError(f"it has {len(entries):,} entries, expected {n_entries:,} as its line of sizes says")
+
     if layout == "array":
         rows, columns = _array_positions(n_nodes, symmetry)
         weights = _parse_column(entries, 0)
@@ -44,6 +45,7 @@ def parse_matrix_market(content: bytes, nodes: Nodes) -> Graph:
         rows = _parse_nodes(entries, 0, n_nodes)
         columns = _parse_nodes(entries, 1, n_nodes)
         weights = np.ones(n_entries) if field == "pattern" else _parse_column(entries, 2)
+
     matrix = sparse.coo_array((weights, (rows, columns)), shape=(n_nodes, n_nodes))
     if sign := _SIGN_OF_MIRROR[symmetry]:
         matrix = matrix + sign * (sparse.tril(matrix, -1) + sparse.triu(matrix, 1)).T
@@ -69,6 +71,7 @@ def _parse_sizes(lines: list[NumberedLine], layout: str, symmetry: str, nodes: N
     nodes.check_size(n_rows)
     if n_rows != n_columns or n_rows < 1:
         raise ValueError(f"{nodes.graph} has the shape {(n_rows, n_columns)}, expected a square adjacency matrix")
+
     if layout == "coordinate":
         n_entries = counted[0]
     elif symmetry == "general":

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from .graph import Graph, Nodes, are_whole, in_order, label_of, names_of, numbered
+from .graph import Graph, Nodes, are_whole, names_of, numbered, sort_labels, to_label
 
 
 def given_names(names: Any, nodes: Nodes) -> tuple[str, ...] | None:
@@ -17,7 +17,7 @@ def given_names(names: Any, nodes: Nodes) -> tuple[str, ...] | None:
     parameter = f"{nodes.word}_names"
     if isinstance(names, str) or not isinstance(names, Iterable):
         raise ValueError(f"{parameter} must be a list with a name for each {nodes.word}, got {names!r}")
-    labels = _distinct(names, parameter)
+    labels = _to_distinct_labels(names, parameter)
     if nodes.n not in (None, len(labels)):
         raise ValueError(f"{parameter} has {len(labels)} names, but there are {nodes.n} {nodes.word}s")
     return labels
@@ -26,16 +26,16 @@ def given_names(names: Any, nodes: Nodes) -> tuple[str, ...] | None:
 def by_name(values: Any, parameter: str) -> dict[str, Any] | None:
     """Return a dict or a pandas Series by the labels of nodes; None for values that go by position."""
     if isinstance(values, Mapping):
-        return dict(zip(_distinct(values, parameter), values.values(), strict=True))
+        return dict(zip(_to_distinct_labels(values, parameter), values.values(), strict=True))
     if not hasattr(values, "iloc") or values.ndim != 1 or not values.index.is_unique:
         return None
-    labels = _distinct(values.index, parameter)
+    labels = _to_distinct_labels(values.index, parameter)
     return dict(zip(labels, values.tolist(), strict=True)) if names_of(labels) else None
 
 
 def keys_as_names(values: Mapping[str, Any]) -> tuple[str, ...] | None:
-    """Return the names that values by name give to nodes that have none; None if they are the numbers from 0."""
-    return tuple(values) if names_of(in_order(values)) else None
+    """Return the keys as names for unnamed nodes; None if the keys are just the numbers from 0."""
+    return tuple(values) if names_of(sort_labels(values)) else None
 
 
 def values_in_order(values: Mapping[str, Any], labels: Sequence[str], parameter: str) -> list[Any]:
@@ -50,35 +50,37 @@ def matched(graph: Graph, nodes: Nodes, names: Sequence[str] | None, parameter: 
     Args:
         graph: The graph as it was read.
         nodes: The expected nodes.
-        names: Their names in order, if the user gave these.
+        names: The nodes' names in order, if the user gave any.
         parameter: The parameter with a value for each node, such as "means".
-        values: Its value: None, a list, or a dict or Series by name, whose keys then stand for ``names``.
+        values: That parameter's value: None, a list, or a dict or Series by name, whose keys then stand for ``names``.
 
     Raises:
         ValueError: The graph has other nodes, or it is in doubt which value belongs to which node.
     """
     if names is not None:
-        return _with_names(graph, names, f"{nodes.word}_names")
+        return _apply_names(graph, names, f"{nodes.word}_names")
+
     keyed = by_name(values, parameter)
     if keyed is not None:
         keys = tuple(keyed)
         if set(graph.labels) <= set(keys) or (isinstance(values, Mapping) and are_whole(keys)):
             _check_names(graph.labels, keys, parameter, further=not graph.lists_nodes)
-            return graph.on_nodes(in_order(keys))
-        return _with_names(graph, keys, parameter)
+            return graph.on_nodes(sort_labels(keys))
+        return _apply_names(graph, keys, parameter)
+
     if not graph.lists_nodes and are_whole(graph.labels):
-        return _with_isolated_nodes(graph, nodes)
+        return _add_isolated_nodes(graph, nodes)
     if not graph.lists_nodes and values is not None:
         raise ValueError(
-            f"{parameter} is a list, but edges between names ({_some(graph.labels)}) give the {nodes.word}s no order. "
-            f"Pass {parameter} by name, as a dict or Series, or the order as {nodes.word}_names."
+            f"{parameter} is a list, but edges between names ({_format_labels(graph.labels)}) give the {nodes.word}s "
+            f"no order. Pass {parameter} by name, as a dict or Series, or the order as {nodes.word}_names."
         )
     if nodes.n not in (None, graph.n):
         raise ValueError(f"the {nodes.graph} has {graph.n} nodes, but there are {nodes.n} {nodes.word}s")
     return graph
 
 
-def _with_names(graph: Graph, names: Sequence[str], parameter: str) -> Graph:
+def _apply_names(graph: Graph, names: Sequence[str], parameter: str) -> Graph:
     """Order the nodes by these names, or give the names to nodes that are only numbered from 0."""
     positions = numbered(len(names))
     if not set(graph.labels) <= set(names) and set(graph.labels) <= set(positions):
@@ -89,7 +91,7 @@ def _with_names(graph: Graph, names: Sequence[str], parameter: str) -> Graph:
     return graph.on_nodes(names)
 
 
-def _with_isolated_nodes(graph: Graph, nodes: Nodes) -> Graph:
+def _add_isolated_nodes(graph: Graph, nodes: Nodes) -> Graph:
     """Complete an edge list of numbers to the expected number of nodes, counted from 0 if possible, or else from 1."""
     if nodes.n is None:
         if not graph.n:
@@ -99,6 +101,7 @@ def _with_isolated_nodes(graph: Graph, nodes: Nodes) -> Graph:
     for first in (0, 1):
         if labels <= set(numbered(nodes.n, first)):
             return graph.on_nodes(numbered(nodes.n, first))
+
     one_too_far = graph.labels[0] == "0" and graph.labels[-1] == str(nodes.n)
     if graph.n == nodes.n and not one_too_far:  # identifiers, in increasing order
         return graph
@@ -110,26 +113,29 @@ def _with_isolated_nodes(graph: Graph, nodes: Nodes) -> Graph:
 
 
 def _check_names(labels: Sequence[str], given: Iterable[str], parameter: str, *, further: bool) -> None:
-    """Refuse names that lack a node, or that are no nodes unless ``further`` ones are allowed."""
-    known = dict.fromkeys(given)
-    own = set(labels)
-    missing = [label for label in labels if label not in known]
-    unknown = [name for name in known if name not in own]
+    """Check that the given names cover all nodes. Extra names are allowed only with ``further``."""
+    given_labels = dict.fromkeys(given)
+    node_labels = set(labels)
+    missing = [label for label in labels if label not in given_labels]
+    unknown = [name for name in given_labels if name not in node_labels]
     if missing:
-        instead = f", and has {_some(unknown)} instead" if unknown else ""
-        raise ValueError(f"{parameter} lacks {_some(missing)}{instead}: it needs an entry for each node")
+        instead = f", and has {_format_labels(unknown)} instead" if unknown else ""
+        raise ValueError(f"{parameter} lacks {_format_labels(missing)}{instead}: it needs an entry for each node")
     if unknown and not further:
-        raise ValueError(f"{parameter} has {_some(unknown)}, but the nodes are {_some(labels)}: remove what is no node")
+        raise ValueError(
+            f"{parameter} has {_format_labels(unknown)}, but the nodes are {_format_labels(labels)}: remove what is no "
+            "node"
+        )
 
 
-def _distinct(names: Iterable[Any], parameter: str) -> tuple[str, ...]:
-    labels = tuple(map(label_of, names))
+def _to_distinct_labels(names: Iterable[Any], parameter: str) -> tuple[str, ...]:
+    labels = tuple(map(to_label, names))
     for label, times in Counter(labels).items():
         if times > 1:
             raise ValueError(f"{parameter} names '{label}' {times} times: name each node once")
     return labels
 
 
-def _some(labels: Sequence[str]) -> str:
+def _format_labels(labels: Sequence[str]) -> str:
     shown = ", ".join(f"'{label}'" for label in labels[:3])
     return shown if len(labels) <= 3 else f"{shown} and {len(labels) - 3:,} more"

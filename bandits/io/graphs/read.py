@@ -16,16 +16,16 @@ import numpy as np
 from ...errors import in_one_line
 from ..tables.files import is_file
 from ..tables.matrices import Cells, cells_of, is_text, is_word, square_matrix
-from .archives import check_edges, graph_content
-from .edge_lists import counted_nodes, end_columns, is_konect, of_edge_table, of_konect
-from .formats import is_graph_object, of_networkx, parse_graph
-from .graph import Graph, Nodes, TooManyNodes, label_of, of_matrix
-from .table_files import joins_names, table_in, with_header
+from .archives import check_edges, read_graph_bytes
+from .edge_lists import find_end_columns, is_konect, parse_size_row, read_edge_table, read_konect
+from .formats import from_networkx, is_graph_object, parse_graph
+from .graph import Graph, Nodes, TooManyNodes, of_matrix, to_label
+from .table_files import has_named_ends, parse_table, split_off_header
 
 Rows = Sequence[Sequence[float | None]]
 
-_SAMPLE = 20_000  # lines, spread over a file
-_TOP = 100  # lines that may be comments or a header
+_SAMPLE_LINES = 20_000  # lines, spread over a file
+_HEAD_LINES = 100  # lines that may be comments or a header
 
 
 def is_given_graph(value: Any, built_in: Collection[str]) -> bool:
@@ -36,7 +36,7 @@ def is_given_graph(value: Any, built_in: Collection[str]) -> bool:
 
 
 def read_graph(source: Any, nodes: Nodes, *, weighted: bool = True) -> Graph:
-    """Read a graph with its own nodes; `names.matched` then fits it to an environment's.
+    """Read a graph with the nodes of its source; the module `names` then matches these with an environment's nodes.
 
     Args:
         source: A path, a networkx graph, a dense or sparse array, a data frame, lists, or the result of `load`.
@@ -44,94 +44,100 @@ def read_graph(source: Any, nodes: Nodes, *, weighted: bool = True) -> Graph:
         weighted: Whether weights count. If not, they may be anything, and all become 1.
 
     Raises:
-        ValueError: It is no graph, is too large, has a wrong weight, or can be read in two ways.
+        ValueError: The source is not a graph, is too large, has an invalid weight, or is ambiguous.
     """
     graph = source if isinstance(source, Graph | Cells) else load(source, nodes)
     if isinstance(graph, Cells):
-        graph = _of_table(graph, nodes, weighted=weighted)
+        graph = _convert_table(graph, nodes, weighted=weighted)
+
     if not weighted and (graph.form != "matrix" or np.isfinite(graph.weights).all()):
         return replace(graph, weights=np.ones(len(graph.ends)))
     for e in np.flatnonzero(~np.isfinite(graph.weights) | (graph.weights < 0)):
         weight = graph.weights[e]
-        found = "a weight that is empty or no number" if math.isnan(weight) else f"the weight {weight:g}"
+        fault = "a weight that is empty or no number" if math.isnan(weight) else f"the weight {weight:g}"
         raise ValueError(
-            f"the edge {graph.edge_name(*graph.ends[e])} of the {nodes.graph} has {found}, expected a finite number of "
+            f"the edge {graph.edge_name(*graph.ends[e])} of the {nodes.graph} has {fault}, expected a finite number of "
             "at least 0"
         )
     return graph
 
 
 def load(source: Any, nodes: Nodes) -> Graph | Cells:
-    """Return the graph of a source that can be nothing else, or else its table."""
+    """Load a source as a graph, or as a table if it may be either a matrix or an edge list."""
     if is_graph_object(source):
-        return of_networkx(source, nodes)
+        return from_networkx(source, nodes)
     if hasattr(source, "tocsr"):
         return of_matrix(source, nodes)
     if not isinstance(source, str | os.PathLike):
-        if (shape := getattr(source, "shape", ())) and shape[1:] == shape[:1]:
+        shape = getattr(source, "shape", ())
+        if shape and shape[1:] == shape[:1]:
             nodes.check_size(shape[0])
         return cells_of(source, nodes.graph)
+
     path = os.fspath(source)
     try:
-        content = graph_content(path)
+        content = read_graph_bytes(path)
         graph = parse_graph(content, nodes)
         if graph is not None:
             return graph
         _check_sample(content, path, nodes)
-        table = table_in(content, path)
+        table = parse_table(content, path)
     except TooManyNodes:
         raise
     except OSError as error:
         raise ValueError(f"cannot read {path}: {error.strerror or error}") from error
     except Exception as error:  # parsers raise errors of many kinds
         raise ValueError(f"cannot read {path}: {in_one_line(error).removeprefix('ValueError: ')}") from error
-    return with_header(table, nodes)
+    return split_off_header(table, nodes)
 
 
 def is_edge_list(table: Cells, nodes: Nodes) -> bool:
     """Return whether a table can only be an edge list: by its comments, its header, its nodes or its shape."""
-    headers = [table.header or (), *(comment.lstrip("#%").split()[:2] for comment in table.comments)]  # SNAP's is one
-    if is_konect(table.comments) or any(map(end_columns, headers)) or joins_names(table.lines):
+    # The header of SNAP's files is a comment.
+    headers = [table.header or (), *(comment.lstrip("#%").split()[:2] for comment in table.comments)]
+    if is_konect(table.comments) or any(map(find_end_columns, headers)) or has_named_ends(table.lines):
         return True
     if table.is_square or table.is_crosstab:
         return False
-    return _lists_pairs(table) or counted_nodes(table, nodes) is not None
+    return _lists_pairs(table) or parse_size_row(table, nodes) is not None
 
 
 def _check_sample(content: bytes, path: str, nodes: Nodes) -> None:
-    """Refuse a long edge list of which a sample has too many nodes: reading all of it takes many seconds."""
+    """Refuse a long edge list early if a sample has too many nodes: reading the whole list takes many seconds."""
     n_lines = content.count(b"\n")
-    if not is_text(content) or n_lines <= 2 * _SAMPLE:
+    if not is_text(content) or n_lines <= 2 * _SAMPLE_LINES:
         return
+
     check_edges(n_lines)
     lines = content.split(b"\n")
-    sample = b"\n".join(lines[:_TOP] + lines[_TOP :: n_lines // _SAMPLE])
+    sample = b"\n".join(lines[:_HEAD_LINES] + lines[_HEAD_LINES :: n_lines // _SAMPLE_LINES])
     try:
-        _of_table(with_header(table_in(sample, path), nodes), nodes, weighted=False)
+        _convert_table(split_off_header(parse_table(sample, path), nodes), nodes, weighted=False)
     except TooManyNodes:
         raise
     except ValueError:
         return  # the whole file shows this fault again, with the right row number
 
 
-def _of_table(table: Cells, nodes: Nodes, *, weighted: bool) -> Graph:
+def _convert_table(table: Cells, nodes: Nodes, *, weighted: bool) -> Graph:
     """Read a table as an adjacency matrix, in which 0 or an empty cell is no edge, or as an edge list."""
     if is_konect(table.comments):
-        return of_konect(table, nodes, weighted=weighted)
+        return read_konect(table, nodes, weighted=weighted)
     if is_edge_list(table, nodes) or (not weighted and _has_further_columns(table)):
-        return of_edge_table(table, nodes, weighted=weighted)
+        return read_edge_table(table, nodes, weighted=weighted)
+
     matrix = square_matrix(table)
     rows = matrix.rows
-    square = bool(rows) and all(len(row) == len(rows) for row in rows)
-    listed = all(len(row) in (2, 3) and all(map(_is_node, row[:2])) for row in rows)
-    if square and (table.labels_nodes or not listed or _is_matrix(rows, nodes)):
+    is_square = bool(rows) and all(len(row) == len(rows) for row in rows)
+    may_be_edges = all(len(row) in (2, 3) and all(map(_is_node, row[:2])) for row in rows)
+    if is_square and (table.labels_nodes or not may_be_edges or _is_matrix(rows, nodes)):
         return of_matrix(np.array([[entry or 0.0 for entry in row] for row in rows]), nodes, matrix.header)
-    if not listed:
+    if not may_be_edges:
         raise ValueError(
             f"{nodes.graph} has {len(rows)} rows such as {_shown(rows[0])}, expected a square adjacency matrix, a row "
             "[i, j] or [i, j, weight] for each edge, or columns named source and target"
         )
-    return of_edge_table(table, nodes, weighted=weighted)
+    return read_edge_table(table, nodes, weighted=weighted)
 
 
 def _lists_pairs(table: Cells) -> bool:
@@ -139,12 +145,12 @@ def _lists_pairs(table: Cells) -> bool:
     widths = (2, 3, 4) if table.in_file and len(table.lines) > 4 else (2, 3)
     if any(len(row) not in widths for _, row in table.lines):
         return False
-    return all(label_of(cell).isdecimal() for _, row in table.lines for cell in row[:2])
+    return all(to_label(cell).isdecimal() for _, row in table.lines for cell in row[:2])
 
 
 def _has_further_columns(table: Cells) -> bool:
     """Whether two columns of numbered nodes are followed by others, such as dates, and it is no damaged matrix."""
-    rows = [[label_of(cell) for cell in row] for _, row in table.lines]
+    rows = [[to_label(cell) for cell in row] for _, row in table.lines]
     if table.labels_nodes:
         return False
     if not rows or not all(len(row) > 2 and row[0].isdecimal() and row[1].isdecimal() for row in rows):
@@ -168,6 +174,7 @@ def _is_matrix(rows: Rows, nodes: Nodes) -> bool:
         return True
     elif len(loops) == 2:
         return False
+
     raise ValueError(
         f"{nodes.graph} = [{', '.join(map(_shown, rows))}] may be an adjacency matrix or a list of edges. Pass a "
         "networkx graph, or a table with the columns source and target."

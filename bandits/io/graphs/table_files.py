@@ -9,8 +9,8 @@ from typing import Any
 from ..tables.matrices import Cells, Line, file_cells, is_text, is_word, with_labels
 from ..tables.text_encodings import in_utf8
 from .archives import check_edges
-from .edge_lists import end_columns, is_konect, of_networkx_lines
-from .graph import Nodes, label_of
+from .edge_lists import find_end_columns, is_konect, parse_networkx_lines
+from .graph import Nodes, to_label
 
 _COMMENT = re.compile(rb"^[ \t]*[#%][^\r\n]*", re.MULTILINE)
 _COMMENT_AMONG_HASHTAGS = re.compile(rb"^[ \t]*(?:%|#(?!\w))[^\r\n]*", re.MULTILINE)
@@ -20,17 +20,19 @@ _NUMBERS_AND_BLANKS = re.compile(rb"[-+.\deE\s]*")
 _TITLE_ROWS = 10  # that may stand above a header
 
 
-def table_in(content: bytes, path: str) -> Cells:
-    """Return the rows of an unpacked file, and apart from them its comments."""
+def parse_table(content: bytes, path: str) -> Cells:
+    """Parse an unpacked file into rows and comments."""
     if not is_text(content):
         return file_cells(content, path)
+
     check_edges(content.count(b"\n"))
     content = in_utf8(content)[0]
     comment = _COMMENT_AMONG_HASHTAGS if _HASHTAG.search(content) else _COMMENT
     comments = [line.decode().strip() for line in comment.findall(content)]
     content = comment.sub(b"", content)  # empty lines stay, so that messages have the right row numbers
+
     if _NETWORKX_EDGE.match(content):
-        return of_networkx_lines(content.decode().splitlines(), comments, path)
+        return parse_networkx_lines(content.decode().splitlines(), comments, path)
     if is_konect(comments):  # its format fixes the separator, so a damaged line cannot mislead the search for one
         lines = [(r, line.split()) for r, line in enumerate(content.decode().splitlines(), start=1) if line.strip()]
         return Cells(path, lines, in_file=True, comments=comments)
@@ -39,7 +41,7 @@ def table_in(content: bytes, path: str) -> Cells:
     return file_cells(content, path, skip_comments=False)._replace(comments=comments)
 
 
-def with_header(table: Cells, nodes: Nodes) -> Cells:
+def split_off_header(table: Cells, nodes: Nodes) -> Cells:
     """Take the header and the index, if any, from the rows of a file.
 
     Raises:
@@ -47,15 +49,17 @@ def with_header(table: Cells, nodes: Nodes) -> Cells:
     """
     if not table.in_file or is_konect(table.comments):
         return table
-    filled = [(r, row) for r, row in table.lines if any(map(label_of, row))]
+
+    filled = [(r, row) for r, row in table.lines if any(map(to_label, row))]
     for k, (_, row) in enumerate(filled[:_TITLE_ROWS]):
-        if end_columns(row) is not None:
-            return table._replace(lines=filled[k + 1 :], header=[label_of(cell) for cell in row])
-    if not joins_names(filled[1:] or filled):
+        if find_end_columns(row) is not None:
+            return table._replace(lines=filled[k + 1 :], header=[to_label(cell) for cell in row])
+    if not has_named_ends(filled[1:] or filled):
         return with_labels(table, nodes.n)
+
     (_, top), *below = filled
-    header = [label_of(cell) for cell in top]
-    ends = {label_of(cell) for _, row in below for cell in row[:2]}
+    header = [to_label(cell) for cell in top]
+    ends = {to_label(cell) for _, row in below for cell in row[:2]}
     if not below or ends & set(header[:2]) or any(map(_is_number, header)):
         return table._replace(lines=filled)
     if any(_is_number(cell) for _, row in below for cell in row[2:3]):  # weights below a word
@@ -66,12 +70,12 @@ def with_header(table: Cells, nodes: Nodes) -> Cells:
     )
 
 
-def joins_names(lines: Sequence[Line]) -> bool:
-    """Return whether both of the first two columns have words. A matrix has them in its first column at most."""
+def has_named_ends(lines: Sequence[Line]) -> bool:
+    """Return whether the first two columns both contain words. A matrix has words in its first column at most."""
     pairs = [row[:2] for _, row in lines[:1000] if len(row) > 1]
-    return all(any(is_word(label_of(pair[c])) for pair in pairs) for c in (0, 1))
+    return all(any(is_word(to_label(pair[c])) for pair in pairs) for c in (0, 1))
 
 
 def _is_number(cell: Any) -> bool:
-    text = label_of(cell)
+    text = to_label(cell)
     return bool(text) and not is_word(text)

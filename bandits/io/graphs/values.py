@@ -6,7 +6,7 @@ import os
 
 from ..tables.matrices import read_cells, read_matrix
 from ..tables.number_files import number_in
-from .graph import label_of, names_of
+from .graph import names_of, to_label
 
 
 def read_values(file: str | os.PathLike[str], parameter: str) -> list[float] | dict[str, float]:
@@ -24,13 +24,14 @@ def read_values(file: str | os.PathLike[str], parameter: str) -> list[float] | d
         if None in values:
             raise ValueError(f"{file}: number {values.index(None) + 1} is empty, expected one for each node")
         return [value for value in values if value is not None]
+
     by_node: dict[str, float] = {}
     for (r, _), row in zip(table.lines, rows, strict=True):
-        if r == 1 and not label_of(row[0]):  # the header of a Series without names
+        if r == 1 and not to_label(row[0]):  # the header of a Series without names
             continue
         if len(row) != 2:
             raise ValueError(f"{file}: row {r} has {len(row)} cells, expected a node and its entry of {parameter}")
-        node = label_of(row[0])
+        node = to_label(row[0])
         value = number_in(row[1], f"{file}: row {r}", "a row has a node and its number")
         if value is None or node in by_node:
             raise ValueError(f"{file}: row {r} is empty or repeats '{node}', expected one number for each node")

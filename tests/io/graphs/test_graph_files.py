@@ -152,7 +152,7 @@ def test_a_bad_file_gets_one_line(content, message):
 
 
 def test_a_long_edge_list_is_refused_by_a_sample_of_its_rows(monkeypatch):
-    monkeypatch.setattr("bandits.io.graphs.read._SAMPLE", 50)
+    monkeypatch.setattr("bandits.io.graphs.read._SAMPLE_LINES", 50)
     with pytest.raises(ValueError, match=r"at least \d\d\d nodes"):
         read("".join(f"{i} {i + 1}\n" for i in range(5000)))
 
