@@ -1,7 +1,7 @@
 """State on ``self``: each replication has its own value of an attribute that code for one replication changes.
 
-``scores`` and ``loss`` are methods of an agent that plays a whole batch. If they add to ``self.design``, as NeuralUCB
-does, the loop puts the value of each replication in place before it calls them.
+``scores`` and ``loss`` are methods of an agent that plays a whole batch. If these methods add to ``self.design``, as
+NeuralUCB does, the loop puts each replication's value in place before the call.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ class PerReplication:
 
 
 class AgentAttributes:
-    """The attributes of an agent that a function names, as they are before the function is called.
+    """Snapshot of the agent's attributes that a function refers to, taken before the function is called.
 
     Args:
         agent: The agent.
@@ -92,7 +92,7 @@ class AgentAttributes:
             self._assign(name, values[0] if is_common else PerReplication(name, values))
 
     def why_not_batched(self, skips_some: bool) -> str | None:
-        """After one call for all replications, return why each needs a call of its own; None if none does."""
+        """After one batched call, return why the replications need separate calls; None if they do not."""
         for name in (*self._own, *self._list_changed()):
             if skips_some or name in self._own or any(map(is_batched, list_data(self._attributes.get(name)))):
                 return f"each needs its own self.{name}"
@@ -117,7 +117,7 @@ class AgentAttributes:
         """Return the attributes that all replications had in common, and that were assigned or changed in place.
 
         Raises:
-            PlayError: One was changed in place, and has no copy.
+            PlayError: An attribute that is too large to copy was changed in place.
         """
         for name, sample in self._samples.items():
             if _sample_numbers(self._before[name]) != sample:
@@ -125,6 +125,7 @@ class AgentAttributes:
                     f"code for one replication has changed self.{name}, which all replications share, as it has over "
                     f"{_MOST_COPIED:,} numbers: keep it in the network, with register_buffer"
                 )
+
         changed = []
         for name in sorted((self._attributes.keys() | self._before.keys()) - self._own.keys()):
             value = self._attributes.get(name, _UNSET)

@@ -22,7 +22,7 @@ _GRADIENT_SCALES = ((1e-3, 1e3), (1.0, 1e-3), (1e3, 1.0))
 
 
 class Result(NamedTuple):
-    """The effects of a function on some networks, stacked over them."""
+    """Outputs, gradients and buffers after a function was applied to several networks, stacked over the networks."""
 
     outputs: Sequence[Tensor]
     gradients: Sequence[Tensor]
@@ -31,9 +31,13 @@ class Result(NamedTuple):
 
 def inspect_module(module: nn.Module, weights: Sequence[Tensor]) -> str | None:
     """Look for what batching gets wrong on some inputs only, which a comparison could miss."""
-    own = {id(weight) for weight in weights if weight.requires_grad}
+    trainable_ids = {id(weight) for weight in weights if weight.requires_grad}
     for part in module.modules():
-        if isinstance(part, nn.Embedding | nn.EmbeddingBag) and part.padding_idx is not None and id(part.weight) in own:
+        if (
+            isinstance(part, nn.Embedding | nn.EmbeddingBag)
+            and part.padding_idx is not None
+            and id(part.weight) in trainable_ids
+        ):
             return "vmap would train the row padding_idx of its embedding"
     if any(weight._backward_hooks or weight._post_accumulate_grad_hooks for weight in weights):
         return "its weights have gradient hooks"
@@ -47,13 +51,13 @@ def compare_networks(
 
     Args:
         modules: Copies of some networks.
-        plain: Applies the function to them in turn.
-        batched: Applies it to the same networks at once.
-        device: Their device.
+        plain: Applies the function to the modules in turn.
+        batched: Applies the function to the same networks at once.
+        device: Device of the networks.
     """
     attributes = _describe_attributes(modules)
     buffers = [dict(module.named_buffers()) for module in modules]
-    with randomness_kept(device), warnings.catch_warnings(action="ignore"):  # the real call gives them
+    with randomness_kept(device), warnings.catch_warnings(action="ignore"):  # the real call gives the warnings
         generators, text = states(device)
         try:
             expected = plain()
@@ -65,13 +69,14 @@ def compare_networks(
             for module, before in zip(modules, buffers, strict=True):
                 if any(buffer is not before.get(name) for name, buffer in module.named_buffers()):
                     return "its network assigns to a buffer (copy_ would change it in place)"
-            found = batched()
+            actual = batched()
         except torch.OutOfMemoryError:
             raise
-        except Exception as error:  # a mistake in the function shows in the loop, in the words that its author knows
+        except Exception as error:  # if the function has a bug, the plain loop raises it again with the usual message
             return f"torch.func.vmap cannot run it ({in_one_line(error, 80)})"
-    for name, ours, theirs in zip(Result._fields, found, expected, strict=True):
-        if not _are_close(ours, theirs, _NETWORK_TOLERANCE):
+
+    for name, batched_tensors, plain_tensors in zip(Result._fields, actual, expected, strict=True):
+        if not _are_close(batched_tensors, plain_tensors, _NETWORK_TOLERANCE):
             return f"its network has other {name} under torch.func.vmap"
     return None
 
@@ -100,21 +105,24 @@ def compare_optimisers(
             stack.data[1].normal_(std=0.01)  # the first replication begins at 0, so that its steps lose no digit
         rows = [[nn.Parameter(weight.clone()) for weight in select(stacks, b)] for b in range(2)]
         try:
-            apart = [make_plain(weights) for weights in rows]
-            together = make_stacked(stacks)
-            if list_settings(together, [stacks[i] for i, _ in positions]) != list_settings(apart[0], rows[0]):
+            plain_optimisers = [make_plain(weights) for weights in rows]
+            stacked_optimiser = make_stacked(stacks)
+            if list_settings(stacked_optimiser, [stacks[i] for i, _ in positions]) != list_settings(
+                plain_optimisers[0], rows[0]
+            ):
                 return "its optimiser's groups depend on the shapes of the weights (define parameter_groups instead)"
-            if has_hooks(together):
+            if has_hooks(stacked_optimiser):
                 return "its optimiser has hooks (use max_grad_norm or make_scheduler instead)"
             for scales in _GRADIENT_SCALES:
                 gradients = [torch.stack([scale * torch.randn_like(stack[0]) for scale in scales]) for stack in stacks]
-                _step(together, stacks, gradients)
+                _step(stacked_optimiser, stacks, gradients)
                 for b in range(2):
-                    _step(apart[b], rows[b], select(gradients, b))
+                    _step(plain_optimisers[b], rows[b], select(gradients, b))
         except torch.OutOfMemoryError:
             raise
         except Exception as error:  # as for networks
             return f"its optimiser cannot step on stacked weights ({in_one_line(error, 80)})"
+
     for b in range(2):
         if not _are_close(select(stacks, b), rows[b], _OPTIMISER_TOLERANCE):
             return "its optimiser does not treat every number by itself"
@@ -163,17 +171,21 @@ def _describe(value: Any) -> object:
     return id(value)
 
 
-def _are_close(found: Sequence[Tensor], expected: Sequence[Tensor], tolerance: float) -> bool:
-    """Whether each tensor is as expected, but for an error of this share of its norm."""
-    if [tensor.shape for tensor in found] != [tensor.shape for tensor in expected]:
+def _are_close(actual: Sequence[Tensor], expected: Sequence[Tensor], tolerance: float) -> bool:
+    """Whether each tensor is within ``tolerance`` of the expected tensor, relative to the norm."""
+    if [tensor.shape for tensor in actual] != [tensor.shape for tensor in expected]:
         return False
+
     pairs = []
-    for ours, theirs in zip(found, expected, strict=True):
-        ours = ours.detach().cpu()
-        theirs = theirs.detach().cpu()
-        if theirs.is_floating_point() and torch.equal(ours.isfinite(), theirs.isfinite()):
-            pairs.append((ours.nan_to_num(0, 0, 0).double(), theirs.nan_to_num(0, 0, 0).double()))
-        elif not torch.equal(ours, theirs):
+    for value, reference in zip(actual, expected, strict=True):
+        value = value.detach().cpu()
+        reference = reference.detach().cpu()
+        if reference.is_floating_point() and torch.equal(value.isfinite(), reference.isfinite()):
+            pairs.append((value.nan_to_num(0, 0, 0).double(), reference.nan_to_num(0, 0, 0).double()))
+        elif not torch.equal(value, reference):
             return False
-    floor = _NOISE_FLOOR * sum(float(theirs.square().sum()) for _, theirs in pairs) ** 0.5
-    return all((ours - theirs).norm() <= tolerance * max(float(theirs.norm()), floor) for ours, theirs in pairs)
+
+    floor = _NOISE_FLOOR * sum(float(reference.square().sum()) for _, reference in pairs) ** 0.5
+    return all(
+        (value - reference).norm() <= tolerance * max(float(reference.norm()), floor) for value, reference in pairs
+    )

@@ -20,7 +20,7 @@ from ...errors import PlayError
 from ...protocol import Agent, Feedback, IntArray
 
 _SIZE = 4
-_WATCHED = 1  # neither the first nor the last lane, whose values a slip gives to all
+_WATCHED = 1  # neither the first nor the last lane, which an indexing bug tends to broadcast
 _MOST_ROUNDS = 64
 _MOST_SECONDS = 0.5  # of the first play
 
@@ -51,7 +51,7 @@ def check_independence(play: Play, horizon: int) -> None:
 
 
 class _Watcher:
-    """Plays as the agent does, and notes the arms of one lane. If it ``disturbs``, all lanes get that lane's data."""
+    """Wrapper that records an agent's arms in one lane. With ``disturbs``, all lanes get that lane's data."""
 
     def __init__(self, disturbs: bool) -> None:
         self._disturbs = disturbs

@@ -1,7 +1,7 @@
 """The cell of a torch agent as a job: a simulation on a device, in batches with fixed borders.
 
 Torch rounds differently in batches of different sizes. So, as for trials, batches begin at the multiples of their size
-however the work is cut into tasks, the log records them, and a replay plays the same batch again.
+however the work is cut into tasks, the log records the batches, and a replay plays the same batch again.
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ class TorchJob(SimulationJob):
         device: "cuda" or "cpu".
         gpus: Share of a GPU that a task takes.
         kernels: The choice of kernels on a GPU.
-        recorded: The batches of a log that is replayed, as (first, size); None for those between the multiples.
+        recorded: The batches of a replayed log, as (first, size); None to cut at the multiples of the batch size.
     """
 
     device: str = "cpu"
@@ -86,20 +86,21 @@ class TorchJob(SimulationJob):
 
     @property
     def family(self) -> str:
-        """Agents of one name often load the same pre-trained model."""
+        """The agent's name, because agents of one name often load the same pre-trained model."""
         return self.cell.agent.name
 
     def prepare(self) -> None:
         """Play one round, which imports torch, loads models and compiles the environment's kernels."""
-        with collected_warnings():  # the run itself gives them
+        with collected_warnings():  # the run itself gives the warnings
             self._play(0, MIN_LANES, (1,))
 
     def estimate(self, patience: float = 0.0) -> Estimate:
-        """Time some rounds of a batch; with ``patience``, for about so many seconds. A single batch needs no timing."""
+        """Time some rounds of a batch, for about ``patience`` seconds if given. A single batch needs no timing."""
         grain = math.lcm(self._batch, self.block)
         guess = Estimate(_GUESS_S, self._rows_of_a_replication, chunk=grain, grain=grain, measured=False)
         if self.one_batch and not patience:
             return guess
+
         start = time.process_time()
         self.prepare()
         timed = replace(self, batch=min(self._batch, self.replications))
@@ -107,6 +108,7 @@ class TorchJob(SimulationJob):
         halves = tuple(sorted({(rounds + 1) // 2, rounds}))
         with collected_warnings():
             seconds, _, _ = timed._paced(timed._batch, halves, self.cell.horizon, time.perf_counter)
+
         rough = replace(guess, seconds=seconds / timed._batch, measured=True)
         if not patience:
             return rough
@@ -131,21 +133,25 @@ class TorchJob(SimulationJob):
     def replay(self, logged: pa.Table, replication: int, beside: int = 0) -> Replayed:
         """Play the batch that holds a replication again, and compare its rows with the log, to the bit.
 
-        No tolerance would help on another device: regret depends on the arms alone, and after one other arm the two
-        plays part for good.
+        No tolerance would help on another device: regret depends on the arms alone, and once one arm differs, the two
+        trajectories diverge.
         """
-        then = facts_of(logged)
-        recorded = tuple((first, size) for first, size in then["batches"])
+        metadata = facts_of(logged)
+        recorded = tuple((first, size) for first, size in metadata["batches"])
         end = next(first + size for first, size in recorded if first <= replication < first + size)
-        job = replace(self, recorded=recorded, kernels=Kernels.from_facts(then))
+        job = replace(self, recorded=recorded, kernels=Kernels.from_facts(metadata))
         replayed = SimulationJob.replay(job, logged, replication, min(beside, end - 1 - replication))
+
         if not replayed.same and job.kernels.determinism == "off":
             return replace(replayed, why="the run had --determinism off")
-        if replayed.same or self._setup().items() <= then.items():
+        if replayed.same or self._setup().items() <= metadata.items():
             return replayed
         return replace(
             replayed,
-            why=f"it ran on {then['device']} with torch {then['torch']}: elsewhere, rounding can change an action",
+            why=(
+                f"it ran on {metadata['device']} with torch {metadata['torch']}: elsewhere, rounding can change an "
+                "action"
+            ),
         )
 
     def _probe(self) -> None:

@@ -1,7 +1,7 @@
 """Optimisers that a user's code keeps: hyperparameters that are set by hand, and attributes of a custom class.
 
-An agent that writes ``self.adam = Adam(...)`` holds the optimiser that was made last, which may be that of one
-replication. What the agent sets there, such as a learning rate, is meant for all replications.
+An agent that writes ``self.adam = Adam(...)`` holds the optimiser that was made last, which may belong to a single
+replication. A hyperparameter that the agent sets there, such as a learning rate, is meant for all replications.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from torch.utils._pytree import tree_leaves
 from .snapshots import copy_value, is_same
 from .state import as_tensor
 
-Settings = dict[tuple[int, str], object]  # hyperparameters by the number of a stacked weight and their name
+Settings = dict[tuple[int, str], object]  # hyperparameters by (index of the stacked weight, name)
 
 
 class Hyperparameters:
@@ -32,7 +32,7 @@ class Hyperparameters:
         self._kept = [*self._kept[:1], self._stepping[-1]]  # the constructor may have passed the first to a scheduler
 
     def follows(self, optimiser: Optimizer) -> bool:
-        """Whether an optimiser is one of those that the engine steps, or has stepped."""
+        """Whether the engine steps this optimiser, or has stepped it."""
         return any(groups.optimiser is optimiser for groups in (*self._kept, *self._stepping))
 
     def spread_changes(self) -> None:
@@ -90,9 +90,9 @@ class _Groups:
 
 def view_optimiser(optimiser: Optimizer, followed: Sequence[Hyperparameters]) -> object:
     """Return what a policy saves of an optimiser in an attribute of the agent."""
-    if any(each.follows(optimiser) for each in followed):
+    if any(hyperparameters.follows(optimiser) for hyperparameters in followed):
         return _OptimiserView(optimiser)
-    return vars(optimiser) | {"state": list(optimiser.state.values())}  # its keys are tensors
+    return vars(optimiser) | {"state": list(optimiser.state.values())}  # the state's keys are tensors
 
 
 class _OptimiserView:
@@ -128,7 +128,8 @@ def gather_attributes(optimiser: Optimizer, prefix: str) -> dict[str, Tensor]:
 def restore_attributes(optimiser: Optimizer, prefix: str, gathered: Mapping[str, Tensor]) -> None:
     """Undo `gather_attributes`."""
     for key, value in list(_list_attributes(optimiser)):
-        if (saved := gathered.get(f"{prefix}.{key}")) is None:
+        saved = gathered.get(f"{prefix}.{key}")
+        if saved is None:
             continue
         if isinstance(value, Tensor):
             value.data.copy_(saved)

@@ -1,4 +1,4 @@
-"""An agent's side of the loop over replications, which replaces a batch where that would differ from plain torch."""
+"""State of the loop over replications, an agent's fallback where batching would differ from plain torch."""
 
 from __future__ import annotations
 
@@ -13,16 +13,16 @@ from .state import State
 
 
 class Loop:
-    """The seeds with which an agent's networks and optimisers play in a loop, and the warning that they do.
+    """Seeds for an agent's networks and optimisers when they run in a loop, and the warning about that fallback.
 
     Args:
         agent: The agent.
         noise: Random numbers for calls before the first round.
 
     Attributes:
-        noise: Random numbers of the present round; the agent replaces them.
-        attributes: For all networks that the agent has built, a function that returns their modules' attributes.
-        hyperparameters: Those of all optimisers that the agent has built.
+        noise: Random numbers of the current round, which the agent replaces every round.
+        attributes: For each set of networks that the agent has built, a function that returns the modules' attributes.
+        hyperparameters: The hyperparameters of each optimiser that the agent has built.
     """
 
     def __init__(self, agent: object, noise: RoundNoise) -> None:
@@ -45,7 +45,7 @@ class Loop:
         self._reason = self._reason or reason
 
     def announce(self) -> None:
-        """Warn once if the loop was chosen. Call it after a round: the reason was then no mistake in the code."""
+        """Warn once if the loop was chosen. Call this after a successful round, which rules out a bug as the reason."""
         if self._reason is not None and not self._announced:
             self._announced = True
             name = type(self.agent).__name__

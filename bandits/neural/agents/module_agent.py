@@ -32,7 +32,7 @@ class ModuleAgent(TorchAgent):
         epsilon: Probability of playing a random arm.
         batch_size: Replayed rounds in a gradient step.
         steps: Gradient steps each time that the agent trains.
-        train_every: Number of rewards after which it trains.
+        train_every: Number of rewards between two training phases.
         capacity: Rounds that the replay buffer holds.
 
     Attributes:
@@ -58,7 +58,7 @@ class ModuleAgent(TorchAgent):
     def __init_subclass__(cls, **keywords: Any) -> None:
         super().__init_subclass__(**keywords)
         if {"choose", "act"} & vars(cls).keys() and "drawn_from" not in vars(cls):
-            cls.drawn_from = None  # its arms no longer come from these probabilities
+            cls.drawn_from = None  # the subclass no longer draws arms from `probabilities`
 
     def __init__(
         self,
@@ -81,6 +81,7 @@ class ModuleAgent(TorchAgent):
             raise UnsupportedProblem(
                 "needs a context, got none: use a contextual environment, such as linear or classification"
             )
+
         super().__init__(problem, streams)
         self.lr = lr
         self.epsilon = epsilon
@@ -89,6 +90,7 @@ class ModuleAgent(TorchAgent):
         self.train_every = train_every
         self.probabilities = np.zeros((self.n_arms, self.size))
         self._absent = problem.absent
+
         self.nets = self.networks("network", self._build_network, shared=self.shared())
         self.descent = self.optimiser(
             self.nets,
@@ -109,7 +111,7 @@ class ModuleAgent(TorchAgent):
     def scores(self, net: nn.Module, context: Tensor) -> Tensor:
         """Return the score of each arm, (n, K), for n contexts: (n, d), or (n, K, d) if arms have their own features.
 
-        Images have their shape in place of d. By default it is the network's output, which may also be (n, K, 1).
+        For images, the image shape replaces d. The default is the network's output, which may also be (n, K, 1).
         """
         import torch
 
@@ -126,8 +128,8 @@ class ModuleAgent(TorchAgent):
         Args:
             net: The network of one replication.
             context: Contexts of n replayed rounds, as for `scores`.
-            action: Their arms, int64 (n,).
-            reward: Their rewards, (n,).
+            action: The arms played in those rounds, int64 (n,).
+            reward: The rewards of those rounds, (n,).
         """
         played = self.scores(net, context).gather(1, action[:, None])[:, 0]
         return (played - reward).square().mean()
@@ -164,7 +166,7 @@ class ModuleAgent(TorchAgent):
         """Draw an arm from the probabilities of `explore`.
 
         Raises:
-            ShapeError, NumericalError: There is no score or no probability for each arm, or a score is NaN.
+            ShapeError, NumericalError: Scores or probabilities have the wrong shape, or a score is NaN.
         """
         with self.nets.evaluating():
             scores = self.nets.apply(self.scores, [context[:, None]], seeds=self.noise(t, "scores").seeds)
@@ -176,6 +178,7 @@ class ModuleAgent(TorchAgent):
         scores = scores[:, 0]
         if scores.isnan().any():
             raise NumericalError("the network's score of an arm is NaN: lower the lr, or scale the contexts")
+
         if self._absent is not None:
             scores = scores.masked_fill(self.tensor(self._absent(t)), -np.inf)
         weights = self.explore(t, scores).double().cpu().numpy()
@@ -200,6 +203,7 @@ class ModuleAgent(TorchAgent):
                 f"{type(self).__name__} has its own training, so its scores need not be rewards: define "
                 "estimate_rewards(context)"
             )
+
         nets = self.nets.copy() if self.nets.looped else self.nets  # a call may change such modules
         with torch.no_grad(), nets.evaluating(), nets.watch_agent(self.scores).rehearsing():
             scores = nets.apply(self.scores, [self._shaped(context)[:, None]], seeds=self.noise(0, "estimate").seeds)
@@ -212,7 +216,7 @@ class ModuleAgent(TorchAgent):
 
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         """Learn only in the replications where a reward has arrived, ``seen`` (B,)."""
-        if type(self).learn is not ModuleAgent.learn:  # it would be skipped
+        if type(self).learn is not ModuleAgent.learn:  # the code below would bypass the subclass's `learn`
             super().update_some(t, action, feedback, seen)
         import torch
 
@@ -229,6 +233,7 @@ class ModuleAgent(TorchAgent):
         n_due = int(due.sum())
         if n_due == 0:
             return
+
         where = None if n_due == self.size else due
         noise = self.noise(t, "replay")
         self.descent.zero_grad()  # `scores` may have called backward

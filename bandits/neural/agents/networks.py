@@ -1,8 +1,8 @@
 """The networks of a torch agent: batched by vmap where that equals plain torch, and else ordinary modules in a loop.
 
-Every network exists as an ordinary module, whose weights are views of the rows of the stacked ones. So the networks can
-change to the loop at any time. A function is compared with plain torch, on two replications and the real inputs, in
-its calls number 1, 2, 4, 8 and so on.
+Every network exists as an ordinary module, whose weights are views of rows of the stacked weights. So the networks can
+switch to the loop at any time. A function is compared with plain torch, on two replications and the real inputs, on
+calls number 1, 2, 4, 8 and so on.
 """
 
 from __future__ import annotations
@@ -35,18 +35,18 @@ Seeds = Callable[[], Sequence[int]]
 
 
 class AgentNetworks(Networks):
-    """`Networks` that give what ordinary modules would give, whatever these do.
+    """`Networks` that always compute the same results as separate, ordinary modules.
 
     Args:
         build, noise, members, shared: As for `Networks`, but ``build`` may change ``shared``, and float64 is kept.
-        loop: That of the agent.
+        loop: The agent's `Loop`.
         vectorised: False uses the loop from the start.
 
     Attributes:
         modules: The ordinary modules, a list of members for each replication.
-        looped: Whether they are used.
-        own_gradients: Whether the loop leaves gradients at the weights of the modules, as `Optimiser` asks for. Else
-            they reach the stacked weights, for an optimiser that the user has made of `parameters`.
+        looped: Whether calls loop over ``modules`` instead of using vmap.
+        own_gradients: Whether the loop leaves gradients on the modules' weights, as `Optimiser` needs. Otherwise the
+            gradients reach the stacked weights, for an optimiser that the user has built from `parameters`.
     """
 
     def __init__(
@@ -64,6 +64,7 @@ class AgentNetworks(Networks):
         if shared is not None:
             build = isolate_builds(shared, build)
         super().__init__(build, noise, members=members, shared=shared)
+
         self.loop = loop
         self.looped = not vectorised
         self.own_gradients = False
@@ -71,6 +72,7 @@ class AgentNetworks(Networks):
         self._calls = Counter[object]()
         self._shared_versions = [tensor._version for tensor in self._shared]
         self._attributes = StateBuffer(self._gather_attributes, self._restore_attributes)
+
         self._link_modules()
         first = self.modules[0][0]
         if reason := inspect_module(first, [first.get_parameter(name) for name in self.weights]):
@@ -89,7 +91,7 @@ class AgentNetworks(Networks):
         return module
 
     def _link_modules(self) -> None:
-        """Make the weights of the modules views of the stacked ones."""
+        """Make the modules' weights views of the stacked weights."""
         self._links: list[list[tuple[Tensor, Tensor]]] = [[] for _ in self.modules]
         for b, members in enumerate(self.modules):
             for m, module in enumerate(members):
@@ -104,7 +106,7 @@ class AgentNetworks(Networks):
         return (b,) if self._members is None else (b, m)
 
     def use_loop(self, reason: str | None = None) -> None:
-        """Use the ordinary modules from now on; the agent tells the reason, if there is one."""
+        """Use the ordinary modules from now on. If a reason is given, the agent reports it in a warning."""
         if reason is not None and not self.looped:
             self.loop.note(reason)
         self.looped = True
@@ -142,11 +144,13 @@ class AgentNetworks(Networks):
             function: Takes one module, and its inputs without the first axis.
             inputs: Tensors (B, ...).
             where: The replications to compute, bool (B,). The others keep their state, and their results mean nothing.
-            seeds: Returns a seed for the global generators of each replication; by default new ones of the round.
+            seeds: Returns a seed for each replication's global generators; by default, fresh seeds for this round.
         """
         self._attributes.close()
-        if not self.looped and self._is_comparison_due(function) and (reason := self._compare(function, inputs)):
-            self.use_loop(reason)
+        if not self.looped and self._is_comparison_due(function):
+            reason = self._compare(function, inputs)
+            if reason:
+                self.use_loop(reason)
         if not self.looped:
             values = self._apply_batched(function, inputs, where)
             if not self.looped:
@@ -190,7 +194,7 @@ class AgentNetworks(Networks):
 
     @contextmanager
     def evaluating(self) -> Iterator[None]:
-        """Put the networks into evaluation mode, and afterwards each of their modules back into its own."""
+        """Put the networks into evaluation mode, and restore each module's mode afterwards."""
         before = self._evaluating
         self._evaluating = True
         try:
@@ -205,22 +209,23 @@ class AgentNetworks(Networks):
         self, function: Callable[..., Any], inputs: Sequence[Any], chosen: Sequence[int], seeds: Sequence[int] | None
     ) -> Any:
         """Apply a function to the modules of the chosen replications in turn; the others' results are zero."""
-        with torch.enable_grad():  # the function may switch them on
+        with torch.enable_grad():  # the function may enable gradients itself
             rows = {name: self._unbind(stack) for name, stack in self.weights.items()}
         results: dict[int, Any] = {}
         for b in self.watch_agent(function).visit(chosen):
             if seeds is not None:
                 seed_everything(seeds[b])
-            own = tree_map_only(Tensor, itemgetter(b), list(inputs))
-            members = [self._call_member(function, own, b, m, rows) for m in range(self._n_members)]
+            lane_inputs = tree_map_only(Tensor, itemgetter(b), list(inputs))
+            members = [self._call_member(function, lane_inputs, b, m, rows) for m in range(self._n_members)]
             results[b] = members[0] if self._members is None else _stack(members)
             self.relink(b)
+
         self._stack_buffers(chosen)
         filler = tree_map(torch.zeros_like, results[chosen[0]])
         return _stack([results.get(b, filler) for b in range(len(self.modules))])
 
     def _unbind(self, stack: Tensor) -> Sequence[Tensor]:
-        """Split a stacked tensor into those of the modules, with one node of the graph for all."""
+        """Split a stacked tensor into one tensor per module, with a single autograd node."""
         return (stack if self._members is None else stack.flatten(0, 1)).unbind()
 
     def _call_member(
@@ -244,7 +249,7 @@ class AgentNetworks(Networks):
                 weight.data = row
 
     def _stack_buffers(self, called: Sequence[int]) -> None:
-        """Take over the buffers of the modules that were called, which may have assigned new ones."""
+        """Stack the modules' buffers again, because the modules that were called may have assigned new buffers."""
         shared = {id(tensor) for tensor in self._shared}
         rows: dict[str, list[Tensor]] = {}
         for b, members in enumerate(self.modules):
@@ -257,7 +262,7 @@ class AgentNetworks(Networks):
         self.buffers = self._stack_alike(rows)
 
     def _stack_alike(self, rows: Mapping[str, Sequence[Tensor | float]]) -> dict[str, Tensor]:
-        """Stack the values of each name that all modules have in one shape."""
+        """Stack the values of each name that every module has, with equal shapes."""
         axes = (len(self.modules),) if self._members is None else (len(self.modules), self._members)
         stacks = {}
         for name, values in rows.items():
@@ -278,14 +283,14 @@ class AgentNetworks(Networks):
         return self._calls[key].bit_count() == 1
 
     def _compare(self, function: Callable[..., Any], inputs: Sequence[Any]) -> str | None:
-        """Apply a function to copies of the first and the last replication, both ways, and say why they differ."""
+        """Run a function batched and looped on copies of two replications; return why the results differ, or None."""
         ends = [0, len(self.modules) - 1]
         inputs = tree_map_only(Tensor, lambda x: x.detach()[ends], list(inputs))
         batched = self._with_weights(
             {name: stack.detach()[ends].requires_grad_(stack.requires_grad) for name, stack in self.weights.items()},
             ends,
         )
-        plain = copy(batched)  # the loop puts new buffers in the place of these, and leaves them as they are
+        plain = copy(batched)  # the loop replaces these buffers, and does not modify them
 
         def apply_plain() -> Result:
             with self.watch_agent(function).rehearsing():
@@ -306,6 +311,7 @@ class AgentNetworks(Networks):
             if output.requires_grad:  # unequal factors, as the plain sum of a softmax has no gradient
                 factors = torch.linspace(1, 2, output.numel(), device=output.device, dtype=output.dtype)
                 total = total + (output.flatten() * factors).sum()
+
         gradients: Sequence[Tensor] = ()
         if isinstance(total, Tensor) and total.requires_grad and self.parameters():
             gradients = torch.autograd.grad(total, self.parameters(), materialize_grads=True)
@@ -322,7 +328,7 @@ class AgentNetworks(Networks):
         return self._with_weights(super().frozen().weights, range(len(self.modules)))
 
     def _with_weights(self, weights: dict[str, Tensor], replications: Sequence[int]) -> Self:
-        """Return networks with these stacked weights, and with copies of all else of some replications."""
+        """Return networks with these stacked weights, and with copies of the given replications' other state."""
         self._attributes.close()
         other = copy(self)
         other.weights = weights
@@ -342,13 +348,13 @@ class AgentNetworks(Networks):
     def _copy_module(self, b: int, m: int) -> nn.Module:
         stacks = self.tensors()
 
-        def copy_tensor(name: str, own: Tensor) -> Tensor:
-            return (stacks[name][self.index(b, m)] if name in stacks else own).detach().clone()
+        def copy_tensor(name: str, tensor: Tensor) -> Tensor:
+            return (stacks[name][self.index(b, m)] if name in stacks else tensor).detach().clone()
 
         return with_tensors(self.modules[b][m], copy_tensor, self._shared)
 
     def state(self) -> State:
-        """Return the ``state_dict`` of the networks, stacked, but for the shared part."""
+        """Return the stacked ``state_dict`` of the networks, without the shared part."""
         stacks = self.tensors()
         first = self.modules[0][0]
         names: dict[int, str] = {}
@@ -390,18 +396,18 @@ def has_lazy_layers(module: nn.Module) -> bool:
 
 def _list_attributes(module: nn.Module) -> list[tuple[str, nn.Module, str]]:
     """Return the path, the holder and the name of numbers and tensors in ordinary attributes of the user's classes."""
-    found = []
+    attributes = []
     for prefix, part in module.named_modules():
         if not type(part).__module__.startswith("torch."):
             for name, value in vars(part).items():
                 if isinstance(value, int | float | Tensor) and name != "training":
-                    found.append((f"{prefix}.{name}".lstrip("."), part, name))
-    return found
+                    attributes.append((f"{prefix}.{name}".lstrip("."), part, name))
+    return attributes
 
 
 @contextmanager
 def in_mode(module: nn.Module, evaluating: bool) -> Iterator[None]:
-    """Call ``module.eval()`` if asked to, and afterwards put each of its parts back into its own mode."""
+    """Call ``module.eval()`` if ``evaluating``, and restore each submodule's mode afterwards."""
     if not evaluating:
         yield
         return

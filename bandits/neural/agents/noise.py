@@ -15,15 +15,15 @@ _BELOW_ONE = 1 - torch.finfo(torch.float32).eps / 2
 
 
 class RoundNoise:
-    """Random numbers of one round, with the replication as their first axis. Each call returns new ones.
+    """Random numbers of one round, with the replication as the first axis. Each call returns new numbers.
 
     The n-th call is a pure function of seed, replication, round and name, on any device. So a saved policy needs no
     state of a generator. A `Noise` would have to seed a generator for each replication in each round.
 
     Args:
-        stream: The agent's stream, which says the seed and the replications.
+        stream: The agent's stream, which determines the seed and the replications.
         t: The round.
-        name: The purpose of the draws; those of different names are independent.
+        name: The purpose of the draws. Different names give independent draws.
         device: The device to which draws are moved.
     """
 
@@ -35,27 +35,27 @@ class RoundNoise:
         self._calls = 0
 
     def uniform(self, *shape: int) -> Tensor:
-        """Draws from [0, 1), float32 (B, *shape)."""
+        """Return draws from [0, 1), float32 (B, *shape)."""
         draws = self._tensor(self._next_stream().uniforms(self._t, math.prod(shape)), shape, torch.float32)
         return draws.clamp_(max=_BELOW_ONE)  # rounded, one in 2^25 would be 1
 
     def normal(self, *shape: int) -> Tensor:
-        """Standard normal draws, float32 (B, *shape)."""
+        """Return standard normal draws, float32 (B, *shape)."""
         return self._tensor(self._next_stream().normals(self._t, math.prod(shape)), shape, torch.float32)
 
     def integers(self, n: int | Tensor, *shape: int) -> Tensor:
-        """Uniform draws from 0 .. n-1, int64 (B, *shape). ``n`` is a number, or one for each replication, (B,)."""
+        """Draw uniformly from 0 .. n-1, int64 (B, *shape). ``n`` is a number, or one for each replication, (B,)."""
         draws = self._tensor(self._next_stream().uniforms(self._t, math.prod(shape)), shape, torch.float64)
         if isinstance(n, Tensor):
             n = n.reshape(-1, *[1] * len(shape))
         return (draws * n).long()
 
     def seeds(self) -> list[int]:
-        """A seed for each replication, for code that draws by itself."""
+        """Return a seed for each replication, for code that draws by itself."""
         return [int(draw * 2**52) for draw in self._next_stream().uniforms(self._t, 1)[0]]
 
     def _next_stream(self) -> Stream:
-        """Return the stream of the next call: that of the agent, under a key of its own."""
+        """Return the stream for the next call: the agent's stream under a fresh key."""
         key = self._stream.key
         self._calls += 1
         digest = hashlib.blake2b(f"{key.seed} {self._calls} {self._name}".encode(), digest_size=8).digest()

@@ -1,7 +1,7 @@
 """A torch optimiser for the networks of a batch: each replication gets the steps that its own optimiser would take.
 
-One optimiser steps on the stacked weights if it is torch's own and gives the same, as SGD and Adam do. Otherwise,
-and as soon as a step skips some replications, each has an ordinary optimiser on the weights of its ordinary modules.
+A single optimiser steps on the stacked weights if it is built into torch and gives the same result, as SGD and Adam do.
+Otherwise, or once a step skips some replications, each replication gets a separate optimiser for its modules' weights.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ MakeOptimiser = Callable[[list[Any]], torch.optim.Optimizer]
 MakeScheduler = Callable[[torch.optim.Optimizer], LRScheduler | None]
 MakeGroups = Callable[[nn.Module], Iterable[Any]]
 
-_NORM_EPSILON = 1e-6  # that of torch.nn.utils.clip_grad_norm_
+_NORM_EPSILON = 1e-6  # as in torch.nn.utils.clip_grad_norm_
 
 
 class _Stepper(NamedTuple):
@@ -46,12 +46,12 @@ class _Stepper(NamedTuple):
 
 
 class _Layout(NamedTuple):
-    """The state that an optimiser creates in its first step, for which a new agent needs room to load a saved one.
+    """Structure of the state that an optimiser creates in its first step. A new agent needs this to load saved state.
 
     Attributes:
         entries: For each stack, an example of each tensor or number in the state of one of its weights.
         counters: Names of the entries that are one number for the whole weight, such as ``step``.
-        is_complete: Whether the optimiser keeps nothing else. If it does, it can be neither batched nor saved.
+        is_complete: Whether this is all of the state. If not, the optimiser can be neither batched nor saved.
     """
 
     entries: dict[int, dict[str, Any]]
@@ -94,16 +94,22 @@ class Optimiser:
         self._steps = [0] * len(self._stacks[0])
         self._weights = [self._list_weights(b) for b in range(len(self._steps))]
         self._state = StateBuffer(self._gather, self._restore)
+
         weights = [nn.Parameter(torch.zeros_like(weight)) for weight in self._weights[0]]
         example = self._make_optimiser(0, weights)
-        self._is_of_torch = _is_of_torch(example)
+        self._is_of_torch = _is_built_into_torch(example)
         self._layout = _find_layout(example, weights, [i for i, _ in self._locate(0)])
+
         for nets in networks:
             nets.own_gradients = True
-        if not self._is_looped and (reason := self._compare()):
-            for nets in networks:
-                nets.use_loop(reason)
-        self._apart = self._is_looped or not self._is_of_torch  # no comparison shows what it does every 100th step
+        if not self._is_looped:
+            reason = self._compare()
+            if reason:
+                for nets in networks:
+                    nets.use_loop(reason)
+
+        # A custom optimiser may do something special every 100th step, which a short comparison would miss.
+        self._apart = self._is_looped or not self._is_of_torch
         self._hyperparameters = Hyperparameters()
         networks[0].loop.hyperparameters.append(self._hyperparameters)
         self._steppers = self._make_steppers()
@@ -127,11 +133,13 @@ class Optimiser:
         total = loss.sum()
         if not torch.isfinite(total):
             raise NumericalError(f"training diverged: a loss is {total.item()}. Lower the lr, or scale the rewards")
+
         self._state.close()
         if not self._apart and (where is not None or self._is_looped):
             state = self._gather()
             self._apart = True
             self._restore(state)
+
         total.backward()
         chosen = range(size) if where is None else where.nonzero()[:, 0].tolist()
         self._hyperparameters.spread_changes()
@@ -141,6 +149,7 @@ class Optimiser:
             self._clip_stacks()
             self._steppers[0].step()
         self._hyperparameters.record()
+
         for b in chosen:
             self._steps[b] += 1
         self.zero_grad()
@@ -194,17 +203,17 @@ class Optimiser:
 
     def _locate(self, b: int) -> list[tuple[int, tuple[int, ...]]]:
         """Return for each weight of a replication the number of its stack, and its position there."""
-        places = []
+        positions = []
         first = 0
         for nets in self._networks:
             n_stacks = len(nets.parameters())
             for m in range(len(nets.modules[b])):
-                places += [(i, nets.index(b, m)) for i in range(first, first + n_stacks)]
+                positions += [(i, nets.index(b, m)) for i in range(first, first + n_stacks)]
             first += n_stacks
-        return places
+        return positions
 
     def _make_optimiser(self, b: int, weights: Sequence[Tensor]) -> torch.optim.Optimizer:
-        """Return an optimiser with the groups of a replication, in which these weights stand for its own."""
+        """Return an optimiser with the parameter groups of replication b, but on ``weights``."""
         replacements = dict(zip(map(id, self._weights[b]), weights, strict=True))
         groups: list[Any] = []
         for nets in self._networks:
@@ -216,16 +225,21 @@ class Optimiser:
         """Return new optimisers: one for each replication, or one for the stacked weights."""
         if self._apart:
             weights = self._weights
-            optimisers = [self._make_optimiser(b, own) for b, own in enumerate(weights)]
+            optimisers = [self._make_optimiser(b, lane_weights) for b, lane_weights in enumerate(weights)]
             _refuse_outside_scheduler(optimisers[0])
         else:
             weights = [self._stacks]
             optimisers = [self._make_stacked(self._stacks)]
-        steppers = [_Stepper(own, it, self._make_scheduler(it)) for own, it in zip(weights, optimisers, strict=True)]
+        steppers = [
+            _Stepper(lane_weights, optimiser, self._make_scheduler(optimiser))
+            for lane_weights, optimiser in zip(weights, optimisers, strict=True)
+        ]
 
         stacks = [i for i, _ in self._locate(0)] if self._apart else range(len(self._stacks))
-        numbers = {id(weight): i for own in weights for weight, i in zip(own, stacks, strict=True)}
-        self._hyperparameters.follow(optimisers, numbers)
+        stack_by_weight = {
+            id(weight): i for lane_weights in weights for weight, i in zip(lane_weights, stacks, strict=True)
+        }
+        self._hyperparameters.follow(optimisers, stack_by_weight)
         return steppers
 
     def _make_stacked(self, stacks: Sequence[Tensor]) -> torch.optim.Optimizer:
@@ -246,18 +260,20 @@ class Optimiser:
         return scheduler
 
     def _compare(self) -> str | None:
-        """Return why one optimiser on the stacked weights would differ from ordinary ones; None if it would not."""
+        """Return why one optimiser on the stacked weights would differ from separate optimisers, or None."""
         if not self._layout.is_complete:
             return "its optimiser keeps state outside tensors"
         positions = [(i, index[1:]) for i, index in self._locate(0)]
-        return compare_optimisers(self._stacks, positions, self._make_stacked, lambda own: self._make_optimiser(0, own))
+        return compare_optimisers(
+            self._stacks, positions, self._make_stacked, lambda weights: self._make_optimiser(0, weights)
+        )
 
     # --- state
 
     def state(self) -> State:
         """Return the optimisers' state, such as Adam's moments, by the number of the weight and the name.
 
-        It is zero before the first step. Counters, such as Adam's ``step``, are those of the first replication.
+        The state is zero before the first step. Counters, such as Adam's ``step``, come from the first replication.
         """
         return self._state.open()
 
@@ -269,8 +285,8 @@ class Optimiser:
         """Return for each weight of the optimisers the number of its stack, its position there, and its state."""
         entries = []
         for b, stepper in enumerate(self._steppers):
-            places = self._locate(b) if self._apart else [(i, ()) for i in range(len(self._stacks))]
-            for weight, (i, index) in zip(stepper.weights, places, strict=True):
+            positions = self._locate(b) if self._apart else [(i, ()) for i in range(len(self._stacks))]
+            for weight, (i, index) in zip(stepper.weights, positions, strict=True):
                 entries.append((i, index, stepper.optimiser.state[weight]))
         return entries
 
@@ -279,6 +295,7 @@ class Optimiser:
         n_axes = {i: len(index) for i, index in self._locate(0)}
         tensors: dict[str, Tensor] = {}
         numbers: dict[str, Tensor] = {}
+
         for i, index, entries in reversed(self._list_entries()):  # the first replication comes last, and wins
             for name, example in (entries | self._layout.entries[i]).items():
                 if not isinstance(example, Tensor | int | float):
@@ -290,6 +307,7 @@ class Optimiser:
                     gathered[key] = as_tensor(example).new_zeros((*axes, *as_tensor(example).shape))
                 if name in entries:
                     gathered[key][() if name in self._layout.counters else index] = as_tensor(entries[name])
+
         if not self._layout.is_complete and any(self._steps):
             numbers["(state outside tensors)"] = torch.tensor(True)  # a new agent lacks it, so `Policy.save` refuses
         if _is_scheduled(self._steppers[0].optimiser):
@@ -300,12 +318,13 @@ class Optimiser:
         return State(tensors, numbers)
 
     def _restore(self, state: State) -> None:
-        """Give the optimisers this state. Unused ones stay, as the agent may hold a scheduler for them."""
+        """Load a state. Optimisers that have not stepped yet are reused, as the agent may hold their scheduler."""
         hyperparameters = self._hyperparameters.list_changes_since_start()
         last = self._steppers[-1]
         is_split = self._apart and last.weights is self._stacks
         if is_split or any(self._steps) or last.scheduler is not None or has_hooks(last.optimiser):
             self._steppers = self._make_steppers()
+
         if "steps" in state.later:
             self._steps = state.later["steps"].tolist()
             for stepper, steps in zip(self._steppers, self._steps, strict=False):
@@ -328,16 +347,18 @@ def _find_layout(optimiser: torch.optim.Optimizer, weights: Sequence[Tensor], st
     """Take a step with a throw-away optimiser, and look at its state; ``stacks`` has the number of each weight's stack.
 
     Raises:
-        BadParameter: Its step needs a closure.
+        BadParameter: The optimiser's step needs a closure.
     """
     closure = inspect.signature(optimiser.step).parameters.get("closure")
     if closure is not None and closure.default is closure.empty:
         raise BadParameter(f"{type(optimiser).__name__} needs a closure, which a step lacks: use Adam or SGD")
+
     for weight in weights:
         weight.grad = torch.zeros_like(weight)
     settings = list_settings(optimiser, weights)
     with randomness_kept(weights[0].device), suppress(RuntimeError):  # SparseAdam takes no dense gradients
         optimiser.step()
+
     is_complete = _is_scheduled(optimiser) or list_settings(optimiser, weights) == settings
     entries: dict[int, dict[str, Any]] = {i: {} for i in stacks}
     counters = {"step"}
@@ -352,7 +373,7 @@ def _find_layout(optimiser: torch.optim.Optimizer, weights: Sequence[Tensor], st
     return _Layout(entries, counters, is_complete)
 
 
-def _is_of_torch(optimiser: torch.optim.Optimizer) -> bool:
+def _is_built_into_torch(optimiser: torch.optim.Optimizer) -> bool:
     """Whether the class and the step of an optimiser are torch's own."""
     steps = list(list_functions(optimiser.step))
     modules = [type(optimiser).__module__, *(step.__globals__.get("__name__", "") for step in steps)]
@@ -365,7 +386,7 @@ def _is_scheduled(optimiser: torch.optim.Optimizer) -> bool:
 
 
 def _replace_weights(groups: Iterable[Any], replacements: Mapping[int, Tensor]) -> list[Any]:
-    """Return weights, named weights or groups of them with others in their place; those without one are left out."""
+    """Substitute the weights in a list of weights, named weights or groups. Drop weights that have no replacement."""
     replaced: list[Any] = []
     for entry in [groups] if isinstance(groups, Tensor) else groups:
         if isinstance(entry, Mapping):
@@ -378,8 +399,8 @@ def _replace_weights(groups: Iterable[Any], replacements: Mapping[int, Tensor]) 
 
 
 def _refuse_outside_scheduler(optimiser: torch.optim.Optimizer) -> None:
-    """Refuse a scheduler that the agent steps itself: it would have that of the last replication only."""
-    may_step_scheduler = has_hooks(optimiser) or not _is_of_torch(optimiser)
+    """Refuse a scheduler that the agent steps itself: the agent would hold only the last replication's scheduler."""
+    may_step_scheduler = has_hooks(optimiser) or not _is_built_into_torch(optimiser)
     if _is_scheduled(optimiser) and not may_step_scheduler:
         raise BadParameter(
             "a scheduler is created with the optimiser, but each replication needs its own: return it from "

@@ -39,7 +39,7 @@ class Replay:
         """Add an entry to each replication, or only to those where ``where`` (B,) is true. Each field is (B, ...).
 
         Raises:
-            ShapeError: The fields are not those of the buffer.
+            ShapeError: The entry's fields differ from the buffer's.
         """
         if entry.keys() != self.fields.keys():
             raise ShapeError(f"an entry of this replay buffer has {', '.join(self.fields)}, got {', '.join(entry)}")
@@ -58,7 +58,7 @@ class Replay:
 
 
 def _zeros(shape: tuple[int, ...], dtype: torch.dtype, device: torch.device) -> Tensor:
-    """Return zeros. On the CPU they are NumPy's, which take memory only once they are written: most runs are short."""
+    """Allocate zeros. On the CPU, NumPy's zeros take memory only once written, which suits the usual short runs."""
     if device.type != "cpu" or 0 in shape:
         return torch.zeros(shape, dtype=dtype, device=device)
     memory = np.zeros(math.prod(shape) * dtype.itemsize, dtype=np.uint8)

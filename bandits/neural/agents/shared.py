@@ -1,7 +1,7 @@
 """Isolation of a shared module from the networks that are built around it.
 
-PEFT and others put their adapters *into* the module that they get. The next replication would then find those of the
-last one, and so would the next run, for the module is cached. PiSSA and OLoRA also rewrite its weights.
+PEFT and similar libraries insert adapters *into* the module that they are given. The module is cached, so the next
+replication and the next run would find the old adapters. PiSSA and OLoRA also rewrite the module's weights.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from torch import Tensor, nn
 
 from .state import are_equal
 
-_CONTAINERS = (dict, list, set)  # a module keeps its parts, weights and hooks in such
+_CONTAINERS = (dict, list, set)  # the types in which a module keeps submodules, weights and hooks
 
 
 def isolate_builds(shared: nn.Module, build: Callable[[], nn.Module]) -> Callable[[], nn.Module]:
@@ -48,7 +48,7 @@ def _build_around(shared: nn.Module, build: Callable[[], nn.Module], backups: Se
 
 
 class _Backup:
-    """A copy of a tensor's numbers on the CPU. Only they show a change: torch counts no writes to ``weight.data``."""
+    """A CPU copy of a tensor's values, to detect changes: torch does not count writes to ``weight.data``."""
 
     def __init__(self, tensor: Tensor) -> None:
         self.tensor = tensor
@@ -79,7 +79,7 @@ class _Record:
         self._contents = {name: copy(value) for name, value in vars(module).items() if isinstance(value, _CONTAINERS)}
 
     def has_changed(self) -> bool:
-        """Whether an attribute, or an entry of one, is another object now."""
+        """Whether an attribute, or an entry of a container attribute, has been replaced."""
         if type(self._module) is not self._class or _identify(vars(self._module)) != _identify(self._attributes):
             return True
         return any(_identify(self._attributes[name]) != _identify(before) for name, before in self._contents.items())

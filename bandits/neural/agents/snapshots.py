@@ -31,7 +31,8 @@ def copy_value(value: Any, outer: tuple[int, ...] = ()) -> Any:
         return value.detach().clone()
     if isinstance(value, np.ndarray | set):
         return value.copy()
-    if (parts := _get_parts(value)) is None:
+    parts = _get_parts(value)
+    if parts is None:
         return value
 
     copies = {key: copy_value(part, (*outer, id(value))) for key, part in parts.items()}
@@ -55,16 +56,17 @@ def is_same(a: Any, b: Any) -> bool:
     if isinstance(a, (*_SCALARS, set)):
         return bool(a == b)
 
-    ours = _get_parts(a)
-    theirs = _get_parts(b)
-    if ours is None or theirs is None or ours.keys() != theirs.keys():
+    parts_a = _get_parts(a)
+    parts_b = _get_parts(b)
+    if parts_a is None or parts_b is None or parts_a.keys() != parts_b.keys():
         return False
-    return all(is_same(part, theirs[key]) for key, part in ours.items())
+    return all(is_same(part, parts_b[key]) for key, part in parts_a.items())
 
 
 def list_data(value: object, outer: tuple[int, ...] = ()) -> Iterator[object]:
     """Yield the tensors, arrays, numbers and shared objects in a value."""
-    if id(value) in outer or (parts := _get_parts(value)) is None:
+    parts = None if id(value) in outer else _get_parts(value)
+    if parts is None:
         yield value
         return
     for part in parts.values():

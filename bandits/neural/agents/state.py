@@ -16,8 +16,8 @@ class State(NamedTuple):
     """Tensors by name, with the replication as their first axis.
 
     Attributes:
-        tensors: Those that every saved policy has.
-        later: Those that the files of releases up to 0.4.0 lack.
+        tensors: The tensors that every saved policy has.
+        later: The tensors that files of releases up to 0.4.0 lack.
     """
 
     tensors: Mapping[str, Tensor]
@@ -33,11 +33,11 @@ class State(NamedTuple):
 
 
 class StateBuffer:
-    """A copy of state that lies scattered, as over the optimisers of B replications, and into which one can write.
+    """A writable copy of state that is scattered over several objects, such as the optimisers of B replications.
 
     Args:
         gather: Returns a new copy of the state.
-        restore: Takes over a copy.
+        restore: Writes a copy back to the objects.
     """
 
     def __init__(self, gather: Callable[[], State], restore: Callable[[State], None]) -> None:
@@ -46,13 +46,13 @@ class StateBuffer:
         self._copy: State | None = None
 
     def open(self) -> State:
-        """Return the copy; it is the same one until `close`."""
+        """Return the copy. Repeated calls return the same object until `close`."""
         if self._copy is None:
             self._copy = self._gather()
         return self._copy
 
     def close(self) -> None:
-        """Take over what was written into the copy. Call it before the state is used or changed."""
+        """Write back any changes to the copy. Call this before the state is used or changed."""
         if self._copy is None:
             return
         written = self._copy
@@ -64,7 +64,7 @@ class StateBuffer:
 
 
 def as_tensor(value: Tensor | float) -> Tensor:
-    """Return a tensor without its gradient, or a number of Python as a tensor that loses no digit."""
+    """Detach a tensor, or convert a Python number to a tensor without loss of precision."""
     if isinstance(value, Tensor):
         return value.detach()
     return torch.from_numpy(np.array(value))
@@ -80,7 +80,7 @@ def are_equal(a: Tensor, b: Tensor) -> bool:
 
 
 def like(example: Tensor | float, value: Tensor) -> Any:
-    """Undo `as_tensor`: return a copy of the value, as a number of Python if the example is one."""
+    """Undo `as_tensor`: return a copy of the value, as a Python number if the example is a number."""
     return value.clone() if isinstance(example, Tensor) else value.item()
 
 

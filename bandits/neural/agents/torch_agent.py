@@ -74,6 +74,7 @@ class TorchAgent:
         self._streams = streams
         self._loop = Loop(self, self.noise(0, "loop"))
         self._problem = problem
+
         self.n_features = 0
         self._context = np.zeros((0, self.size))
         if problem.context is not None:
@@ -104,10 +105,10 @@ class TorchAgent:
         """Learn from a round.
 
         Args:
-            t: The round, or that in which a delayed reward arrives.
+            t: The round; for a delayed reward, the round of arrival.
             context: The context in which the arms were chosen.
             action: The arms, int64 (B,).
-            reward: Their rewards, float32 (B,).
+            reward: The rewards, float32 (B,).
         """
         raise TypeError(f"{type(self).__name__} does not define learn(t, context, action, reward)")
 
@@ -165,7 +166,7 @@ class TorchAgent:
         return Replay(self.size, capacity, examples, self.device)
 
     def noise(self, t: int, name: str) -> RoundNoise:
-        """Return random numbers for round t; each name gives others: ``self.noise(t, "epsilon").uniform()``."""
+        """Return random numbers for round t, independent for each name: ``self.noise(t, "epsilon").uniform()``."""
         from .noise import RoundNoise
 
         return RoundNoise(self._streams.agent, t, name, self.device)
@@ -206,7 +207,7 @@ class TorchAgent:
         """Call `choose` with the context as a tensor.
 
         Raises:
-            PlayError: It returns no tensor.
+            PlayError: `choose` does not return a tensor.
         """
         import torch
 
@@ -224,7 +225,7 @@ class TorchAgent:
         import torch
 
         self._loop.noise = self.noise(t, "loop of learn")
-        with torch.enable_grad():  # a server may have switched them off
+        with torch.enable_grad():  # a server may have switched gradients off
             self.learn(t, self._shaped(self._context), self.tensor(action), self._input(feedback.reward))
         self._loop.announce()
 
@@ -242,7 +243,7 @@ class TorchAgent:
     def view_of_state(self, value: Any) -> Any:
         """Show tensors, networks and optimisers as arrays in their own memory: see `SupportsStateViews`.
 
-        Of an ordinary module, the weights that are trained count as state, with its buffers; a frozen one has none.
+        An ordinary module's state is its trainable weights and its buffers. A frozen module has no state.
         """
         import torch
 
@@ -260,6 +261,7 @@ class TorchAgent:
             return view_optimiser(value, self._loop.hyperparameters)
         if isinstance(value, AgentNetworks | Optimiser | Loop):
             return value.state().as_arrays()
+
         if isinstance(value, Networks):
             tensors = value.tensors()
         elif isinstance(value, torch.nn.Module) and any(weight.requires_grad for weight in value.parameters()):

@@ -51,7 +51,7 @@ class TrainedAgent(TorchAgent):
         need_packages("a trained agent", "safetensors")
         with self.seeded(0, "network", 0):  # initial weights are drawn, although they are replaced
             net = self.network()
-        _load(net, weights)
+        _load_weights(net, weights)
         self.net = net.to(self.device).eval().requires_grad_(False)
 
     @staticmethod
@@ -69,7 +69,7 @@ class TrainedAgent(TorchAgent):
         """Return the arm with the largest output of the network.
 
         Raises:
-            ShapeError, NumericalError: There is no output for each arm, or one is NaN.
+            ShapeError, NumericalError: The network does not give one output per arm, or an output is NaN.
         """
         scores: Tensor = self.net(context).flatten(1)
         if scores.shape != (self.size, self.n_arms):
@@ -85,13 +85,13 @@ class TrainedAgent(TorchAgent):
         """Learn nothing."""
 
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
-        """Ignore late rewards, too; a subclass that learns must say how."""
+        """Ignore delayed rewards, too. A subclass that learns must override this method."""
         if type(self).learn is not TrainedAgent.learn:
             super().update_some(t, action, feedback, seen)
 
 
-def _load(net: nn.Module, weights: str) -> None:
-    """Replace all weights and buffers of a module by those of a file, which may name tied ones only once."""
+def _load_weights(net: nn.Module, weights: str) -> None:
+    """Load all weights and buffers of a module from a file, which may list tied weights only once."""
     from safetensors import SafetensorError
     from safetensors.torch import load
     from torch.nn.parameter import Parameter, is_lazy
@@ -100,18 +100,20 @@ def _load(net: nn.Module, weights: str) -> None:
         tensors = load(read_weights(weights))
     except SafetensorError as error:
         raise BadParameter(f"the file of weights is damaged ({in_one_line(error)}): train or copy it again") from error
-    own = net.state_dict(keep_vars=True)
-    loaded = {id(own[name]) for name in tensors.keys() & own.keys()}
+
+    state = net.state_dict(keep_vars=True)
+    loaded = {id(state[name]) for name in tensors.keys() & state.keys()}
     remedy = "network() must return the module that was trained"
-    for name, tensor in own.items():
+    for name, tensor in state.items():
         if id(tensor) not in loaded:
             raise BadParameter(f"the file has no weight '{name}': {remedy}")
     for name, tensor in tensors.items():
-        if name not in own:
+        if name not in state:
             raise BadParameter(f"the network has no weight '{name}', but the file has: {remedy}")
-        if not is_lazy(own[name]) and tensor.shape != own[name].shape:
-            shapes = f"{tuple(tensor.shape)} in the file, and {tuple(own[name].shape)} in the network"
+        if not is_lazy(state[name]) and tensor.shape != state[name].shape:
+            shapes = f"{tuple(tensor.shape)} in the file, and {tuple(state[name].shape)} in the network"
             raise BadParameter(f"'{name}' has shape {shapes}: {remedy}")
-        if isinstance(own[name], Parameter) and not tensor.isfinite().all():  # a buffer may be a mask of -inf
+        if isinstance(state[name], Parameter) and not tensor.isfinite().all():  # a buffer may be a mask of -inf
             raise BadParameter(f"the weight '{name}' is not finite, so the training has diverged: train it again")
+
     net.load_state_dict(tensors, strict=False)
