@@ -14,28 +14,28 @@ from ..numerics.kernels import kernel
 
 @kernel
 def _find_best(attraction: FloatArray, prices: FloatArray, best: IntArray) -> None:
-    """Write the best list of each lane into (M, B)."""
+    """Write the best assortment of each lane into ``best`` (M, B)."""
     n_arms, n_places = attraction.shape[0], best.shape[0]
     gain = np.empty(n_arms)
-    listed = np.empty(n_places, dtype=np.int64)
+    assortment = np.empty(n_places, dtype=np.int64)
     for b in range(best.shape[1]):
-        most, better = 0.0, True
+        best_revenue, improved = 0.0, True
         best[:, b] = -1
-        while better:
+        while improved:
             for k in range(n_arms):
-                gain[k] = attraction[k, b] * (prices[k] - most)
+                gain[k] = attraction[k, b] * (prices[k] - best_revenue)
             income, all_attractions = 0.0, 1.0
-            for place in range(n_places):
+            for position in range(n_places):
                 k = int(gain.argmax())
-                listed[place] = k if gain[k] > 0.0 else -1
+                assortment[position] = k if gain[k] > 0.0 else -1
                 if gain[k] > 0.0:
                     income += attraction[k, b] * prices[k]
                     all_attractions += attraction[k, b]
                     gain[k] = 0.0
-            better = income / all_attractions > most
-            if better:
-                most = income / all_attractions
-                best[:, b] = listed
+            improved = income / all_attractions > best_revenue
+            if improved:
+                best_revenue = income / all_attractions
+                best[:, b] = assortment
 
 
 def best_assortment(attraction: FloatArray, prices: FloatArray, n_places: int) -> IntArray:

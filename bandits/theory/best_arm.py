@@ -33,7 +33,7 @@ _EDGE = 1e-9
 
 @inline
 def _log_term(p: float, q: float) -> float:
-    """``p log(p / q)``, 0 for p = 0."""
+    """Return ``p log(p / q)``, 0 for p = 0."""
     if not p > 0.0:
         return 0.0
     return p * (log(max(1e-300, p)) - log(max(1e-300, q)))
@@ -41,7 +41,7 @@ def _log_term(p: float, q: float) -> float:
 
 @inline
 def divergence(p: float, q: float, sd: float) -> float:
-    """Kullback-Leibler divergence of two rewards with means p and q: Gaussian, or Bernoulli where sd is 0."""
+    """Return the KL divergence of two rewards with means p and q: Gaussian, or Bernoulli where sd is 0."""
     if sd > 0.0:
         return (p - q) * (p - q) / (2.0 * sd * sd)
     both: float = _log_term(p, q) + _log_term(1.0 - p, 1.0 - q)
@@ -75,7 +75,7 @@ def share(best: float, mean: float, y: float, sd: float, precision: float) -> fl
 
 @inline
 def balance(mean: FloatArray, b: int, best: int, y: float, sd: float, precision: float, x: FloatArray) -> float:
-    """Write every arm's x for the value y, and return the sum that must be 1."""
+    """Write each arm's ratio x for the value y, and return the sum of KL ratios, which is 1 at the optimum."""
     total = 0.0
     largest = inside(mean[best, b], sd)
     for k in range(x.size):
@@ -92,17 +92,18 @@ def balance(mean: FloatArray, b: int, best: int, y: float, sd: float, precision:
 def optimal_weights(
     mean: FloatArray, sd: float, answer: IntArray, precision: float, x: FloatArray, weights: FloatArray
 ) -> None:
-    """Write the optimal share of samples of every arm where there is no answer yet, which is -1 in ``answer`` (B,).
+    """Write each arm's optimal share of samples, in the lanes that have not stopped: ``answer`` (B,) is -1 there.
 
     mean and weights are (K, B), x is scratch (K,).
 
-    With ``z = 1 / y``, the root of the sum above is almost linear in z, exactly so for two Gaussian arms. So the
-    secant method needs a few steps. Where several arms are the best they share the samples, which is the limit.
+    With ``z = 1 / y``, the inverse square root of the sum of KL ratios is almost linear in z, exactly so for two
+    Gaussian arms. So the secant method needs few steps. Tied best arms share the samples equally, which is the limit.
     """
     n_arms = mean.shape[0]
     for b in range(mean.shape[1]):
         if answer[b] >= 0:
             continue
+
         best = 0
         nearest = np.inf
         for k in range(1, n_arms):
@@ -112,6 +113,7 @@ def optimal_weights(
             gap = divergence(inside(mean[best, b], sd), inside(mean[k, b], sd), sd)
             if k != best and gap < nearest:
                 nearest = gap
+
         if not 1e-12 < nearest < np.inf:
             ties = 0.0
             for k in range(n_arms):
@@ -120,17 +122,19 @@ def optimal_weights(
             for k in range(n_arms):
                 weights[k, b] = x[k] / ties
             continue
-        least = 1.0 / nearest
-        before = 2.0 * least
-        now = (1.0 + np.sqrt(n_arms - 1.0)) * least * 1.01
-        height = 1.0 / np.sqrt(balance(mean, b, best, 1.0 / before, sd, precision, x)) - 1.0
+
+        z_min = 1.0 / nearest
+        z_previous = 2.0 * z_min
+        z_current = (1.0 + np.sqrt(n_arms - 1.0)) * z_min * 1.01
+        previous_residual = 1.0 / np.sqrt(balance(mean, b, best, 1.0 / z_previous, sd, precision, x)) - 1.0
         for _ in range(60):
-            new = 1.0 / np.sqrt(balance(mean, b, best, 1.0 / now, sd, precision, x)) - 1.0
-            if -precision < new < precision or new == height:
+            residual = 1.0 / np.sqrt(balance(mean, b, best, 1.0 / z_current, sd, precision, x)) - 1.0
+            if -precision < residual < precision or residual == previous_residual:
                 break
-            z = now - new * (now - before) / (new - height)
-            before, height = now, new
-            now = z if z > least * 1.0000001 else 0.5 * (now + least)
+            z = z_current - residual * (z_current - z_previous) / (residual - previous_residual)
+            z_previous, previous_residual = z_current, residual
+            z_current = z if z > z_min * 1.0000001 else 0.5 * (z_current + z_min)
+
         total = 0.0
         for k in range(n_arms):
             total += x[k]
@@ -139,7 +143,7 @@ def optimal_weights(
 
 
 def characteristic_time(means: FloatArray, sd: float | None = None) -> tuple[float, FloatArray]:
-    """T* and the optimal share of samples of each arm, (K,).
+    """Return T* and the optimal share of samples of each arm, (K,).
 
     Args:
         means: Means of the arms, shape (K,).
@@ -152,6 +156,7 @@ def characteristic_time(means: FloatArray, sd: float | None = None) -> tuple[flo
     weights = np.empty_like(mean)
     noise = 0.0 if sd is None else float(sd)
     optimal_weights(mean, noise, np.full(1, -1), 1e-11, np.empty(len(mean)), weights)
+
     w = weights[:, 0]
     best = int(mean.argmax())
     least = math.inf
@@ -166,12 +171,12 @@ def characteristic_time(means: FloatArray, sd: float | None = None) -> tuple[flo
 
 
 def fewest_samples(means: FloatArray, delta: float, sd: float | None = None) -> float:
-    """Lower bound on the expected number of samples of any agent that errs with probability at most delta."""
+    """Return a lower bound on the expected samples of any agent that errs with probability at most delta."""
     return characteristic_time(means, sd)[0] * information_needed(delta)
 
 
 def information_needed(delta: float) -> float:
-    """Information needed against each alternative, ``kl(delta, 1 - delta)``; 0 if delta is at least 1/2."""
+    """Return the information needed against each alternative, ``kl(delta, 1 - delta)``; 0 if delta is at least 1/2."""
     if delta < 0.5:
         return float(divergence(delta, 1.0 - delta, 0.0))
     return 0.0

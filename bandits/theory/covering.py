@@ -19,7 +19,7 @@ _SPARSE_TOLERANCE = 1e-7  # the same, where exact arithmetic is out of reach
 
 
 def solve_simplex(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> tuple[FloatArray, FloatArray] | None:
-    """Least ``cost . c`` with ``matrix c >= need > 0``, cost > 0: (c, dual), or None where the certificate fails."""
+    """Minimise ``cost . c`` with ``matrix c >= need > 0``, cost > 0. Return (c, dual), or None if uncertified."""
     m, n = matrix.shape
     column_scale = power_of_2(1.0 / cost)
     row_scale = power_of_2(1.0 / (matrix * column_scale).max(axis=1))
@@ -27,6 +27,7 @@ def solve_simplex(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> tup
     lower = np.concatenate([np.zeros(n), need * row_scale])
     rates = np.concatenate([cost * column_scale, np.zeros(m)])
     unit = power_of_2(lower.max())
+
     work = simplex.new_work(m, n)
     age = np.array([-1, 0])
     if simplex.solve_in_work(scaled, np.ascontiguousarray(scaled.T), lower / unit, rates, age, work) == simplex.FAILED:
@@ -41,19 +42,19 @@ def solve_highs(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> tuple
     """
     from scipy.optimize import linprog
 
-    tight = {"primal_feasibility_tolerance": 1e-10, "dual_feasibility_tolerance": 1e-10}
+    tolerances = {"primal_feasibility_tolerance": 1e-10, "dual_feasibility_tolerance": 1e-10}
     rates = matrix / cost
     for scale in (rates.max(axis=1), need):
         scaled = rates / scale[:, None]
-        wanted = need / scale
-        unit = np.median(wanted)
-        result = linprog(np.ones(cost.size), A_ub=-scaled, b_ub=-wanted / unit, method="highs", options=tight)
+        demand = need / scale
+        unit = np.median(demand)
+        result = linprog(np.ones(cost.size), A_ub=-scaled, b_ub=-demand / unit, method="highs", options=tolerances)
         if result.status == 0:
             c = np.maximum(result.x, 0.0) * unit
             y = np.maximum(-result.ineqlin.marginals, 0.0)
             with np.errstate(divide="ignore", invalid="ignore"):
-                c, y = c / min(1.0, (scaled @ c / wanted).min()), y / max(1.0, (y @ scaled).max())  # feasible, both
-            if abs(c.sum() - y @ wanted) <= _TOLERANCE * c.sum() < math.inf:
+                c, y = c / min(1.0, (scaled @ c / demand).min()), y / max(1.0, (y @ scaled).max())  # make both feasible
+            if abs(c.sum() - y @ demand) <= _TOLERANCE * c.sum() < math.inf:
                 return c / cost, y / scale
     return None
 
@@ -62,8 +63,8 @@ def solve_sparse(matrix: Any, need: FloatArray, cost: FloatArray) -> tuple[Float
     """Solve the covering LP of `solve_simplex` for a SciPy sparse array, with HiGHS.
 
     Variables are the costs spent, and each row is scaled to a largest entry of 1. A row's need is then the cost of
-    meeting it alone. These span many orders of magnitude where some gaps are tiny, so HiGHS's absolute tolerances may
-    leave small ones unmet: each gets the rest from its cheapest column, and the dual certifies the result.
+    meeting that row alone. Needs span many orders of magnitude if some gaps are tiny, so HiGHS's absolute tolerances
+    may leave small needs unmet. Each such row is topped up from its cheapest column, and the dual certifies the result.
 
     Raises:
         ValueError: The certificate fails.
@@ -74,18 +75,20 @@ def solve_sparse(matrix: Any, need: FloatArray, cost: FloatArray) -> tuple[Float
     scale = rates.max(axis=1).toarray().ravel()
     scaled = rates.multiply(1.0 / scale[:, None]).tocsr()
     cheapest = np.ravel(scaled.argmax(axis=1))
-    wanted = need / scale
-    tight = {"primal_feasibility_tolerance": 1e-9, "dual_feasibility_tolerance": 1e-9}
-    for unit in (max(np.median(wanted), 1e-9 * wanted.max()), 1e-4 * wanted.max()):
-        result = linprog(np.ones(cost.size), A_ub=-scaled, b_ub=-wanted / unit, method="highs", options=tight)
+    demand = need / scale
+
+    tolerances = {"primal_feasibility_tolerance": 1e-9, "dual_feasibility_tolerance": 1e-9}
+    for unit in (max(np.median(demand), 1e-9 * demand.max()), 1e-4 * demand.max()):
+        result = linprog(np.ones(cost.size), A_ub=-scaled, b_ub=-demand / unit, method="highs", options=tolerances)
         if result.status != 0:
             continue
         c = np.maximum(result.x, 0.0) * unit
-        np.add.at(c, cheapest, np.maximum(wanted - scaled @ c, 0.0))
+        np.add.at(c, cheapest, np.maximum(demand - scaled @ c, 0.0))
         y = np.maximum(-result.ineqlin.marginals, 0.0)
         y /= max(1.0, (scaled.T @ y).max())
-        if abs(c.sum() - y @ wanted) <= _SPARSE_TOLERANCE * c.sum() < math.inf:
+        if abs(c.sum() - y @ demand) <= _SPARSE_TOLERANCE * c.sum() < math.inf:
             return c / cost, y / scale
+
     raise ValueError(
         f"the linear program of {need.size:,} constraints cannot be solved accurately: gaps and noise levels span too "
         "many orders of magnitude. Round means that nearly tie."
@@ -104,12 +107,14 @@ def solve_rationally(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> 
     rates = exact(np.append(cost, np.zeros(m)))
     basic = np.arange(n, n + m)
     nonbasic = np.arange(n)
+
     while True:
         x = tableau @ lower[nonbasic]
         d = rates[nonbasic] + rates[basic] @ tableau
         short = np.flatnonzero(x < lower[basic])
         if not short.size:
             break
+
         p = short[basic[short].argmin()]
         q = min(np.flatnonzero(tableau[p] > 0), key=lambda j: (d[j] / tableau[p, j], nonbasic[j]))
         row = -tableau[p] / tableau[p, q]
@@ -118,6 +123,7 @@ def solve_rationally(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> 
         tableau[:, q] = 0
         tableau += np.outer(column, row)
         tableau[p], basic[p], nonbasic[q] = row, nonbasic[q], basic[p]
+
     values, prices = np.zeros((2, n + m))
     values[basic] = x
     prices[nonbasic] = d
@@ -125,7 +131,7 @@ def solve_rationally(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> 
 
 
 def balance(matrix: FloatArray) -> tuple[FloatArray, FloatArray]:
-    """Powers of 2 for rows and columns that bring the entries near 1: geometric means of the extremes, three times."""
+    """Find powers of 2 that scale rows and columns to entries near 1, by three passes of geometric-mean scaling."""
     row = np.ones(matrix.shape[0])
     column = np.ones(matrix.shape[1])
     for _ in range(3):
@@ -133,11 +139,11 @@ def balance(matrix: FloatArray) -> tuple[FloatArray, FloatArray]:
             entries = matrix * row[:, None] * column
             largest = entries.max(axis=axis)
             least = np.where(entries > 0, entries, np.inf).min(axis=axis)
-            some = largest > 0
-            scale[some] /= power_of_2(np.sqrt(largest[some]) * np.sqrt(least[some]))
+            nonzero = largest > 0
+            scale[nonzero] /= power_of_2(np.sqrt(largest[nonzero]) * np.sqrt(least[nonzero]))
     return row, column
 
 
 def power_of_2(x: Any) -> Any:
-    """The power of 2 at most x, for x > 0: scaling by it rounds nothing."""
+    """Return the largest power of 2 that is at most x, for x > 0. Scaling by a power of 2 is exact."""
     return np.ldexp(1.0, np.frexp(x)[1] - 1)

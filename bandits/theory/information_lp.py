@@ -49,7 +49,7 @@ __all__ = ["InformationBound", "Kind", "WarmSimplex", "gaps", "graph_bound", "lo
 Kind = Literal["lp", "graves_lai"]
 Solver = Literal["none", "simplex", "highs", "rational"]
 
-_WIDEST = 1e100  # largest ratio of two standard deviations whose squares stay well inside a double
+_MAX_SD_RATIO = 1e100  # largest ratio of two standard deviations whose squares stay well inside a double
 _MOST_DENSE = 256**2  # entries of a bound's program for our simplex; a larger one goes to HiGHS, as a sparse matrix
 _SMALL_BASIS_RANGE = 1e12  # largest ratio of precisions for `small_basis`; noiseless observations exceed it
 
@@ -63,7 +63,7 @@ class InformationBound:
         allocation: Plays per ln T, shape (K,). 0 for a best arm, whose plays are free; NaN where the value is infinite.
             Not unique where arms duplicate each other.
         dual: Price of each arm's information, shape (K,); for "graves_lai" at the optimal information on the best arm.
-        binding: Arms whose information the bound pays for: those of positive price, or the invisible ones.
+        binding: Arms whose information the bound pays for: arms with a positive price, or arms that are never observed.
         kind: "lp", or "graves_lai" for the exact constant; they differ only if the best arm does not see itself.
         status: "optimal"; "free" if playing the best arm is enough; "infinite" if no policy is consistent with a regret
             of order log T.
@@ -85,9 +85,9 @@ class InformationBound:
 def lower_bound(means: ArrayLike, sigma: ArrayLike | FeedbackGraph, kind: Kind = "lp") -> InformationBound:
     """Compute the asymptotic regret lower bound of an instance with Gaussian side observations.
 
-    Means that differ by no more than rounding count as equal. Where several arms are best all their plays are free, and
-    the linear program asks for no information on them. The exact constant is infinite if no best arm shows one of them:
-    however little that one were better, this would have to be noticed. Units do not matter.
+    Means that differ by no more than rounding count as equal. If several arms are best, all their plays are free, and
+    the linear program requires no information about those arms. The exact constant is infinite if some best arm is not
+    observed by any best arm: a policy would have to detect an arbitrarily small gain of that arm. Units do not matter.
 
     Args:
         means: Mean of each arm, shape (K,).
@@ -114,8 +114,8 @@ def graph_bound(means: ArrayLike, graphs: Sequence[FeedbackGraph], kind: Kind = 
     """Compute `lower_bound` for feedback graphs that take turns, and that a policy knows before it plays.
 
     Each graph comes up in a fixed share of the rounds, and exploration takes only of the order of ln T. So a policy can
-    play each arm in the graphs that suit it, and the program has a variable for each arm in each graph. The allocation
-    is their sum.
+    play each arm in the most informative graphs, and the program has a variable for each arm in each graph. An arm's
+    allocation is the sum over the graphs.
 
     Raises:
         ValueError: A mean or a number of arms is wrong, or a large program cannot be solved accurately.
@@ -123,44 +123,47 @@ def graph_bound(means: ArrayLike, graphs: Sequence[FeedbackGraph], kind: Kind = 
     _check_kind(kind)
     mean = _check_means(means)
     n = mean.size
-    edges, sd_unit = _scaled_edges(graphs, n)
+    edges, sd_unit = _scale_edges(graphs, n)
     gap = gaps(mean)
     free = gap == 0.0
     zeros = np.zeros(n)
     if free.all():
         return InformationBound(0.0, zeros, zeros, (), kind, "free", "none")
+
     unseen = ~edges.reach()
     if kind == "graves_lai" and free.sum() > 1:
         unseen |= free & ~edges.reach(free[edges.action % n]) & ~edges.reach(np.isinf(edges.precision))
     if unseen.any():
-        nothing = np.full(n, np.nan)
+        undefined = np.full(n, np.nan)
         binding = tuple(np.flatnonzero(unseen).tolist())
-        return InformationBound(math.inf, nothing, nothing, binding, kind, "infinite", "none")
+        return InformationBound(math.inf, undefined, undefined, binding, kind, "infinite", "none")
+
     gap_unit = power_of_2(gap.max())
     gap /= gap_unit
-    exploring = _Exploration(edges, gap, free, most_dense=_MOST_DENSE)
-    if not exploring.rows.size:
+    program = _Exploration(edges, gap, free, most_dense=_MOST_DENSE)
+    if not program.rows.size:
         return InformationBound(0.0, zeros, zeros, (), kind, "free", "none")
-    c, y = exploring.solve(exact=kind == "graves_lai")
-    paid = y * exploring.need > 1e-12 * float(gap @ c)
-    plays = (sd_unit / gap_unit) ** 2
+    c, y = program.solve(exact=kind == "graves_lai")
+
+    paid = y * program.need > 1e-12 * float(gap @ c)
+    play_unit = (sd_unit / gap_unit) ** 2
     return InformationBound(
-        float(gap @ c) * gap_unit * plays,
-        c * plays,
+        float(gap @ c) * gap_unit * play_unit,
+        c * play_unit,
         y * gap_unit * sd_unit**2,
         tuple(np.flatnonzero(paid).tolist()),
         kind,
         "optimal",
-        exploring.solver,
-        exploring.retries,
+        program.solver,
+        program.retries,
     )
 
 
 def gaps(means: FloatArray) -> FloatArray:
-    """Best mean minus each mean, shape (K,); 0 where they differ by no more than rounding.
+    """Return the best mean minus each mean, shape (K,); 0 where they differ by no more than rounding.
 
     Raises:
-        ValueError: A double does not hold them.
+        ValueError: The gaps overflow a double.
     """
     with np.errstate(over="ignore"):
         gap: FloatArray = means.max() - means
@@ -173,7 +176,7 @@ def gaps(means: FloatArray) -> FloatArray:
 
 
 def precisions(sigma: ArrayLike) -> FloatArray:
-    """``1 / sigma^2``, shape (K, K): 0 where sigma is infinite, infinite where it is 0.
+    """Return ``1 / sigma^2``, shape (K, K): 0 where sigma is infinite, infinite where it is 0.
 
     Raises:
         ValueError: sigma is not square, or an entry is NaN or negative.
@@ -198,11 +201,13 @@ class WarmSimplex:
     """Warm-started simplex solver for the allocation LPs of a batch, which are solved again as the estimates change.
 
     Each lane keeps the basis of its last program, so that a new estimate mostly costs a check and a few steps. With few
-    arms it keeps a tableau (`simplex_batch`), and with many the small part of the inverse (`small_basis`). What
-    a lane gets depends on its own sequence of estimates only. The leader is the first arm of largest mean; the gaps of
-    the others are at least ``gap_floor * max(1, largest mean - smallest mean)``. Rows of arms that are never observed
-    are left out, as are those of arms that can be observed without noise, for which one play is enough. Every solution
-    is checked against its dual; where the check fails, the lane starts afresh, then asks HiGHS, then exact arithmetic.
+    arms a lane keeps a tableau (`simplex_batch`), and with many the small part of the inverse (`small_basis`). A lane's
+    result depends only on its own sequence of estimates.
+
+    The leader is the first arm of largest mean; the other arms' gaps are at least
+    ``gap_floor * max(1, largest mean - smallest mean)``. An arm has no constraint if it is never observed, or if it can
+    be observed without noise, so that one play is enough. Every solution is checked against its dual. If the check
+    fails, the lane starts afresh, then falls back to HiGHS, then to exact arithmetic.
 
     Args:
         precision: ``1 / sigma^2``, shape (K, K), row played, column seen.
@@ -211,9 +216,9 @@ class WarmSimplex:
         kind: What to solve where the leader does not see itself: "lp", or "graves_lai" (some 60 programs).
 
     Attributes:
-        solves: Lanes solved so far, but not those inside the compiled loop.
-        restarts: How many of these were certified only after a fresh start.
-        rescued: How many of them needed HiGHS or exact arithmetic.
+        solves: Number of programs solved so far, outside the compiled loop.
+        restarts: Number of programs that were certified only after a fresh start.
+        rescued: Number of programs that needed HiGHS or exact arithmetic.
     """
 
     def __init__(self, precision: FloatArray, size: int, *, gap_floor: float = 1e-6, kind: Kind = "lp") -> None:
@@ -226,11 +231,13 @@ class WarmSimplex:
         if not 0 < gap_floor < 1:
             raise ValueError(f"gap_floor must lie strictly between 0 and 1, got {gap_floor}")
         _check_kind(kind)
+
         k = precision.shape[0]
         self.solves = self.restarts = self.rescued = 0
         self._precision = precision
         self._gap_floor = gap_floor
         self._exact = kind == "graves_lai"
+
         self._wanted = (np.isfinite(precision).all(axis=0) & (precision > 0).any(axis=0)).astype(np.float64)
         finite = np.where(np.isfinite(precision), precision, 0.0).T
         row_scale, column_scale = balance(finite)
@@ -240,13 +247,17 @@ class WarmSimplex:
         self._program = simplex_batch.Program(
             matrix, transposed, row_scale, column_scale, unseen, float(gap_floor), self._exact
         )
+
         self.state = simplex_batch.new_state(k, size)
         self._room = simplex_batch.new_room(self.state)
         self._status = np.zeros(size, dtype=np.int64)
-        tame = precision.max(initial=0.0) / _SMALL_BASIS_RANGE < precision.min(where=precision > 0, initial=np.inf)
-        by_bases = k > simplex_batch._MOST_ARMS and tame  # large programs keep a small basis, and no tableau
+
+        well_scaled = precision.max(initial=0.0) / _SMALL_BASIS_RANGE < precision.min(
+            where=precision > 0, initial=np.inf
+        )
+        by_bases = k > simplex_batch._MOST_ARMS and well_scaled  # large programs keep a small basis, and no tableau
         self._sides = np.array([transposed, matrix]) if by_bases else None
-        self._bases = new_bases(k, size if by_bases else 0)  # a saved policy finds them again
+        self._bases = new_bases(k, size if by_bases else 0)  # saved and restored with a policy
 
     @property
     def exchanges(self) -> int:
@@ -268,15 +279,16 @@ class WarmSimplex:
         if means.shape != shape or allocation.shape != shape:
             raise ValueError(f"means and allocation have shapes {means.shape} and {allocation.shape}, expected {shape}")
         self.solves += int(np.count_nonzero(lanes >= 0))
+
         if self._sides is None:
             self._solve_by_tableaus(means, lanes, allocation)
             return
         solver = self._program, self._sides, self._bases, self._room[1]
         some_unsolved = partial(solve_by_bases, *solver, means, lanes, allocation, self._status[: lanes.size])
-        interpret_if(some_unsolved, lambda: self._solve_by_tableaus(means, self._failed(lanes), allocation))
+        interpret_if(some_unsolved, lambda: self._solve_by_tableaus(means, self._collect_failures(lanes), allocation))
 
-    def _failed(self, lanes: IntArray) -> IntArray:
-        """Count the restarts of the latest attempt at these lanes, and return those in which it has failed."""
+    def _collect_failures(self, lanes: IntArray) -> IntArray:
+        """Count the restarts in the latest attempt at these lanes, and return the lanes that failed."""
         status = self._status[: lanes.size]
         self.restarts += int((status == simplex.RESTARTED).sum())
         failed: IntArray = lanes[status == simplex.FAILED]
@@ -293,7 +305,7 @@ class WarmSimplex:
     def _rescue_failed(self, means: FloatArray, lanes: IntArray, allocation: FloatArray) -> None:
         for lane in lanes[self._status[: lanes.size] == simplex.INVALID][:1]:
             raise ValueError(f"the means of lane {lane} are not finite: {means[:, lane]}")
-        for lane in self._failed(lanes):
+        for lane in self._collect_failures(lanes):
             self.rescued += 1
             allocation[:, lane] = self._rescue(means[:, lane])
 
@@ -303,10 +315,10 @@ class WarmSimplex:
         free = np.arange(mean.size) == mean.argmax()
         played, seen = np.nonzero(self._precision)
         edges = _Edges(played, seen, self._precision[played, seen], mean.size)
-        exploring = _Exploration(edges, np.where(free, 0.0, gap), free, self._wanted > 0)
-        if not exploring.rows.size:
+        program = _Exploration(edges, np.where(free, 0.0, gap), free, self._wanted > 0)
+        if not program.rows.size:
             return np.zeros_like(mean)
-        return exploring.solve(exact=self._exact)[0]
+        return program.solve(exact=self._exact)[0]
 
 
 class _Point(NamedTuple):
@@ -329,7 +341,7 @@ class _Edges(NamedTuple):
         return np.bincount(self.seen[chosen], minlength=self.n_arms) > 0
 
     def matrix(self, arms: IntArray, actions: IntArray, *, sparse: bool) -> Any:
-        """The precision with which each of these arms, a row, is observed by each of these actions, a column."""
+        """Return the matrix of precisions, with a row for each observed arm and a column for each action."""
         inside = np.isin(self.seen, arms) & np.isin(self.action, actions)
         entries = np.searchsorted(arms, self.seen[inside]), np.searchsorted(actions, self.action[inside])
         if sparse:
@@ -348,17 +360,23 @@ class _Exploration:
     """
 
     def __init__(
-        self, edges: _Edges, gap: FloatArray, free: Any, wanted: Any = True, most_dense: float = math.inf
+        self,
+        edges: _Edges,
+        gap: FloatArray,
+        free: BoolArray,
+        wanted: BoolArray | bool = True,
+        most_dense: float = math.inf,
     ) -> None:
         free_actions = np.tile(free, edges.n_graphs)
         open_rows = ~edges.reach(np.isinf(edges.precision) | free_actions[edges.action]) & wanted
         if free.sum() > 1:  # several best arms need not be told apart
             open_rows &= ~free
+
         self.gap = gap
         self.least = float(gap[~free].min())
         self.rows = np.flatnonzero(open_rows)
         actions = np.flatnonzero(~free_actions)
-        self.columns = actions % gap.size  # the arm of each
+        self.columns = actions % gap.size  # the arm of each column
         self.leader = int(free.argmax())
         self.blind = self.leader in self.rows
         self.sparse = self.rows.size * actions.size > most_dense
@@ -368,30 +386,34 @@ class _Exploration:
         self.solver: Solver = "highs" if self.sparse else "simplex"
 
     def solve(self, *, exact: bool) -> tuple[FloatArray, FloatArray]:
-        """Allocation and dual. The exact program differs from the linear one only if the leader does not see itself."""
+        """Return the allocation and the dual. ``exact`` matters only if the leader does not observe itself."""
         if exact and self.blind:
             return self.exact()
         return self.linear()
 
     def linear(self) -> tuple[FloatArray, FloatArray]:
-        """Allocation and dual of the linear program."""
+        """Return the allocation and dual of the linear program."""
         self.need[self.rows] = 2.0 / np.where(self.gap > 0, self.gap, self.least)[self.rows] ** 2
         return self._solve()
 
     def exact(self) -> tuple[FloatArray, FloatArray]:
-        """Allocation and dual of the Graves-Lai program of a leader that does not see itself."""
+        """Return the allocation and dual of the Graves-Lai program of a leader that does not see itself."""
         others = self.rows[self.rows != self.leader]
-        if (self.gap[others] > self.least).all() and (point := self._at(0.0, others)).slope >= 0.0:
-            return point.allocation, point.dual
+        if (self.gap[others] > self.least).all():
+            point = self._solve_at(0.0, others)
+            if point.slope >= 0.0:
+                return point.allocation, point.dual
+
         left, right = -37.0, 37.0  # u = (1 + e^s) 2 / Dmin^2: from the smallest double above 1 to 1e16
         below = above = None
         for _ in range(60):
             middle = 0.5 * (left + right)
-            point = self._at(math.exp(middle), others)
+            point = self._solve_at(math.exp(middle), others)
             if point.slope < 0.0:
                 left, below = middle, point
             else:
                 right, above = middle, point
+
         below, above = below or point, above or point
         share = 0.0
         if above.slope > below.slope:  # interpolate to where the slope is 0
@@ -399,8 +421,8 @@ class _Exploration:
         allocation = above.allocation + share * (below.allocation - above.allocation)
         return allocation, above.dual + share * (below.dual - above.dual)
 
-    def _at(self, growth: float, others: IntArray) -> _Point:
-        """The solution at ``u = (1 + growth) 2 / Dmin^2``; ``others`` are the rows but the leader's."""
+    def _solve_at(self, growth: float, others: IntArray) -> _Point:
+        """Solve the program at ``u = (1 + growth) 2 / Dmin^2``; ``others`` are all rows except the leader's."""
         unit = 2.0 / self.least**2
         u = 2.0 / self.least**2 * (1.0 + growth)
         gap = self.gap[others]
@@ -423,6 +445,7 @@ class _Exploration:
         if solution is None:
             self.solver = "rational"
             solution = solve_rationally(self.matrix, need, cost)
+
         y = np.zeros(self.gap.size)
         plays, y[self.rows] = solution
         c = np.zeros(self.gap.size)
@@ -457,20 +480,21 @@ def _check_sigma(sigma: ArrayLike) -> FloatArray:
     return sd
 
 
-def _scaled_edges(graphs: Sequence[FeedbackGraph], n_arms: int) -> tuple[_Edges, float]:
-    """Edges with precisions in units that keep them inside a double, and the standard deviation that is 1 in these."""
+def _scale_edges(graphs: Sequence[FeedbackGraph], n_arms: int) -> tuple[_Edges, float]:
+    """Return the edges, with precisions rescaled to fit a double, and the standard deviation used as the unit."""
     for graph in graphs:
         if graph.n_arms != n_arms:
             raise ValueError(f"the feedback graph has {graph.n_arms} arms, expected {n_arms}: there are {n_arms} means")
     action = np.concatenate([graph.played + turn * n_arms for turn, graph in enumerate(graphs)])
     seen = np.concatenate([graph.seen for graph in graphs])
     sd = np.concatenate([graph.sd for graph in graphs])
+
     noisy = sd[sd > 0]
     unit = float(power_of_2(noisy.min())) if noisy.size else 1.0
-    if noisy.size and noisy.max() / unit > _WIDEST:
+    if noisy.size and noisy.max() / unit > _MAX_SD_RATIO:
         raise ValueError(
             f"sigma ranges from {noisy.min():g} to {noisy.max():g}, which is too wide: the ratio must be at most "
-            f"{_WIDEST:g}"
+            f"{_MAX_SD_RATIO:g}"
         )
     with np.errstate(divide="ignore"):
         return _Edges(action, seen, 1.0 / (sd / unit) ** 2, n_arms, len(graphs)), unit

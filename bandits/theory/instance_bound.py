@@ -15,7 +15,7 @@ from ..text.tables import Parts, TextTable
 from .information_lp import Kind, lower_bound
 from .observability import fractional_domination_number, observability
 
-_MOST_ROWS = 40  # of more arms, the table has only the best and those that are played most
+_MOST_ROWS = 40  # with more arms, the table lists only the best arm and the most played arms
 _MOST_DOMINATED = 10_000  # arms; the domination number of 5,000 takes a second, but that of 20,000 over twenty
 
 KINDS = {"lp": "linear program", "graves_lai": "exact Graves-Lai constant"}
@@ -29,7 +29,7 @@ class InstanceBound:
         sigma: Standard deviation with which the arm of each row shows the arm of each column, shape (K, K); or a
             `FeedbackGraph`.
         kind: One of `KINDS`.
-        horizon: Rounds after which regret and plays are wanted, too.
+        horizon: If given, regret and plays are also reported for this number of rounds.
         names: Name of each arm; None if they have only numbers.
 
     Raises:
@@ -54,13 +54,14 @@ class InstanceBound:
             self.bound = lower_bound(means, sigma) if kind == "lp" else self.exact
         except ValueError as error:
             raise BadParameter(str(error)) from error
+
         graph = sigma if isinstance(sigma, FeedbackGraph) else FeedbackGraph.of_matrix(sigma)
         self.names = names
         self.observability = observability(graph)
         self.domination = fractional_domination_number(graph) if graph.n_arms <= _MOST_DOMINATED else None
 
     def as_json(self) -> dict[str, Any]:
-        """The bound as plain data."""
+        """Return the bound as plain data."""
         bound = self.bound
         fields: dict[str, Any] = {
             "kind": bound.kind,
@@ -81,23 +82,26 @@ class InstanceBound:
         return fields
 
     def parts(self) -> Parts:
-        """The allocation, arm by arm, and below it the bound itself."""
+        """Yield the table of the allocation, and then the lines about the bound."""
         bound = self.bound
         exact = self.exact.value
         yield self._table()
         if len(self.means) > _MOST_ROWS:
             played = np.count_nonzero(bound.allocation > 0)
             yield f"The bound plays {played:,} of {len(self.means):,} arms; --json lists all."
+
         yield f"regret per ln T    {number(bound.value, 8)}  ({KINDS[bound.kind]}; solver: {bound.solver})"
         if exact != bound.value:
             yield f"exact constant     {number(exact, 8)}  (Graves-Lai; a best arm does not see itself)"
         if self.horizon:
             yield f"regret by T        {number(self._regret(), 8)}"
         if self.observability is not None:
-            size = (
-                f"not computed above {_MOST_DOMINATED:,} arms" if self.domination is None else f"{self.domination:,.6g}"
-            )
+            if self.domination is None:
+                size = f"not computed above {_MOST_DOMINATED:,} arms"
+            else:
+                size = f"{self.domination:,.6g}"
             yield f"feedback graph     {self.observability}; fractional domination number {size}"
+
         if bound.status == "infinite":
             yield "No policy would notice in time if an arm marked 'not seen' were the best one."
         if bound.status == "free" and min(self.means) == max(self.means):
@@ -106,18 +110,18 @@ class InstanceBound:
             yield "Playing the best arm also shows the other arms well enough: regret grows more slowly than ln T."
 
     def _regret(self) -> float:
-        """The bound after the horizon."""
+        """Return the bound on the regret at the horizon."""
         if self.bound.status == "infinite":
             return math.inf
         return self.bound.value * math.log(self.horizon or 1)
 
-    def _listed_arms(self) -> list[int]:
-        """All arms; of many, a best one and those that are played most, or else those that are not seen."""
+    def _choose_listed_arms(self) -> list[int]:
+        """Choose the table's arms. If not all fit, take a best arm and the most played arms, or the unseen arms."""
         if len(self.means) <= _MOST_ROWS:
             return list(range(len(self.means)))
         plays = self.bound.allocation
-        major = [arm for arm in np.argsort(-plays, kind="stable").tolist() if plays[arm] > 0]
-        return list(dict.fromkeys([int(np.argmax(self.means)), *(major or self.bound.binding)]))[:_MOST_ROWS]
+        most_played = [arm for arm in np.argsort(-plays, kind="stable").tolist() if plays[arm] > 0]
+        return list(dict.fromkeys([int(np.argmax(self.means)), *(most_played or self.bound.binding)]))[:_MOST_ROWS]
 
     def _table(self) -> TextTable:
         bound = self.bound
@@ -126,8 +130,9 @@ class InstanceBound:
         if self.horizon:
             scales[f"plays by T = {self.horizon:,}"] = math.log(self.horizon)
         binding = "not seen" if bound.status == "infinite" else "binding"
+
         rows = []
-        for arm in self._listed_arms():
+        for arm in self._choose_listed_arms():
             mean = self.means[arm]
             plays = bound.allocation[arm]
             if mean == best and plays == 0:
@@ -137,5 +142,6 @@ class InstanceBound:
             mark = binding if arm in bound.binding else ""
             name = str(arm) if self.names is None else self.names[arm]
             rows.append([name, number(mean), number(best - mean), *played, number(bound.dual[arm]), mark])
+
         heads = ["arm", "mean", "gap", *scales, "price of information", ""]
         return TextTable("", heads, rows, right=range(1, len(heads) - 1))

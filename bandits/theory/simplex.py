@@ -10,9 +10,9 @@ products with the part of the tableau that matters, and an exchange of two varia
     value of a basic variable     x[i] = sum_q tableau[i, q] * lower[nonbasic[q]]          at least lower[basic[i]]
     price of a non-basic one      d[q] = cost[nonbasic[q]] + sum_i cost[basic[i]] * tableau[i, q]    at least 0
 
-While some x falls short, dual simplex steps; then primal steps while some d is negative. Where both are so at first,
-the costs are raised until the x are in order. Prices of the loads solve the dual program, and every solution is checked
-against that certificate.
+Dual simplex steps are taken while some x is below its bound, then primal steps while some d is negative. If both are
+infeasible at first, the costs are raised until x is feasible. The prices of the loads solve the dual program, and every
+solution is checked against that certificate.
 """
 
 from __future__ import annotations
@@ -37,29 +37,29 @@ _TOLERANCE = 1e-9  # of the certificate: relative, per row of the primal and of 
 _ROUNDING = 1e-12  # what counts as rounding in a sum, relative to the sum of the magnitudes
 _SMALLEST_PIVOT = 1e-11  # the matrix is scaled so that the largest entries are about 1
 _CANCELLED = 1e-13  # an entry that a step leaves this much smaller than the step's term is rounding: it becomes 0
-_OLD = 256  # exchanges after which a tableau is built anew, against the growth of rounding errors
+_MAX_TABLEAU_AGE = 256  # exchanges after which a tableau is built anew, against the growth of rounding errors
 
 
 class Work(NamedTuple):
     """The arrays in which a program of m rows and n columns is solved.
 
-    Functions that take it are `inline`: a `kernel` would count references to every array in every call.
+    Functions that take a `Work` are `inline`: a `kernel` would count references to every array in every call.
     """
 
     tableau: FloatArray  # (m, n)
     basic: LabelArray  # (m,)
     nonbasic: LabelArray  # (n,)
     x: FloatArray  # values of the basic variables, (m,)
-    d: FloatArray  # prices of the others, (n,)
+    d: FloatArray  # prices of the non-basic variables, (n,)
     c: FloatArray  # the solution, (n,)
-    y: FloatArray  # that of the dual program, (m,)
+    y: FloatArray  # the dual solution, (m,)
     rates: FloatArray  # the costs, raised while `descend` needs that, (m + n,)
     scratch: FloatArray  # (max(m, n),)
 
 
 @kernel
 def new_work(m: int, n: int) -> Work:
-    """Arrays without content: the first `solve_in_work` in them needs a negative age."""
+    """Allocate uninitialised work arrays. The first `solve_in_work` with these arrays needs a negative age."""
     basic = np.empty(m, dtype=np.uint32)
     nonbasic = np.empty(n, dtype=np.uint32)
     x = np.empty(m)
@@ -88,7 +88,7 @@ def exchange(tableau: FloatArray, p: int, q: int) -> None:
 
 @inline
 def _precedes(label: int, chosen: int, better: bool, lowest: bool) -> bool:
-    """Whether a candidate replaces the chosen one: by Bland's rule of the lowest label, or else if it is better."""
+    """Whether a candidate replaces the current choice: by the lower label under Bland's rule, else if ``better``."""
     return label < chosen if lowest else better
 
 
@@ -97,7 +97,7 @@ def write_values(work: Work, lower: FloatArray, lowest: bool) -> int:
     """Write the values x of the basic variables.
 
     Returns:
-        Row furthest below its bound by more than rounding, or the one of the lowest label; -1 where there is none.
+        The row furthest below its bound beyond rounding, or -1. With ``lowest``, the violated row of the lowest label.
     """
     tableau = work.tableau
     basic = work.basic
@@ -105,6 +105,7 @@ def write_values(work: Work, lower: FloatArray, lowest: bool) -> int:
     x = work.x
     weight = work.scratch
     m, n = tableau.shape
+
     for i in range(m):
         x[i] = 0.0
     for q in range(n):
@@ -113,15 +114,16 @@ def write_values(work: Work, lower: FloatArray, lowest: bool) -> int:
         if bound > 0.0:
             for i in range(m):
                 x[i] += tableau[i, q] * bound
+
     p, worst = -1, 0.0
     for i in range(m):
-        lack = lower[basic[i]] - x[i]
-        if lack > 0.0 and (p < 0 or _precedes(basic[i], basic[p], lack > worst, lowest)):
-            size = lower[basic[i]]
+        shortfall = lower[basic[i]] - x[i]
+        if shortfall > 0.0 and (p < 0 or _precedes(basic[i], basic[p], shortfall > worst, lowest)):
+            magnitude = lower[basic[i]]
             for q in range(n):
-                size += abs(tableau[i, q]) * weight[q]
-            if lack > _ROUNDING * size:
-                p, worst = i, lack
+                magnitude += abs(tableau[i, q]) * weight[q]
+            if shortfall > _ROUNDING * magnitude:
+                p, worst = i, shortfall
     return p
 
 
@@ -130,7 +132,7 @@ def write_prices(work: Work, cost: FloatArray, lowest: bool) -> int:
     """Write the prices d of the non-basic variables.
 
     Returns:
-        Column of the most negative price beyond rounding, or the one of the lowest label; -1 where there is none.
+        The column with the most negative price beyond rounding, or -1. With ``lowest``, the lowest label wins instead.
     """
     tableau = work.tableau
     basic = work.basic
@@ -138,6 +140,7 @@ def write_prices(work: Work, cost: FloatArray, lowest: bool) -> int:
     d = work.d
     weight = work.scratch
     m, n = tableau.shape
+
     for q in range(n):
         d[q] = cost[nonbasic[q]]
     for i in range(m):
@@ -146,13 +149,14 @@ def write_prices(work: Work, cost: FloatArray, lowest: bool) -> int:
         if rate > 0.0:
             for q in range(n):
                 d[q] += tableau[i, q] * rate
+
     p, worst = -1, 0.0
     for q in range(n):
         if d[q] < 0.0 and (p < 0 or _precedes(nonbasic[q], nonbasic[p], d[q] < worst, lowest)):
-            size = cost[nonbasic[q]]
+            magnitude = cost[nonbasic[q]]
             for i in range(m):
-                size += abs(tableau[i, q]) * weight[i]
-            if -d[q] > _ROUNDING * size:
+                magnitude += abs(tableau[i, q]) * weight[i]
+            if -d[q] > _ROUNDING * magnitude:
                 p = q
                 worst = d[q]
     return p
@@ -160,7 +164,7 @@ def write_prices(work: Work, cost: FloatArray, lowest: bool) -> int:
 
 @kernel
 def find_entering(tableau: FloatArray, nonbasic: LabelArray, d: FloatArray, p: int, lowest: bool) -> int:
-    """Column that can raise row p at the least price per unit; the largest pivot, or lowest label, wins a tie."""
+    """Find the column that raises row p at the least unit price. The largest pivot, or lowest label, wins a tie."""
     q = -1
     best = np.inf
     for j in range(nonbasic.size):
@@ -175,7 +179,7 @@ def find_entering(tableau: FloatArray, nonbasic: LabelArray, d: FloatArray, p: i
 
 @kernel
 def find_leaving(tableau: FloatArray, basic: LabelArray, lower: FloatArray, x: FloatArray, q: int, lowest: bool) -> int:
-    """Row that meets its bound first as column q grows; the largest pivot, or lowest label, wins a tie."""
+    """Find the row that meets its bound first as column q grows; the largest pivot, or lowest label, wins a tie."""
     p = -1
     best = np.inf
     for i in range(basic.size):
@@ -190,16 +194,17 @@ def find_leaving(tableau: FloatArray, basic: LabelArray, lower: FloatArray, x: F
 
 @inline
 def descend(work: Work, lower: FloatArray, cost: FloatArray) -> int:
-    """Exchange until optimal and return how often, or -1: no solution, or none found in a sensible number of steps.
+    """Pivot until optimal, and return the number of pivots; -1 if there is no solution, or none within the step limit.
 
-    Where values and prices are both out of bounds, the costs are shifted so that no price is negative until the values
-    are in order. Largest coefficient first; Bland's rule in the second half of the steps, against cycling.
+    If values and prices are both infeasible, the costs are shifted so that no price is negative until the values are
+    feasible. Pivots follow the largest coefficient, and Bland's rule in the second half of the steps, against cycling.
     """
     tableau = work.tableau
     basic = work.basic
     nonbasic = work.nonbasic
     d = work.d
     rates = work.rates
+
     limit = 20 * (basic.size + nonbasic.size) + 20
     copy_vector(cost, rates)
     is_shifted = False
@@ -212,6 +217,7 @@ def descend(work: Work, lower: FloatArray, cost: FloatArray) -> int:
         q = write_prices(work, rates, lowest)
         if p < 0 and q < 0:
             return step
+
         if p >= 0:
             if q >= 0 and not is_shifted:
                 for j in range(nonbasic.size):
@@ -222,14 +228,17 @@ def descend(work: Work, lower: FloatArray, cost: FloatArray) -> int:
             p = find_leaving(tableau, basic, lower, work.x, q, lowest)
         if p < 0 or q < 0:
             break
+
         exchange(tableau, p, q)
         basic[p], nonbasic[q] = nonbasic[q], basic[p]
     return -1
 
 
 @inline
-def certified(matrix: FloatArray, transposed: FloatArray, lower: FloatArray, cost: FloatArray, work: Work) -> bool:
-    """Write solution c (n,) and dual y (m,), and say whether they prove each other, computed from the matrix itself.
+def certify_solution(
+    matrix: FloatArray, transposed: FloatArray, lower: FloatArray, cost: FloatArray, work: Work
+) -> bool:
+    """Write the solution c (n,) and the dual y (m,), and check optimality by duality against the original matrix.
 
     Columns of cost 0 are free: they are left out of c, and no row with a need may have an entry there.
     """
@@ -237,24 +246,26 @@ def certified(matrix: FloatArray, transposed: FloatArray, lower: FloatArray, cos
     c = work.c
     y = work.y
     load = work.scratch
-    good = True
-    spent = 0.0
-    earned = 0.0
+    feasible = True
+    primal_value = 0.0
+    dual_value = 0.0
     for i in range(n):
         c[i] = 0.0
     for j in range(m):
         y[j] = 0.0
         load[j] = 0.0
+
     for i in range(m):
         label = work.basic[i]
         if cost[label] > 0.0:
             plays = max(work.x[i], 0.0)
             c[label] = plays
-            spent += cost[label] * plays
+            primal_value += cost[label] * plays
             for j in range(m):
                 load[j] += plays * transposed[label, j]
     for j in range(m):
-        good &= load[j] >= lower[n + j] * (1.0 - _TOLERANCE)
+        feasible &= load[j] >= lower[n + j] * (1.0 - _TOLERANCE)
+
     for i in range(n):
         load[i] = 0.0
     for q in range(n):
@@ -263,12 +274,12 @@ def certified(matrix: FloatArray, transposed: FloatArray, lower: FloatArray, cos
             rate = max(work.d[q], 0.0)
             j = label - n
             y[j] = rate
-            earned += lower[label] * rate
+            dual_value += lower[label] * rate
             for i in range(n):
                 load[i] += rate * matrix[j, i]
     for i in range(n):
-        good &= (load[i] <= cost[i] * (1.0 + _TOLERANCE)) | (cost[i] == 0.0)
-    return good and abs(spent - earned) <= _TOLERANCE * spent
+        feasible &= (load[i] <= cost[i] * (1.0 + _TOLERANCE)) | (cost[i] == 0.0)
+    return feasible and abs(primal_value - dual_value) <= _TOLERANCE * primal_value
 
 
 @kernel
@@ -286,15 +297,15 @@ def start(matrix: FloatArray, tableau: FloatArray, basic: LabelArray, nonbasic: 
 def solve_in_work(
     matrix: FloatArray, transposed: FloatArray, lower: FloatArray, cost: FloatArray, age: IntArray, work: Work
 ) -> int:
-    """Solve one program from where the last one ended, or from the start where ``age[0]`` is negative or large.
+    """Solve a program from the previous basis, or from scratch if ``age[0]`` is negative or large.
 
-    ``age[0]`` counts exchanges since the start, and ``age[1]`` all of them. ``lower`` and ``cost`` are by label.
+    ``age[0]`` counts exchanges since the last cold start, ``age[1]`` in total. Labels index ``lower`` and ``cost``.
 
     Returns:
         SOLVED, RESTARTED where only a fresh start gave a certified solution, or FAILED.
     """
     for attempt in range(2):
-        cold = attempt == 1 or age[0] < 0 or age[0] > _OLD
+        cold = attempt == 1 or age[0] < 0 or age[0] > _MAX_TABLEAU_AGE
         if cold:
             start(matrix, work.tableau, work.basic, work.nonbasic)
             age[0] = 0
@@ -302,7 +313,7 @@ def solve_in_work(
         if steps >= 0:
             age[0] += steps
             age[1] += steps
-            if certified(matrix, transposed, lower, cost, work):
+            if certify_solution(matrix, transposed, lower, cost, work):
                 return SOLVED if attempt == 0 else RESTARTED
         if cold:
             break

@@ -1,12 +1,12 @@
 """Compiled allocation LPs of a batch: from estimates to needs and costs, then `bandits.theory.simplex`.
 
 Most estimates leave the basis of the last program optimal. So lanes are first rechecked, all of a block side by side:
-the basic solution that the old tableau gives for the new numbers is kept if its certificate holds. The others
-follow one by one. Sums run in the same order for every lane, so what a lane gets does not depend on its neighbours.
-Few plays are basic, and the check reads only their part of the tableau: a sorted copy has it in front.
+the basic solution that the old tableau gives for the new numbers is kept if its certificate holds. The remaining lanes
+are solved one by one. Sums run in the same order for every lane, so a lane's result does not depend on its neighbours.
+Few plays are basic, and the check reads only their part of the tableau, which a sorted copy keeps at the front.
 
 That is why `recheck` repeats the sums and the certificate of `simplex`: here the lane is the inner loop, which
-vector instructions need. Exchanges differ from lane to lane, and cannot be done so.
+vector instructions need. Exchanges differ from lane to lane, and cannot be vectorised.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from ..numerics.arrays import FloatArray, IntArray, zeros
 from ..numerics.kernels import argmax, copy_matrix, copy_vector, exp, kernel, lean_kernel, unsigned
 from .simplex import FAILED, INVALID, SOLVED, LabelArray, Work, new_work, solve_in_work
 
-_CLOSE = 1e-11  # of the certificate of a basis that is kept as it is; if it fails, the lane takes the careful way
+_RECHECK_TOLERANCE = 1e-11  # for the certificate of an unchanged basis; a lane that fails is solved in full
 _WIDTH = 32  # lanes of a block: enough for a few vector instructions side by side
 _MOST_ARMS = 20  # up to which rechecking is faster than solving at once; with more arms a block is one lane
 _BISECTIONS = 60
@@ -53,18 +53,18 @@ class Block(NamedTuple):
     """The programs of W lanes side by side, and what `recheck` finds for them."""
 
     mean: FloatArray  # (K, W)
-    gap: FloatArray  # (K, W); that of the leader is the least of the others
+    gap: FloatArray  # (K, W); the leader's entry is the smallest gap of the other arms
     lower: FloatArray  # 0 for the plays, then the needs, (2 K, W)
     cost: FloatArray  # of the plays, then 0 for the loads, (2 K, W)
     leader: IntArray  # (W,)
     floor: FloatArray  # smallest gap allowed, not finite where the means are not, (W,)
     solution: FloatArray  # the allocation, then its dual: 0 where a variable is not basic, or free, (2 K, W)
-    proved: FloatArray  # 1 where that is optimal, else 0, (W,)
+    proved: FloatArray  # 1 where the solution is optimal, else 0, (W,)
     scratch: FloatArray  # (4, max(K, 4), W)
 
 
 def new_state(n_arms: int, size: int) -> State:
-    """State of lanes that have solved nothing: labels as at the start, and an age that asks for a fresh tableau."""
+    """Create the initial state of the lanes: the starting labels, and an age that forces a fresh tableau."""
     width = _WIDTH if n_arms <= _MOST_ARMS else 1
     blocks = -(-size // width)
     labels = np.arange(2 * n_arms, dtype=np.uint32).reshape(2, n_arms)
@@ -100,9 +100,9 @@ def write_blind_needs(
     row_scale: FloatArray,
     lower: FloatArray,
 ) -> bool:
-    """Needs of the Graves-Lai program at leader information ``u = (1 + growth) * 2 / least^2``; False: no such u.
+    """Write the Graves-Lai needs at leader information ``u = (1 + growth) * 2 / least^2``; False if u is infeasible.
 
-    ``1 / (gap^2 / 2 - 1 / u)`` for the other arms that the leader does not see, written without cancellation.
+    Each other arm that the leader does not see needs ``1 / (gap^2 / 2 - 1 / u)``, computed without cancellation.
     """
     k = gap.size
     unit = 2.0 / (least * least)
@@ -123,7 +123,7 @@ def write_blind_needs(
 def blind_slope(
     growth: float, leader: int, least: float, row_scale: FloatArray, lower: FloatArray, y: FloatArray
 ) -> float:
-    """Derivative of the optimal cost in u, from the dual: each other need b falls by (b / u)^2 per unit of u."""
+    """Return the optimal cost's derivative in u, from the dual: each other need b falls by (b / u)^2 per unit of u."""
     k = y.size
     u = 2.0 / (least * least) * (1.0 + growth)
     slope: float = y[leader] * row_scale[leader]
@@ -147,6 +147,7 @@ def prepare(program: Program, block: Block) -> None:
     top = block.scratch[0, 0]
     low = block.scratch[0, 1]
     least = block.scratch[0, 2]
+
     argmax(mean, leader, top)
     for s in range(width):
         low[s] = top[s]
@@ -157,6 +158,7 @@ def prepare(program: Program, block: Block) -> None:
     for s in range(width):
         spread = top[s] - low[s]
         floor[s] = program.gap_floor * (spread if spread > 1.0 else 1.0)
+
     for i in range(k):
         scale = program.column_scale[i]
         for s in range(width):
@@ -168,6 +170,7 @@ def prepare(program: Program, block: Block) -> None:
             cost[i, s] = 0.0 if leads else value * scale
     for s in range(width):
         gap[leader[s], s] = least[s]
+
     for j in range(k):
         scale = program.row_scale[j]
         for s in range(width):
@@ -180,8 +183,8 @@ def prepare(program: Program, block: Block) -> None:
 def sort_tableaus(state: State, number: int, front: State, order: LabelArray) -> None:
     """Copy a block's state to ``front``, the rows of plays and the columns of loads first; order is scratch (2, K).
 
-    They are equally many, and keep their order, as does every sum over them. Other entries are multiplied by 0, and so
-    not copied. A lane whose age is the same in both has made no exchange since it was copied.
+    These rows and columns are equally many and keep their order, so sums keep their order too. Other entries would be
+    multiplied by 0, and are not copied. A lane with the same age in both states has not pivoted since the last copy.
     """
     _, k, width = state.basic.shape
     for s in range(min(width, len(state.age) - number * width)):
@@ -189,6 +192,7 @@ def sort_tableaus(state: State, number: int, front: State, order: LabelArray) ->
         if front.age[lane, 0] == state.age[lane, 0] and front.age[lane, 1] == state.age[lane, 1]:
             continue
         front.age[lane, 0], front.age[lane, 1] = state.age[lane, 0], state.age[lane, 1]
+
         rows = columns = 0
         for i in range(k):
             row = state.basic[number, i, s]
@@ -201,6 +205,7 @@ def sort_tableaus(state: State, number: int, front: State, order: LabelArray) ->
             order[1, at] = i
             front.nonbasic[number, at, s] = column
             columns += int(column >= k)
+
         for i in range(rows):
             for q in range(columns):
                 front.tableau[number, i, q, s] = state.tableau[number, order[0, i], order[1, q], s]
@@ -208,7 +213,7 @@ def sort_tableaus(state: State, number: int, front: State, order: LabelArray) ->
 
 @lean_kernel
 def recheck(program: Program, front: State, number: int, block: Block) -> None:
-    """Write the basic solution that each lane's last tableau, sorted, gives now, and if it is proved."""
+    """Write the basic solution that each lane's sorted tableau gives for the new program, and whether it is optimal."""
     tableau = front.tableau[number]
     basic = front.basic[number]
     nonbasic = front.nonbasic[number]
@@ -222,12 +227,14 @@ def recheck(program: Program, front: State, number: int, block: Block) -> None:
     bound = scratch[2]
     rate = scratch[3]
     k, width = basic.shape
+
     used = 0  # rows in which some lane has a play
     for i in range(k):
         is_play = False
         for s in range(width):
             is_play |= basic[i, s] < k
         used += int(is_play)
+
     for i in range(used):
         for s in range(width):
             bound[i, s] = lower[nonbasic[i, s], s]
@@ -240,6 +247,7 @@ def recheck(program: Program, front: State, number: int, block: Block) -> None:
                 entry = tableau[i, q, s]
                 x[i, s] += entry * bound[q, s]
                 d[q, s] += entry * rate[i, s]
+
     solution.fill(0.0)
     for i in range(used):
         for s in range(width):
@@ -248,35 +256,37 @@ def recheck(program: Program, front: State, number: int, block: Block) -> None:
         for s in range(width):
             solution[basic[i, s], s] = x[i, s]
             solution[nonbasic[i, s], s] = d[i, s]
-    spent = x[0]
-    earned = x[1]
+
+    primal_value = x[0]
+    dual_value = x[1]
     load = x[2]
     price = x[3]
     for s in range(width):
-        spent[s] = 0.0
-        earned[s] = 0.0
+        primal_value[s] = 0.0
+        dual_value[s] = 0.0
         proved[s] = 1.0
     for j in range(k):
         for s in range(width):  # one loop for both would have too many arrays to be vectorised
-            spent[s] += cost[j, s] * solution[j, s]
+            primal_value[s] += cost[j, s] * solution[j, s]
             load[s] = 0.0
         for s in range(width):
-            earned[s] += lower[k + j, s] * solution[k + j, s]
+            dual_value[s] += lower[k + j, s] * solution[k + j, s]
             price[s] = 0.0
         for i in range(k):
-            forth, back = program.matrix[j, i], program.matrix[i, j]
-            if forth != 0.0:
+            row_entry, column_entry = program.matrix[j, i], program.matrix[i, j]
+            if row_entry != 0.0:
                 for s in range(width):
-                    load[s] += forth * solution[i, s]
-            if back != 0.0:
+                    load[s] += row_entry * solution[i, s]
+            if column_entry != 0.0:
                 for s in range(width):
-                    price[s] += back * solution[k + i, s]
+                    price[s] += column_entry * solution[k + i, s]
         for s in range(width):
-            fed = load[s] >= lower[k + j, s] * (1.0 - _CLOSE)
-            fair = (price[s] <= cost[j, s] * (1.0 + _CLOSE)) | (cost[j, s] == 0.0)
-            proved[s] = proved[s] if fed & fair else 0.0
+            primal_feasible = load[s] >= lower[k + j, s] * (1.0 - _RECHECK_TOLERANCE)
+            dual_feasible = (price[s] <= cost[j, s] * (1.0 + _RECHECK_TOLERANCE)) | (cost[j, s] == 0.0)
+            proved[s] = proved[s] if primal_feasible & dual_feasible else 0.0
+
     for s in range(width):
-        proved[s] = proved[s] if abs(spent[s] - earned[s]) <= _CLOSE * spent[s] else 0.0
+        proved[s] = proved[s] if abs(primal_value[s] - dual_value[s]) <= _RECHECK_TOLERANCE * primal_value[s] else 0.0
 
 
 @kernel
@@ -294,10 +304,12 @@ def solve_lane(program: Program, state: State, lane: int, block: Block, work: Wo
     blind = program.exact and program.unseen[leader, leader] > 0.0
     open_row = program.unseen[leader]
     row_scale = program.row_scale
+
     if age[0] >= 0:
         copy_matrix(state.tableau[number, :, :, s], work.tableau)
         copy_vector(state.basic[number, :, s], work.basic)
         copy_vector(state.nonbasic[number, :, s], work.nonbasic)
+
     status = SOLVED
     left = -37.0
     right = 37.0
@@ -314,6 +326,7 @@ def solve_lane(program: Program, state: State, lane: int, block: Block, work: Wo
             left = 0.5 * (left + right)
         elif step:
             right = 0.5 * (left + right)
+
     copy_matrix(work.tableau, state.tableau[number, :, :, s])
     copy_vector(work.basic, state.basic[number, :, s])
     copy_vector(work.nonbasic, state.nonbasic[number, :, s])
@@ -332,9 +345,9 @@ def solve_listed(
 ) -> int:
     """Solve the allocation program of each listed lane; see `bandits.theory.information_lp.WarmSimplex`.
 
-    Lanes of a block that stand together in the list are prepared and rechecked side by side; those whose basis has
-    changed, or that are blind, follow one by one. Means and allocation have shape (K, B), status that of lanes (n,).
-    A lane of -1 is skipped. The worst status is returned.
+    Adjacent lanes of one block are prepared and rechecked side by side. A lane is then solved alone if its basis has
+    changed, or if its leader is blind (does not observe itself). Means and allocation have shape (K, B); status and
+    lanes have shape (n,). A lane of -1 is skipped. The worst status is returned.
     """
     front, block = room
     k, width = block.mean.shape
@@ -343,11 +356,13 @@ def solve_listed(
     order = np.empty((2, k), dtype=np.uint32)
     prepared = -1
     worst = SOLVED
+
     for n in range(lanes.size):
         lane = lanes[n]
         status[n] = SOLVED
         if lane < 0:
             continue
+
         if not 0 <= prepared * width <= lane < (prepared + 1) * width:
             prepared = lane // width
             inside = min(width, means.shape[1] - prepared * width)
@@ -360,6 +375,7 @@ def solve_listed(
             if k <= _MOST_ARMS:
                 sort_tableaus(state, prepared, front, order)
                 recheck(program, front, prepared, block)
+
         s = unsigned(lane - prepared * width)
         leader = unsigned(block.leader[s])
         blind = program.exact and program.unseen[leader, leader] > 0.0
@@ -367,6 +383,7 @@ def solve_listed(
             for i in range(k):
                 allocation[i, unsigned(lane)] = block.solution[i, s] * program.column_scale[i]
             continue
+
         finite = True
         for i in range(k):
             finite &= abs(mean[i, s]) < np.inf

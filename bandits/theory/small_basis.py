@@ -9,7 +9,7 @@ The program and its dual are treated alike, as *sides* 0 and 1 of every array:
     side 1:  maximise  need . y   subject to   matrix^T y  <= cost,   y >= 0
 
 The basic variables of one side are the tight constraints of the other. New estimates change needs and costs together.
-They are taken in two steps, the costs first, so that one side is always feasible while `repair` mends the other.
+The costs are updated first and then the needs, so that one side is always feasible while `repair` fixes the other.
 
 Sums have a fixed order and each lane is solved by itself, so bits depend on neither batch nor machine. Every solution
 is checked against its dual. Lanes that fail, and the exact program of a blind leader, are left to `simplex_batch`.
@@ -37,7 +37,7 @@ class Bases(NamedTuple):
 
     bound: FloatArray  # the needs and costs of the last program, (B, 2, K)
     basic: LabelArray  # the variables that are not 0, (B, 2, K)
-    inverse: FloatArray  # takes the bounds of the tight constraints to the values of these, (B, 2, K, K)
+    inverse: FloatArray  # maps the bounds of the tight constraints to the basic variables' values, (B, 2, K, K)
     size: IntArray  # k, (B,)
     exchanges: IntArray  # so far, (B,)
 
@@ -55,7 +55,7 @@ class Lane(NamedTuple):
 
 
 def new_bases(n_arms: int, size: int) -> Bases:
-    """State of lanes that have solved nothing: no play is basic."""
+    """Create the initial state of the lanes, in which no play is basic."""
     shape = (size, 2, n_arms)
     counts = np.zeros((2, size), dtype=np.int64)
     return Bases(np.zeros(shape), np.zeros(shape, np.uint32), np.zeros((*shape, n_arms)), counts[0], counts[1])
@@ -103,7 +103,7 @@ def evaluate(lane: Lane, s: int, k: int) -> None:
 
 @lean_kernel
 def worst_violation(lane: Lane, s: int, k: int) -> tuple[int, int]:
-    """The position of the most negative variable of side s, or else its most violated constraint; the other is -1."""
+    """Return (position, -1) for the most negative variable of side s, or else (-1, the most violated constraint)."""
     value = lane.value[s]
     slack = lane.slack[s]
     bound = lane.bound[s]
@@ -116,6 +116,7 @@ def worst_violation(lane: Lane, s: int, k: int) -> tuple[int, int]:
             worst = value[i]
     if position >= 0:
         return position, constraint
+
     for j in range(slack.size):
         if slack[j] < worst and slack[j] < -_ROUNDING * abs(bound[j]):
             constraint = j
@@ -144,6 +145,7 @@ def move(lane: Lane, s: int, k: int, fall: FloatArray, shrink: FloatArray) -> tu
             position = i
             constraint = -1
             length = max(value[i], 0.0) / fall[i]
+
     for j in range(slack.size):
         slack[j] -= length * shrink[j]
     for i in range(k):
@@ -153,7 +155,7 @@ def move(lane: Lane, s: int, k: int, fall: FloatArray, shrink: FloatArray) -> tu
 
 @lean_kernel
 def subtract_outer(inverse: FloatArray, left: FloatArray, right: FloatArray, k: int) -> None:
-    """``inverse -= outer(left, right)`` in the first k rows and columns."""
+    """Compute ``inverse -= outer(left, right)`` in the first k rows and columns."""
     for i in range(k):
         if left[i] != 0.0:
             for j in range(k):
@@ -164,7 +166,7 @@ def subtract_outer(inverse: FloatArray, left: FloatArray, right: FloatArray, k: 
 
 @lean_kernel
 def exchange(lane: Lane, s: int, k: int, leaves: int, tightens: int) -> int:
-    """One dual simplex step for side s: the variable at position ``leaves`` drops out, or a constraint tightens.
+    """Take a dual simplex step for side s: the variable at position ``leaves`` drops out, or a constraint tightens.
 
     The other side moves until one of its variables drops out or one of its constraints tightens. So the basis shrinks,
     grows, or swaps a row or a column: each is an update of rank one of the inverses.
@@ -180,6 +182,7 @@ def exchange(lane: Lane, s: int, k: int, leaves: int, tightens: int) -> int:
     column = lane.scratch[1]
     shrink = lane.scratch[2]
     row = lane.scratch[3]
+
     if tightens >= 0:
         write_values(lane, o, k, lane.matrix[o, tightens], fall)
     else:
@@ -208,6 +211,7 @@ def exchange(lane: Lane, s: int, k: int, leaves: int, tightens: int) -> int:
         lane.slack[o, basic[s, i]] = length
         for j in range(k):
             fall[j] = inverse[o, i, j]
+
     if grows:
         pivot = -sign * shrink[enters]
     elif enters < 0:
@@ -219,6 +223,7 @@ def exchange(lane: Lane, s: int, k: int, leaves: int, tightens: int) -> int:
         row[j] = fall[j] / divisor
     subtract_outer(inverse[o], column, row, k)
     subtract_outer(inverse[s], row, column, k)
+
     if enters >= 0:
         basic[s, i] = enters
         for j in range(k):
@@ -228,6 +233,7 @@ def exchange(lane: Lane, s: int, k: int, leaves: int, tightens: int) -> int:
         lane.value[o, r] = length
         for j in range(k):
             inverse[o, j, r] = inverse[s, r, j] = column[j] / divisor
+
     if grows:
         inverse[o, k, k] = inverse[s, k, k] = 1.0 / pivot
         return k + 1
@@ -243,7 +249,7 @@ def exchange(lane: Lane, s: int, k: int, leaves: int, tightens: int) -> int:
 
 @lean_kernel
 def repair(lane: Lane, s: int, k: int) -> tuple[int, int]:
-    """Exchange until side s is feasible, while the other one stays so. Returns k, or -1 on failure, and the steps."""
+    """Pivot until side s is feasible, keeping the other side feasible. Return k (-1 on failure) and the step count."""
     limit = 4 * lane.bound.shape[1]
     for step in range(limit):
         if k < 0:
@@ -259,13 +265,14 @@ def repair(lane: Lane, s: int, k: int) -> tuple[int, int]:
 
 
 @lean_kernel
-def certified(lane: Lane, k: int) -> bool:
-    """Whether the solutions of both sides are feasible and of equal worth, computed from the matrix itself."""
+def certify_solution(lane: Lane, k: int) -> bool:
+    """Check against the original matrix that both sides are feasible and have equal objective values."""
     load = lane.scratch[0]
-    good = True
+    feasible = True
     gap = 0.0
-    worth = 0.0
+    objective_sum = 0.0
     write_values(lane, 1, k, lane.bound[1], lane.value[1])
+
     for s in range(2):
         value = lane.value[s]
         bound = lane.bound[s]
@@ -274,11 +281,11 @@ def certified(lane: Lane, k: int) -> bool:
             value[i] = max(value[i], 0.0)
             term = value[i] * lane.bound[1 - s, lane.basic[s, i]]
             gap = gap + sign * term
-            worth = worth + term
+            objective_sum = objective_sum + term
         write_loads(lane, s, k, value, load)
         for j in range(load.size):
-            good &= sign * (load[j] - bound[j]) >= -_TOLERANCE * abs(bound[j])
-    return good and abs(gap) <= 0.5 * _TOLERANCE * worth
+            feasible &= sign * (load[j] - bound[j]) >= -_TOLERANCE * abs(bound[j])
+    return feasible and abs(gap) <= 0.5 * _TOLERANCE * objective_sum
 
 
 @lean_kernel
@@ -306,11 +313,13 @@ def solve_by_bases(
     value = np.empty((2, n_arms))
     slack = np.empty((2, n_arms))
     scratch = np.empty((4, n_arms))
+
     for n in range(lanes.size):
         b = lanes[n]
         status[n] = SOLVED
         if b < 0:
             continue
+
         finite = True
         for j in range(n_arms):
             block.mean[j, 0] = means[j, b]
@@ -318,6 +327,7 @@ def solve_by_bases(
         prepare(program, block)
         blind = program.exact and program.unseen[block.leader[0], block.leader[0]] > 0.0
         lane = Lane(matrix, bases.bound[b], bases.basic[b], bases.inverse[b], value, slack, scratch)
+
         status[n] = FAILED
         attempts = 2 if finite and not blind else 0  # the second starts from an empty basis
         for attempt in range(attempts):
@@ -326,7 +336,7 @@ def solve_by_bases(
                 write_bound(program, block, s, lane.bound[s])
                 k, steps = repair(lane, s, k)
                 bases.exchanges[b] += steps
-            if k >= 0 and certified(lane, k):
+            if k >= 0 and certify_solution(lane, k):
                 bases.size[b] = k
                 status[n] = RESTARTED if attempt else SOLVED
                 for j in range(n_arms):

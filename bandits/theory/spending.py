@@ -16,7 +16,7 @@ from . import simplex
 
 @kernel
 def _solve_lanes(value: FloatArray, cost: FloatArray, rate: FloatArray, plan: FloatArray) -> int:
-    """Write the plan of each lane; returns the first whose program has no certified solution, or -1."""
+    """Write the plan of each lane. Return the first lane without a certified solution, or -1."""
     n_arms = value.shape[0]
     n = cost.shape[0] + 1
     matrix = np.empty((n_arms, n))
@@ -25,6 +25,7 @@ def _solve_lanes(value: FloatArray, cost: FloatArray, rate: FloatArray, plan: Fl
     price = np.zeros(n + n_arms)
     work = simplex.new_work(n_arms, n)
     age = np.zeros(2, dtype=np.int64)
+
     for b in range(value.shape[1]):
         for k in range(n_arms):
             for j in range(n):
@@ -33,6 +34,7 @@ def _solve_lanes(value: FloatArray, cost: FloatArray, rate: FloatArray, plan: Fl
             lower[n + k] = max(value[k, b], 0.0)
         for j in range(n):
             price[j] = rate[j, b] if j < n - 1 else 1.0
+
         age[0] = -1
         if simplex.solve_in_work(matrix, transposed, lower, price, age, work) == simplex.FAILED:
             return b
@@ -46,11 +48,12 @@ def best_plan(value: FloatArray, cost: FloatArray, rate: FloatArray) -> FloatArr
 
     Args:
         value: Mean reward of each arm, (K, B); below 0 counts as 0.
-        cost: What each arm spends of each resource, on average and at least 0, (D, K, B).
-        rate: What a round may spend of each, positive, (D, B).
+        cost: Mean consumption of each resource by each arm, at least 0, (D, K, B).
+        rate: Budget per round for each resource, positive, (D, B).
     """
     plan = np.empty_like(value)
-    if (lane := _solve_lanes(value, cost, rate, plan)) >= 0:
+    lane = _solve_lanes(value, cost, rate, plan)
+    if lane >= 0:
         raise ArithmeticError(
             f"the knapsack LP has no certified solution for values {value[:, lane]}, costs {cost[..., lane]}"
         )
