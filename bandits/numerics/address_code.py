@@ -1,4 +1,4 @@
-"""LLVM code of `addresses`. It is imported with numba, not before."""
+"""LLVM code of `addresses`. This module is imported only once numba is loaded."""
 
 from __future__ import annotations
 

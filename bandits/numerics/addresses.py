@@ -12,14 +12,14 @@ from typing import Any, Literal
 
 import numpy as np
 
-Address = tuple[int, Callable[..., Any]]  # of machine code, with the function below that can call it
+Address = tuple[int, Callable[..., Any]]  # an address of machine code, and the function that can call it
 Use = Literal["statement", "condition", "value"]  # what the caller does with the result of a kernel
 
-_known: dict[Hashable, Address] = {}
+_address_cache: dict[Hashable, Address] = {}
 
 
 def run_at(address: int, arguments: tuple[Any, ...]) -> None:
-    """In a kernel: call one that returns nothing. The arguments must have the types that `address_of` has seen."""
+    """From a kernel, call a kernel that returns nothing. Argument types must be as given to `get_kernel_address`."""
     raise TypeError("only a compiled kernel can call an address")
 
 
@@ -38,24 +38,24 @@ def real_at(address: int, arguments: tuple[Any, ...]) -> float:
     raise TypeError("only a compiled kernel can call an address")
 
 
-def address_of(function: Any, arguments: Sequence[Any], use: Use) -> Address:
+def get_kernel_address(function: Any, arguments: Sequence[Any], use: Use) -> Address:
     """Compile a kernel for the types of these arguments, and return the address of that code.
 
     Raises:
-        TypeError: A statement returns anything, a condition neither a truth value nor an integer, or a value no float.
+        TypeError: The return type does not fit the use: None for a statement, bool or int for a condition, else float.
     """
-    key = (function.machine_code, _kind_of(tuple(arguments)), use)
-    if key not in _known:
-        _known[key] = _find_address(function, arguments, use)
-    return _known[key]
+    key = (function.machine_code, _make_type_key(tuple(arguments)), use)
+    if key not in _address_cache:
+        _address_cache[key] = _find_address(function, arguments, use)
+    return _address_cache[key]
 
 
-def _kind_of(value: Any) -> Hashable:
+def _make_type_key(value: Any) -> Hashable:
     """Return what decides numba's type of an argument. numba's own ``typeof`` takes fifty times as long."""
     if isinstance(value, np.ndarray):
         return value.dtype, value.ndim, value.flags.num
     if isinstance(value, tuple):
-        return type(value), *map(_kind_of, value)
+        return type(value), *map(_make_type_key, value)
     if isinstance(value, int):
         return type(value), value.bit_length() >= 64
     return type(value), getattr(value, "_numba_type_", None)
@@ -67,6 +67,7 @@ def _find_address(function: Any, arguments: Sequence[Any], use: Use) -> Address:
     signature = tuple(map(typeof, arguments))
     function.machine_code.compile(signature)
     compiled = function.machine_code.overloads[signature]
+
     by_use: dict[Use, dict[Any, Callable[..., Any]]] = {
         "statement": {types.none: run_at},
         "condition": {types.boolean: holds_at, types.int64: number_at},

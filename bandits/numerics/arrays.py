@@ -18,7 +18,7 @@ BoolArray = NDArray[np.bool_]
 FloatArray = NDArray[np.float64]
 IntArray = NDArray[np.int64]
 
-_LINE = 64  # bytes
+_CACHE_LINE = 64  # bytes
 _SMALL = 4096  # bytes; below this, it takes longer to align an array than to read it
 _LARGE = 2**26  # bytes; from here on, it takes less time to ask whether an array fits than to fill it
 
@@ -31,9 +31,10 @@ def empty(shape: int | tuple[int, ...], dtype: DTypeLike = np.float64) -> NDArra
         return np.empty(shape, dtype)
     if size >= _LARGE and size > memory_left():
         raise MemoryError(f"no memory is left for an array of shape {shape}")
-    room = np.empty(size + _LINE, dtype=np.uint8)
-    start = -room.ctypes.data % _LINE
-    return room[start : start + size].view(dtype).reshape(shape)
+
+    buffer = np.empty(size + _CACHE_LINE, dtype=np.uint8)
+    start = -buffer.ctypes.data % _CACHE_LINE
+    return buffer[start : start + size].view(dtype).reshape(shape)
 
 
 def zeros(shape: int | tuple[int, ...], dtype: DTypeLike = np.float64) -> NDArray[Any]:

@@ -1,7 +1,7 @@
 """Binomial sampling, and the probability that an arm is best, to simulate a whole batch of visitors in one step.
 
-If an agent learns once a day, then the conversions of a day are one binomial number for each arm. A uniform number
-becomes a binomial one by inversion [1]: subtract probabilities from it, starting at the most probable count.
+If an agent learns once a day, then a day's conversions are one binomial draw for each arm. Draws use inversion [1]:
+probabilities are subtracted from a uniform number, starting at the most probable count.
 
 References:
     [1] Kemp, "A modal method for generating binomial variables", Communications in Statistics 15 (1986).
@@ -19,7 +19,7 @@ from .kernels import exp, inline, kernel, log
 
 @inline
 def log_gamma(x: float) -> float:
-    """``log Gamma(x)`` for x > 0: Stirling's series, after x was raised above 6."""
+    """Compute ``log Gamma(x)`` for x > 0 by Stirling's series, after shifting x up to at least 6."""
     factor = 1.0
     while x < 6.0:
         factor *= x
@@ -32,15 +32,17 @@ def log_gamma(x: float) -> float:
 
 @inline
 def binomial(uniform: float, n: int, p: float) -> Any:
-    """Number of successes in n trials of probability p."""
+    """Draw the number of successes in n trials of probability p."""
     if n <= 0 or p <= 0.0:
         return 0
     if p >= 1.0:
         return n
+
     mode = int((n + 1) * p)
     choices = log_gamma(n + 1.0) - log_gamma(mode + 1.0) - log_gamma(n - mode + 1.0)
     above = below = exp(choices + mode * log(p) + (n - mode) * log(1.0 - p))
     uniform -= above
+
     high = mode
     low = mode
     odds = p / (1.0 - p)
@@ -66,7 +68,7 @@ def _fill_binomials(uniforms: FloatArray, n: IntArray, p: FloatArray, out: IntAr
 
 
 def binomials(uniforms: FloatArray, n: IntArray | int, p: FloatArray | float) -> IntArray:
-    """Successes in n trials of probability p, from one uniform number each: int64, shape (K, B)."""
+    """Draw the successes in n trials of probability p, from one uniform number each: int64, shape (K, B)."""
     out = np.empty(uniforms.shape, dtype=np.int64)
     trials = np.ascontiguousarray(np.broadcast_to(np.asarray(n, dtype=np.int64), out.shape))
     chance = np.ascontiguousarray(np.broadcast_to(np.asarray(p, dtype=np.float64), out.shape))
@@ -81,24 +83,26 @@ def _fill_chance_best(a: FloatArray, b: FloatArray, out: FloatArray, work: Float
     The density of y for Beta(a, b) is ``x^a (1 - x)^b / B(a, b)`` with ``x = 1 / (1 + exp(-y))``. work is (4, K).
     """
     n_arms = a.shape[0]
-    scale = work[0]
+    log_normaliser = work[0]
     above = work[1]
     density = work[2]
     below = work[3]
+
     for lane in range(a.shape[1]):
         top = -np.inf
         bottom = -np.inf
-        least = np.inf
+        least_sd = np.inf
         for k in range(n_arms):
             wins, losses = a[k, lane], b[k, lane]
             sd = np.sqrt(1.0 / wins + 1.0 / losses)
             middle = log(wins / losses)
             top = max(top, middle + 5.0 * sd + 5.0 / losses)  # few losses have a long tail there
             bottom = max(bottom, middle - 5.0 * sd - 10.0 / wins)
-            least = min(least, sd)
-            scale[k] = log_gamma(wins + losses) - log_gamma(wins) - log_gamma(losses)
+            least_sd = min(least_sd, sd)
+            log_normaliser[k] = log_gamma(wins + losses) - log_gamma(wins) - log_gamma(losses)
             above[k] = out[k, lane] = 0.0
-        step = 0.6 * least
+
+        step = 0.6 * least_sd
         y = top
         rest = 1.0
         total = 0.0
@@ -108,7 +112,7 @@ def _fill_chance_best(a: FloatArray, b: FloatArray, out: FloatArray, work: Float
             rest = 1.0
             for k in range(n_arms):
                 wins, losses = a[k, lane], b[k, lane]
-                f = step * exp(scale[k] + wins * (y + log_lost) + losses * log_lost)
+                f = step * exp(log_normaliser[k] + wins * (y + log_lost) + losses * log_lost)
                 slope = wins * lost - losses * (1.0 - lost)  # of log f, for the end correction of the trapezoidal rule
                 below[k] = min(max(1.0 - above[k] - f * (0.5 + step * slope / 12.0), 0.0), 1.0)
                 density[k] = f
@@ -121,14 +125,15 @@ def _fill_chance_best(a: FloatArray, b: FloatArray, out: FloatArray, work: Float
                 out[k, lane] += chance
                 total += chance
             y -= step
+
         for k in range(n_arms):
             out[k, lane] /= total
 
 
 def chance_best(a: FloatArray | IntArray, b: FloatArray | IntArray) -> FloatArray:
-    """Probability that each arm has the highest mean if the means are independent and Beta(a, b): all shapes (K, B).
+    """Return each arm's probability of having the highest mean, for independent Beta(a, b) means. Shapes are (K, B).
 
-    This is the share of plays that Thompson sampling gives to an arm. Within 1e-4 for a, b >= 1.
+    This is the share of plays that Thompson sampling gives to an arm. The error is below 1e-4 for a, b >= 1.
     """
     out = np.empty(a.shape)
     wins = np.ascontiguousarray(a, dtype=np.float64)

@@ -1,7 +1,7 @@
 """Capture of kernel launches: a method's calls of kernels are recorded once, and fused into one kernel.
 
-The round of a linear agent is some twenty kernels, and its methods choose them by the shape of its models. Between the
-kernels, Python takes longer than a small batch does in them. So these methods call kernels through `launch`:
+The round of a linear agent is some twenty kernels, chosen by the shape of the agent's models. For a small batch, the
+Python code between the kernels takes longer than the kernels themselves. So methods call kernels through `launch`:
 
     def score(self, t, x, out):
         launch(inner_products, x, self.models.theta, out)
@@ -15,7 +15,7 @@ A method that is captured runs once, with `ROUND` in place of t. Therefore:
   is kept for all rounds.
 - It branches on the contents of arrays only through `launch_if` and `interpret_if`.
 - It replaces an array, or changes a number that it passes to a kernel, only through `recapture_if`.
-- It does nothing with t, or with a result of `evaluate`, but pass it on. They are no numbers, so arithmetic raises.
+- It only passes on t and the results of `evaluate`. These are placeholders, so arithmetic on them raises.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from typing import Any, cast
 
 import numpy as np
 
-from .addresses import Use, address_of, holds_at, number_at, real_at, run_at
+from .addresses import Use, get_kernel_address, holds_at, number_at, real_at, run_at
 from .arrays import BoolArray, IntArray
 from .kernels import any_true, inline, kernel
 from .numba_internals import optional
@@ -50,11 +50,11 @@ class _Launch:
 
     def arguments_in(self, t: int) -> list[Any]:
         """Return the arguments of round t."""
-        return [_value_in(t, argument) for argument in self.arguments]
+        return [_resolve_argument(t, argument) for argument in self.arguments]
 
 
-def _value_in(t: int, argument: Any) -> Any:
-    """Return what an argument stands for in round t. One that is a launch itself is from `evaluate`."""
+def _resolve_argument(t: int, argument: Any) -> Any:
+    """Return an argument's value in round t. An argument that is itself a launch comes from `evaluate`."""
     if isinstance(argument, _Launch):
         return argument.function(*argument.arguments_in(t))
     return t if argument is ROUND else argument
@@ -82,7 +82,7 @@ def evaluate(function: Callable[..., float], *arguments: float) -> float:
 def launch_each(function: Callable[..., object], items: Sequence[Any], *shared: Any) -> None:
     """Launch ``function(item, position, *shared)`` for one or more items of one type; ``shared`` cannot include t.
 
-    Unlike with a loop of launches, the time to compile the fused kernel does not grow with their number.
+    Unlike with a loop of launches, the time to compile the fused kernel does not grow with the number of items.
     """
     if _recording.get() is None:
         for position, item in enumerate(items):
@@ -90,7 +90,7 @@ def launch_each(function: Callable[..., object], items: Sequence[Any], *shared: 
         return
     from .typed_lists import run_for_each, typed_list
 
-    address, _ = address_of(function, (items[0], 0, *shared), "statement")
+    address, _ = get_kernel_address(function, (items[0], 0, *shared), "statement")
     launch(run_for_each, address, typed_list(items), shared)
 
 
@@ -149,8 +149,8 @@ class Capture:
         """Return the launches as one kernel, with the arrays and numbers that they work on as its first arguments.
 
         Args:
-            stop: Shape (1,). Where the kernel stops for Python, it writes the argument of `resume` there, never 0.
-            later: The objects that its caller passes, in this order; the first is `ROUND`, for which it passes t.
+            stop: Shape (1,). When the kernel stops for Python, it writes the argument of `resume` here, never 0.
+            later: Placeholders for the arguments of each call, in order. The first is `ROUND`, which stands for t.
         """
         source = _Source(later)
         body = [f"    {line}" for line in source.write_lines(self.launches)]
@@ -166,9 +166,9 @@ class Capture:
         self._run(rest, t)
 
     def _run(self, launches: Sequence[_Launch], t: int) -> None:
-        for one in launches:
-            if one.function(*one.arguments_in(t)):
-                self._follow(one, t)
+        for recorded in launches:
+            if recorded.function(*recorded.arguments_in(t)):
+                self._follow(recorded, t)
 
     def _follow(self, condition: _Launch, t: int) -> None:
         """Do what follows a condition that holds."""
@@ -182,10 +182,10 @@ class _Source:
     """Writes the body of a fused kernel, in lines such as ``run_at(addresses[2], (bound_0, later_0, bound_3,))``.
 
     Attributes:
-        addresses: Of the kernels that it calls.
+        addresses: Addresses of the kernels that the fused kernel calls.
         bound: The arguments that are the same objects in every round, by their names.
         later: The names of the other arguments.
-        stops: For each place where it may stop, the condition there and all launches after it.
+        stops: For each point where the kernel may stop, the condition there and all later launches.
     """
 
     def __init__(self, later: Sequence[Any]) -> None:
@@ -196,28 +196,28 @@ class _Source:
         self._names = dict(zip(map(id, later), self.later, strict=True))
 
     def write_lines(self, launches: Sequence[_Launch], after: Sequence[_Launch] = ()) -> Iterator[str]:
-        """Yield the lines that make these launches; those ``after`` them are outside their condition."""
-        for number, one in enumerate(launches, start=1):
-            call = self._write_call(one, "condition" if one.body or one.in_python else "statement")
+        """Yield the source lines of these launches. ``after`` holds the launches after the enclosing condition."""
+        for number, recorded in enumerate(launches, start=1):
+            call = self._write_call(recorded, "condition" if recorded.body or recorded.in_python else "statement")
             rest = [*launches[number:], *after]
-            assert not (one.outdates and rest), "these launches would get the arrays that were replaced"
-            if one.in_python is not None:
-                self.stops.append([one, *rest])
+            assert not (recorded.outdates and rest), "these launches would get the arrays that were replaced"
+            if recorded.in_python is not None:
+                self.stops.append([recorded, *rest])
                 yield from (f"if {call}:", f"    stop[0] = {len(self.stops)}", "    return")
-            elif one.body:
+            elif recorded.body:
                 yield f"if {call}:"
-                yield from (f"    {line}" for line in self.write_lines(one.body, rest))
+                yield from (f"    {line}" for line in self.write_lines(recorded.body, rest))
             else:
                 yield call
 
-    def _write_call(self, one: _Launch, use: Use) -> str:
-        address, caller = address_of(one.function, one.arguments_in(1), use)
-        names = ", ".join(map(self._name, one.arguments))
+    def _write_call(self, recorded: _Launch, use: Use) -> str:
+        address, caller = get_kernel_address(recorded.function, recorded.arguments_in(1), use)
+        names = ", ".join(map(self._name, recorded.arguments))
         self.addresses.append(address)
         return f"{caller.__name__}(addresses[{len(self.addresses) - 1}], ({names},))"
 
     def _name(self, argument: Any) -> str:
-        """Name an argument. An array is passed once; equal numbers are not, for the text must not depend on them."""
+        """Name an argument. Repeated arrays share a name; equal numbers do not, or values would alter the source."""
         if isinstance(argument, _Launch):
             return self._write_call(argument, "value")
         if id(argument) in self._names:
@@ -231,7 +231,7 @@ class _Source:
 
 @cache
 def _compile(text: str) -> Any:
-    """Make a kernel of the text of `Capture.fuse`, which has only names of its own making."""
+    """Compile the source from `Capture.fuse`, which contains only generated names."""
     scope: dict[str, Any] = {caller.__name__: caller for caller in (run_at, holds_at, number_at, real_at)}
     scope["__name__"] = __name__
     exec(text, scope)
@@ -248,6 +248,6 @@ def can_call_addresses() -> bool:
     """Try a call by address, which needs private names of numba."""
     with optional("calling kernels by their address"):
         flags = np.ones(1, dtype=np.bool_)
-        address, _ = address_of(any_true, [flags], "condition")
+        address, _ = get_kernel_address(any_true, [flags], "condition")
         return _holds_for(address, flags)
     return False

@@ -1,6 +1,6 @@
 """The notice that kernels are being compiled, so that a first use does not wait in silence.
 
-It is a warning of the logger ``bandits``: Python prints that on stderr unless the program has set up logging.
+The notice is a warning of the logger ``bandits``, which Python prints on stderr unless the program has set up logging.
 """
 
 from __future__ import annotations

@@ -18,7 +18,7 @@ from .numba_internals import known_options, optional
 class Compiled(partial[Any]):
     """A function that numba compiles on its first call, or when a function that calls it is compiled.
 
-    It is a `partial`, which calls what it holds without a Python frame: at first `_first_call`, then the machine code.
+    As a `partial`, this object calls its target without a Python frame: at first `_first_call`, then the machine code.
 
     Attributes:
         py_func: The Python function.
@@ -29,16 +29,16 @@ class Compiled(partial[Any]):
     options: dict[str, Any]
 
     def __new__(cls, function: Callable[..., Any], **options: Any) -> Compiled:
-        """Hold the function as it is."""
+        """Wrap the function without compiling it."""
         self = super().__new__(cls, _first_call)
         update_wrapper(self, function)
         self.py_func = function
         self.options = options
         self._hold(partial(_first_call, self))
         if not (function.__module__ or "bandits.").startswith("bandits."):  # `eval` gives no module
-            _of_users[self] = None
+            _user_kernels[self] = None
         elif "<" in function.__qualname__:  # made by a function, or a lambda
-            _composed.add(self)
+            _composed_kernels.add(self)
         return self
 
     def forget(self) -> None:
@@ -53,9 +53,8 @@ class Compiled(partial[Any]):
     @cached_property
     def machine_code(self) -> Any:
         """The dispatcher of ``numba.njit``: it compiles for each new combination of types, or finds that on disk."""
-        compiled = self._dispatcher(
-            forceinline=False
-        )  # else its code would be made twice: once more inside the wrapper
+        # With forceinline, the code would be generated a second time, inside the wrapper.
+        compiled = self._dispatcher(forceinline=False)
         self._hold(compiled)
         return compiled
 
@@ -76,6 +75,7 @@ class Compiled(partial[Any]):
         compiled = njit(error_model="numpy", **options)(self.py_func)
         if config.DISABLE_JIT:
             return compiled
+
         with optional("caching kernels on disk"):
             compiled._cache = KernelCache(compiled)
         with optional("one compilation for all constant arguments"):
@@ -84,7 +84,7 @@ class Compiled(partial[Any]):
             find = compiled.get_call_template
             compiled.get_call_template = lambda args, *more, **named: find([*map(unliteral, args)], *more, **named)
         with optional("compiling without garbage collection"):
-            compiled.compile = partial(_undisturbed, compiled.compile)
+            compiled.compile = partial(_compile_without_gc, compiled.compile)
         return compiled
 
     @property
@@ -93,41 +93,42 @@ class Compiled(partial[Any]):
         return self._for_kernels._numba_type_
 
     def __reduce__(self) -> str | tuple[Any, ...]:
-        """Travel by name if it is one of the package's, else as the Python function: others compile for themselves."""
+        """Pickle the package's kernels by name, and other kernels as Python functions for the receiver to compile."""
         module, name = self.py_func.__module__ or "", self.py_func.__qualname__  # `eval` gives no module
         if module.startswith("bandits.") and getattr(sys.modules.get(module), name, None) is self:
             return name
         return _again, (self.py_func, self.options)
 
 
-_of_users: WeakKeyDictionary[Compiled, str | None] = WeakKeyDictionary()  # each with its latest fingerprint
-_composed: WeakSet[Compiled] = WeakSet()  # the package's loops around other kernels, which may be those of users
+_user_kernels: WeakKeyDictionary[Compiled, str | None] = WeakKeyDictionary()  # each with its latest fingerprint
+_composed_kernels: WeakSet[Compiled] = WeakSet()  # the package's loops around other kernels, including users' kernels
 
 
 def forget_outdated_code() -> None:
     """Drop the machine code of users' kernels and formulas if a global or a function that one uses has changed.
 
-    numba compiles the values of globals into the code. So in a notebook, a formula would keep those of its first call.
+    numba freezes the values of globals. So in a notebook, a formula would keep the values from its first call.
     """
-    if not _of_users:
+    if not _user_kernels:
         return
     from .kernel_cache import fingerprint_or_none, recompile_helpers
 
-    kernels = list(_of_users)
-    in_use = [one for one in kernels if vars(one).keys() & {"machine_code", "_for_kernels"}]
-    fingerprints = {one: fingerprint_or_none(one.py_func) for one in kernels}
-    changed = [one for one in in_use if fingerprints[one] != _of_users[one]]
-    _of_users.update(fingerprints)
+    kernels = list(_user_kernels)
+    in_use = [kernel for kernel in kernels if vars(kernel).keys() & {"machine_code", "_for_kernels"}]
+    fingerprints = {kernel: fingerprint_or_none(kernel.py_func) for kernel in kernels}
+    changed = [kernel for kernel in in_use if fingerprints[kernel] != _user_kernels[kernel]]
+    _user_kernels.update(fingerprints)
+
     if changed:
-        for one in (*kernels, *_composed):
-            one.forget()
-        for one in changed:
-            recompile_helpers(one.py_func)
+        for kernel in (*kernels, *_composed_kernels):
+            kernel.forget()
+        for kernel in changed:
+            recompile_helpers(kernel.py_func)
 
 
 @cache
 def _register_type() -> None:
-    """Tell numba, through its public interface, to see a `Compiled` as its dispatcher, vectors and addresses."""
+    """Register `Compiled`, vectors and calls by address with numba, through numba's public interface."""
     from numba.extending import typeof_impl
 
     from . import address_code, vector_code  # noqa: F401 - they register
@@ -139,8 +140,8 @@ def _first_call(function: Compiled, *arguments: Any) -> Any:
     return function.machine_code(*arguments)
 
 
-def _undisturbed(compile_: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
-    """Compile while Python does not look for garbage: that takes a tenth of the time, and finds next to none."""
+def _compile_without_gc(compile_: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
+    """Compile with garbage collection off: collection takes a tenth of the time, and frees almost nothing."""
     if not gc.isenabled():  # a function that calls this one is being compiled
         return compile_(*arguments, **named)
     gc.disable()

@@ -28,7 +28,7 @@ def _fill_uniforms(out: FloatArray, key: Key, t: int) -> None:
 
 
 class ConsecutiveRounds(Stream):
-    """A stream in whose round t lane b has the numbers of round t + b of the first replication.
+    """A stream whose lane b, in round t, has the first replication's numbers of round t + b.
 
     It has the series, such as ``uniform`` and ``categorical``, and the tables ``uniforms`` and ``normals``.
     """
@@ -55,7 +55,7 @@ class ConsecutiveRounds(Stream):
 
 
 def consecutive_rounds(seed: int, size: int) -> Streams:
-    """Streams of replication 0 whose agent's streams have so many rounds as their lanes."""
+    """Return streams of replication 0 in which the agent's ``size`` lanes are consecutive rounds."""
     streams = Streams(seed, size)
     streams.agent, streams.ties = (ConsecutiveRounds(seed, 0, STREAM_NUMBERS[name], size) for name in ("agent", "ties"))
     return streams

@@ -13,23 +13,23 @@ import numpy as np
 from .arrays import FloatArray
 from .kernels import exp, kernel
 
-_NUGGET = 1e-8  # what arms do not share, so that those at one position can be factorised
+_NUGGET = 1e-8  # added to the diagonal, so that the factorisation works for arms at one position
 
 
 def positions_in_a_row(n_arms: int) -> FloatArray:
-    """Arms at equal distances from 0 to 1: (K, 1)."""
+    """Place arms at equal distances from 0 to 1: (K, 1)."""
     return np.linspace(0.0, 1.0, n_arms)[:, None] if n_arms > 1 else np.zeros((1, 1))
 
 
 def root_of_correlations(positions: FloatArray, length: float) -> FloatArray:
-    """Lower triangular L with ``L L'`` the correlations of arms at these positions.
+    """Return the Cholesky factor L, where ``L L'`` is the correlation matrix of arms at these positions.
 
     Args:
         positions: One row per arm, (K, n).
         length: Distance over which means are similar.
 
     Raises:
-        ValueError: It is so short that nothing is similar, or not a number.
+        ValueError: The length is too small, or not finite.
     """
     if not 1e-6 <= length < np.inf:
         raise ValueError(
@@ -42,7 +42,7 @@ def root_of_correlations(positions: FloatArray, length: float) -> FloatArray:
 
 @kernel
 def _factorise(positions: FloatArray, root: FloatArray) -> None:
-    """Cholesky's factorisation, column by column."""
+    """Write the Cholesky factor of the correlation matrix into ``root``, column by column."""
     for j in range(len(positions)):
         for i in range(j, len(positions)):
             square = 0.0
@@ -57,7 +57,7 @@ def _factorise(positions: FloatArray, root: FloatArray) -> None:
 
 @kernel
 def correlated(root: FloatArray, normals: FloatArray, out: FloatArray) -> None:
-    """Draws with these correlations, ``root normals``: normals and out are (K, B)."""
+    """Write the correlated draws ``root @ normals``; normals and out are (K, B)."""
     out.fill(0.0)
     for k in range(root.shape[0]):
         for j in range(k + 1):

@@ -38,7 +38,7 @@ class _CallerState(NamedTuple):
         return cls(get_bit_generator(), read_state(), torch_generator().get_state() if with_torch else None)
 
 
-def _put_in_force(generators: _CallerState | GlobalGenerators) -> None:
+def _install_generators(generators: _CallerState | GlobalGenerators) -> None:
     set_bit_generator(generators.numpy)
     write_state(generators.python)
     if generators.torch is not None:
@@ -66,18 +66,19 @@ class GlobalGenerators:
     def seed(self, seed: int) -> None:
         """Start all generators anew. Call it outside a block."""
         self.numpy = np.random.MT19937(seed)  # the kind that np.random.seed and get_state expect
-        # From a text, so that it does not repeat the numbers of a random.Random(seed) that the code has beside it.
+        # Seed with a text, so that the draws differ from a random.Random(seed) that the same code may use.
         self.python = make_state(f"global {seed}")
         self.torch: Any = None
-        if (generator := torch_generator()) is not None:
+        generator = torch_generator()
+        if generator is not None:
             hashed = int(np.random.SeedSequence(seed).generate_state(1)[0])  # torch reads only 32 bits of a seed
             self.torch = type(generator)().manual_seed(hashed).get_state()
 
     def position(self) -> tuple[object, ...]:
         """Return a value that changes whenever code draws from one of the generators, or seeds it."""
         state = self.numpy.state["state"]
-        of_torch = None if self.torch is None else self.torch.numpy().tobytes()
-        return np.asarray(state["key"]).tobytes(), state["pos"], self.python, of_torch
+        torch_state = None if self.torch is None else self.torch.numpy().tobytes()
+        return np.asarray(state["key"]).tobytes(), state["pos"], self.python, torch_state
 
     def keep_states(self) -> None:
         """Copy back the states of Python and torch, after draws. NumPy's bit generator is exchanged, not copied."""
@@ -88,8 +89,8 @@ class GlobalGenerators:
     def __enter__(self) -> None:
         with ExitStack() as stack:
             stack.enter_context(GENERATORS_LOCK)
-            stack.callback(_put_in_force, _CallerState.read(self.torch is not None))
-            _put_in_force(self)
+            stack.callback(_install_generators, _CallerState.read(self.torch is not None))
+            _install_generators(self)
             stack.callback(self.keep_states)
             self._undo = stack.pop_all()
 
@@ -110,7 +111,7 @@ class GeneratorSwitch:
     def __init__(self, generators: Sequence[GlobalGenerators]) -> None:
         self.is_needed = bool(generators)
         self._generators = generators
-        self._has_torch = any(each.torch is not None for each in generators)
+        self._has_torch = any(lane.torch is not None for lane in generators)
 
     def reseed(self, seeds: Sequence[int]) -> None:
         """Start the generators of each lane anew."""
@@ -127,15 +128,15 @@ class GeneratorSwitch:
 
         results = []
         with GENERATORS_LOCK:
-            of_caller = _CallerState.read(self._has_torch)
+            caller_state = _CallerState.read(self._has_torch)
             try:
                 for lane in lanes:
                     generators = self._generators[lane]
-                    _put_in_force(generators)
+                    _install_generators(generators)
                     results.append(next(calls))
                     generators.keep_states()
-                _put_in_force(of_caller)
+                _install_generators(caller_state)
             except BaseException:  # unlike `finally`, this also covers an interrupt of the line above
-                _put_in_force(of_caller)
+                _install_generators(caller_state)
                 raise
         return results

@@ -48,22 +48,22 @@ randomise_counter()
 _FORMAT = 2  # the symbols in files of format 1 are not unique, so these files must never be loaded
 _UNUSED_DAYS = 30
 _DAY = 86400.0
-_OF_ARGUMENTS = inspect.CO_VARARGS | inspect.CO_VARKEYWORDS  # numba changes other flags while a profiler runs
+_ARGUMENT_FLAGS = inspect.CO_VARARGS | inspect.CO_VARKEYWORDS  # numba changes other flags while a profiler runs
 _VERSIONS = (_FORMAT, numba.__version__, llvmlite.__version__, np.__version__, platform.python_version())
 
 
 class _Unknown(Exception):
-    """A kernel uses an object whose value has no fingerprint: its code is not kept."""
+    """A kernel uses an object without a fingerprint, so the kernel cannot be cached."""
 
 
 def cache_folder() -> Path:
-    """The folder of compiled kernels: ``bandits/kernels`` in the user's cache, or in ``NUMBA_CACHE_DIR``."""
+    """Return the folder of compiled kernels: ``bandits/kernels`` in the user's cache, or in ``NUMBA_CACHE_DIR``."""
     base = numba.config.CACHE_DIR or os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache"
     return Path(base) / "bandits" / "kernels"
 
 
 def why_not_kept() -> str | None:
-    """Try to write to the folder, and say what prevents it; None if it works."""
+    """Return the reason why the cache folder cannot be written, or None if a test write succeeds."""
     try:
         cache_folder().mkdir(parents=True, exist_ok=True, mode=0o700)
         with tempfile.TemporaryFile(dir=cache_folder()) as file:
@@ -74,22 +74,23 @@ def why_not_kept() -> str | None:
 
 
 def fingerprint(function: Any, on_dispatcher: Callable[[Any], object] = lambda dispatcher: None) -> str:
-    """Hash of what a function computes: its bytecode, and that of all it calls, with the globals that they use.
+    """Hash a function's bytecode, the bytecode of all functions that it reaches, and the globals that these use.
 
     Args:
         function: A Python function, or a compiled one.
-        on_dispatcher: Called with each of numba's dispatchers that it reaches, after those that this one calls.
+        on_dispatcher: Called with each numba dispatcher that the function reaches, callees first.
 
     Raises:
-        _Unknown: It uses an object that cannot be told apart from others of its kind.
+        _Unknown: The function uses an object whose value cannot be hashed.
     """
-    digest, seen = hashlib.sha256(), dict[int, int]()  # functions, in the order in which they are met
+    digest = hashlib.sha256()
+    seen: dict[int, int] = {}  # functions, in the order in which they are met
 
     def add(*values: object) -> None:
         digest.update(repr(values).encode())
 
     def visit_code(code: CodeType, scope: dict[str, Any]) -> None:
-        add(code.co_code, code.co_varnames, code.co_freevars, code.co_names, code.co_flags & _OF_ARGUMENTS)
+        add(code.co_code, code.co_varnames, code.co_freevars, code.co_names, code.co_flags & _ARGUMENT_FLAGS)
         add(code.co_argcount, code.co_kwonlyargcount)
         for constant in code.co_consts:
             if isinstance(constant, CodeType):
@@ -108,7 +109,7 @@ def fingerprint(function: Any, on_dispatcher: Callable[[Any], object] = lambda d
             add(sorted((option, repr(given)) for option, given in dispatcher.targetoptions.items()))
             visit(dispatcher.py_func)
             on_dispatcher(dispatcher)
-        elif isinstance(value, FunctionType) and not _of_a_library(value.__module__):
+        elif isinstance(value, FunctionType) and not _is_library_module(value.__module__):
             first = id(value) not in seen
             add("function", seen.setdefault(id(value), len(seen)))
             if first:
@@ -119,7 +120,7 @@ def fingerprint(function: Any, on_dispatcher: Callable[[Any], object] = lambda d
                 visit(tuple((value.__kwdefaults__ or {}).items()))
         elif isinstance(value, ModuleType):
             add(value.__name__)
-            if not _of_a_library(value.__name__):
+            if not _is_library_module(value.__name__):
                 for name in attributes:
                     if hasattr(value, name):
                         visit(getattr(value, name), attributes)
@@ -131,7 +132,7 @@ def fingerprint(function: Any, on_dispatcher: Callable[[Any], object] = lambda d
                 visit(item)
         elif isinstance(value, type) and not hasattr(value, "class_type"):  # a jitclass has code of its own
             add(value.__module__, value.__qualname__, getattr(value, "_fields", ()))
-            add([(one.name, one.value) for one in value] if issubclass(value, Enum) else None)
+            add([(member.name, member.value) for member in value] if issubclass(value, Enum) else None)
         elif isinstance(value, FunctionType | BuiltinFunctionType | np.ufunc):
             add(getattr(value, "__module__", None), value.__name__)  # of a library, whose version is part of the key
         elif isinstance(value, bool | int | float | complex | str | bytes | None | np.generic | np.dtype | types.Type):
@@ -151,7 +152,7 @@ def fingerprint_or_none(function: Any) -> str | None:
 
 
 def recompile_helpers(function: Any) -> None:
-    """Compile again what a function calls among the user's own ``numba.njit`` functions, with the globals of now."""
+    """Recompile the user's own ``numba.njit`` functions that a function calls, with the current globals."""
     reached: list[Any] = []
     with contextlib.suppress(Exception):  # what no longer compiles fails again when it is called, with its location
         fingerprint(function, reached.append)
@@ -165,7 +166,7 @@ def _loads_global(code: CodeType, name: str) -> bool:
     return any(step.opname == "LOAD_GLOBAL" and step.argval == name for step in dis.get_instructions(code))
 
 
-def _of_a_library(module: str | None) -> bool:
+def _is_library_module(module: str | None) -> bool:
     return (module or "").partition(".")[0] in ("numpy", "numba", "llvmlite", "math", "builtins", "typing")
 
 
@@ -177,7 +178,7 @@ class KernelCache:
         self._replaced = dispatcher._cache
 
     def __getattr__(self, name: str) -> Any:
-        """Whatever else numba asks of a cache is answered by its own, which keeps nothing."""
+        """Delegate other attributes to numba's original cache, which stores nothing."""
         return getattr(self._replaced, name)
 
     @property
@@ -186,9 +187,10 @@ class KernelCache:
         return str(cache_folder())
 
     def load_overload(self, sig: Any, target_context: Any) -> Any:
-        """The compiled code for a signature; None where there is none that can be trusted."""
+        """Return the compiled code for a signature; None where there is none that can be trusted."""
         with optional("caching kernels on disk"):
-            if (code := self._load(sig, target_context)) is not None:
+            code = self._load(sig, target_context)
+            if code is not None:
                 return code
         notice.compiling()
         return None
@@ -206,6 +208,7 @@ class KernelCache:
         path = self._path(sig, target_context.codegen())
         if path is None:
             return None
+
         try:
             content = path.read_bytes()
             if hashlib.sha256(content[32:]).digest() != content[:32]:
@@ -213,6 +216,7 @@ class KernelCache:
             code = rebuild(target_context, *pickle.loads(content[32:]))
         except Exception:  # whatever is wrong with a cache, compiling again is the remedy
             return None
+
         with contextlib.suppress(OSError):
             if time.time() - path.stat().st_mtime > _DAY:
                 os.utime(path)  # still in use
@@ -228,30 +232,31 @@ class KernelCache:
         path = self._path(sig, data.codegen)
         if path is None:
             return
+
         payload = dumps(data._reduce())
         with contextlib.suppress(OSError):
             path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
             _remove_unused(path.parent)
-            beside = tempfile.NamedTemporaryFile(dir=path.parent, suffix=".tmp", delete=False)  # noqa: SIM115 - renamed
+            temp = tempfile.NamedTemporaryFile(dir=path.parent, suffix=".tmp", delete=False)  # noqa: SIM115 - renamed
             try:
-                with beside:
-                    beside.write(hashlib.sha256(payload).digest() + payload)
-                Path(beside.name).replace(path)
+                with temp:
+                    temp.write(hashlib.sha256(payload).digest() + payload)
+                Path(temp.name).replace(path)
             except OSError:
-                Path(beside.name).unlink(missing_ok=True)
+                Path(temp.name).unlink(missing_ok=True)
 
     def _path(self, sig: Any, codegen: Any) -> Path | None:
         function = self._dispatcher.py_func
         try:
             called = [fingerprint(t.dispatcher, _require_kernel) for t in sig if isinstance(t, types.Dispatcher)]
-            how = (codegen.magic_tuple(), _VERSIONS, bool(numba.config.BOUNDSCHECK))
-            made_from = (fingerprint(self._dispatcher, _require_kernel), called, str(sig), *how)
+            toolchain = (codegen.magic_tuple(), _VERSIONS, bool(numba.config.BOUNDSCHECK))
+            key = (fingerprint(self._dispatcher, _require_kernel), called, str(sig), *toolchain)
             folder = cache_folder()
         except (_Unknown, ValueError, RuntimeError):  # an empty closure, or no home
             return None
         if " at 0x" in str(sig) and not called:
             return None  # the type of an object of this process
-        return folder / f"{function.__name__}-{hashlib.sha256(repr(made_from).encode()).hexdigest()[:32]}.code"
+        return folder / f"{function.__name__}-{hashlib.sha256(repr(key).encode()).hexdigest()[:32]}.code"
 
 
 def _require_kernel(dispatcher: Any) -> None:

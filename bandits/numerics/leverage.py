@@ -23,29 +23,31 @@ Order = Literal["widest", "in_turn"]
 
 
 def polynomials(points: FloatArray, degree: int) -> FloatArray:
-    """Polynomials of total degree at most ``degree``, orthonormal on the points: (K, n) to (K, d)."""
+    """Build polynomials of total degree at most ``degree``, orthonormal on the points: (K, n) to (K, d)."""
     low, high = points.min(axis=0), points.max(axis=0)
     scaled = 2 * (points - low) / np.where(high > low, high - low, 1.0) - 1
     powers = [np.polynomial.legendre.legvander(column, degree) for column in scaled.T]
-    terms = [one for one in product(range(degree + 1), repeat=len(powers)) if sum(one) <= degree]
-    columns = [np.prod([power[:, k] for power, k in zip(powers, one, strict=True)], axis=0) for one in terms]
+    terms = [degrees for degrees in product(range(degree + 1), repeat=len(powers)) if sum(degrees) <= degree]
+    columns = [np.prod([power[:, k] for power, k in zip(powers, degrees, strict=True)], axis=0) for degrees in terms]
+
     basis, triangle = np.linalg.qr(np.stack(columns, axis=1))
     size = np.abs(np.diag(triangle))
     if (size > 1e-9 * size.max()).all():
         return np.ascontiguousarray(basis)
+
     # The pool cannot tell some terms apart, such as 1 and x^2 where x has two values. QR then spans something else.
     basis, size, _ = np.linalg.svd(np.stack(columns, axis=1), full_matrices=False)
     return np.ascontiguousarray(basis[:, size > 1e-9 * size.max()])
 
 
 def leverages(features: FloatArray) -> FloatArray:
-    """Squared length of each row of an orthonormal basis of the columns: features (K, d) to (K,), with the sum d."""
+    """Return the leverages (K,) of features (K, d): the squared row norms of an orthonormal basis, which sum to d."""
     basis = np.linalg.qr(features)[0]
     return np.asarray((basis**2).sum(axis=1))
 
 
 def chances(scores: FloatArray, count: int) -> FloatArray:
-    """Probabilities in proportion to the scores, at most 1, with the sum ``count``: (K,)."""
+    """Return inclusion probabilities (K,) that are proportional to the scores, capped at 1, and sum to ``count``."""
     p = scores / scores.sum() * count
     while (p > 1.0 + 1e-12).any() and (rest := p[p < 1.0].sum()) > 0.0:
         sure = p >= 1.0
@@ -54,70 +56,71 @@ def chances(scores: FloatArray, count: int) -> FloatArray:
 
 
 def tree_order(points: FloatArray, how: Order = "widest") -> IntArray:
-    """Order of the items (K, n) along a tree in which close ones share a branch.
+    """Order the items (K, n) along a tree in which nearby items share a branch.
 
     Args:
         points: Where each item lies.
         how: Halve across the direction in which items differ most, or across the coordinates in turn.
     """
 
-    def cut(items: IntArray, depth: int) -> IntArray:
+    def order_branch(items: IntArray, depth: int) -> IntArray:
         if len(items) < 2:
             return items
-        there = points[items]
+        coordinates = points[items]
         if how == "widest":
-            there = there - there.mean(axis=0)
-            along = there @ np.linalg.eigh(there.T @ there)[1][:, -1]
+            coordinates = coordinates - coordinates.mean(axis=0)
+            projection = coordinates @ np.linalg.eigh(coordinates.T @ coordinates)[1][:, -1]
         else:
-            along = there[:, depth % there.shape[1]]
-        items = items[np.argsort(along, kind="stable")]
+            projection = coordinates[:, depth % coordinates.shape[1]]
+        items = items[np.argsort(projection, kind="stable")]
         half = len(items) // 2
-        return np.concatenate([cut(items[:half], depth + 1), cut(items[half:], depth + 1)])
+        return np.concatenate([order_branch(items[:half], depth + 1), order_branch(items[half:], depth + 1)])
 
-    return cut(np.arange(len(points)), 0)
+    return order_branch(np.arange(len(points)), 0)
 
 
 def pivotal(p: FloatArray, order: IntArray, uniforms: FloatArray) -> IntArray:
-    """Draw items with these chances, spread along the tree.
+    """Draw items by pivotal sampling, which spreads the sample along the tree.
 
     Args:
-        p: Chance of each item, (K,), with a whole number as sum.
-        order: Of `tree_order`.
+        p: Inclusion probability of each item, (K,), with a whole number as sum.
+        order: The result of `tree_order`.
         uniforms: A random number for each duel, at least (K,).
 
     Returns:
         The items, in the order in which they won, (sum of p,).
     """
     drawn: list[int] = []
-    luck: Iterator[float] = iter(uniforms.tolist())
+    draws: Iterator[float] = iter(uniforms.tolist())
 
-    def play(items: IntArray) -> tuple[int, float]:
-        """The item that is left of a branch, and its chance."""
+    def play_branch(items: IntArray) -> tuple[int, float]:
+        """Return the surviving item of a branch, and the probability that the item carries on."""
         if len(items) == 1:
             item = int(items[0])
             if p[item] < 1.0:
                 return item, float(p[item])
             drawn.append(item)
             return item, 0.0
+
         half = len(items) // 2
-        a, pa = play(items[:half])
-        b, pb = play(items[half:])
+        a, pa = play_branch(items[:half])
+        b, pb = play_branch(items[half:])
         if pa <= 0.0 or pb <= 0.0:
             return (b, pb) if pa <= 0.0 else (a, pa)
         if pa + pb < 1.0:
-            return (a if next(luck) < pa / (pa + pb) else b), pa + pb
-        first = next(luck) < (1.0 - pa) / (2.0 - pa - pb)
-        drawn.append(b if first else a)
-        return (a if first else b), pa + pb - 1.0
+            return (a if next(draws) < pa / (pa + pb) else b), pa + pb
+        a_survives = next(draws) < (1.0 - pa) / (2.0 - pa - pb)
+        drawn.append(b if a_survives else a)
+        return (a if a_survives else b), pa + pb - 1.0
 
-    left, chance = play(order)
+    survivor, chance = play_branch(order)
     if chance > 0.5:  # 1 but for rounding
-        drawn.append(left)
+        drawn.append(survivor)
     return np.array(drawn, dtype=np.int64)
 
 
 def volume(features: FloatArray, count: int, uniforms: FloatArray) -> IntArray:
-    """Draw items so that a set has a chance in proportion to the squared volume of its features.
+    """Draw items by volume sampling: a set's probability is proportional to the squared volume of its features.
 
     A set has d items; for more, sets are drawn until there are enough different items.
 
@@ -132,14 +135,14 @@ def volume(features: FloatArray, count: int, uniforms: FloatArray) -> IntArray:
     drawn: dict[int, None] = {}
     turn = 0
     while len(drawn) < count:
-        left = features.copy()
+        residual = features.copy()
         for _ in range(features.shape[1]):
-            squares = (left**2).sum(axis=1)
+            squares = (residual**2).sum(axis=1)
             total = squares.cumsum()
-            luck = (uniforms[turn % len(uniforms)] + 0.618033988749895 * (turn // len(uniforms))) % 1.0
-            item = int(np.searchsorted(total, luck * total[-1], side="right"))
-            direction = left[item] / np.sqrt(squares[item])
-            left -= (left * direction).sum(axis=1)[:, None] * direction
+            uniform = (uniforms[turn % len(uniforms)] + 0.618033988749895 * (turn // len(uniforms))) % 1.0
+            item = int(np.searchsorted(total, uniform * total[-1], side="right"))
+            direction = residual[item] / np.sqrt(squares[item])
+            residual -= (residual * direction).sum(axis=1)[:, None] * direction
             drawn[item] = None
             turn = turn + 1
     return np.array([*drawn][:count], dtype=np.int64)

@@ -10,14 +10,14 @@ _ROWS = 256  # whose distances to all others are computed at once
 
 
 def nearest(points: FloatArray, count: int) -> IntArray:
-    """Numbers of the points that lie closest to each, the closest first, and itself left out.
+    """Find the nearest neighbours of each point, the closest first, excluding the point itself.
 
     Args:
         points: One row for each point, (n, d).
-        count: How many to find; fewer where there are not as many.
+        count: Number of neighbours, capped at n - 1.
 
     Returns:
-        Of equally close points the lower number first, int64, (n, count).
+        The neighbours' indices, int64 (n, count). Ties go to the lower index.
     """
     from scipy.spatial.distance import cdist
 

@@ -1,7 +1,7 @@
 """Guards around numba's private names, which any release may change.
 
-They only save time: on-disk caching, fewer wrappers, no reference counts. Where one has gone, kernels are compiled
-through numba's public interface, and give the same bits.
+The private names only save time: on-disk caching, fewer wrappers, no reference counts. If a name has gone, kernels are
+compiled through numba's public interface, and give the same bits.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from typing import Any
 
 _log = logging.getLogger(__name__)
 
-lost: set[str] = set()  # what this process does without
+lost: set[str] = set()  # features that are unavailable in this process
 
 
 @contextmanager
@@ -28,7 +28,7 @@ def optional(feature: str) -> Iterator[None]:
 
 
 def known_options(options: Mapping[str, Any]) -> dict[str, Any]:
-    """The options of ``numba.njit`` that this release knows; it would refuse others only when it compiles."""
+    """Keep the options of ``numba.njit`` that this release knows; unknown options would fail only at compile time."""
     known = {}
     for name, value in options.items():
         with optional(f"the option {name}"):

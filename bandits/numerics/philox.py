@@ -66,7 +66,7 @@ class Key(NamedTuple):
 
 @inline
 def philox4x32(c0: Word, c1: Word, c2: Word, c3: Word, k0: Word, k1: Word) -> tuple[Word, Word, Word, Word]:
-    """Ten rounds of Philox4x32 [1]: four counter and two key words (32 bits in uint64) to four words."""
+    """Apply ten rounds of Philox4x32 [1]: four counter and two key words (32 bits in uint64) to four words."""
     for _ in range(10):
         p0 = _M0 * c0
         p1 = _M1 * c2
@@ -81,7 +81,7 @@ def philox4x32(c0: Word, c1: Word, c2: Word, c3: Word, k0: Word, k1: Word) -> tu
 
 @inline
 def block(key: Key, lane: Word, t: Word, slot: Word, kind: Word, attempt: Word) -> tuple[Word, Word]:
-    """Two 64-bit words for lane ``lane`` at counter (t, slot, kind, attempt)."""
+    """Return two 64-bit words for lane ``lane`` at counter (t, slot, kind, attempt)."""
     c0, c1, c2, c3 = philox4x32(
         uint64(t) & _LOW,
         (key.first + uint64(lane)) & _LOW,
@@ -95,20 +95,20 @@ def block(key: Key, lane: Word, t: Word, slot: Word, kind: Word, attempt: Word) 
 
 @inline
 def unit(word: Word) -> Word:
-    """Uniform on the open interval (0, 1) from the upper 52 bits: ``(i + 1/2) / 2^52``."""
+    """Return a uniform on the open interval (0, 1) from the upper 52 bits: ``(i + 1/2) / 2^52``."""
     return (float64(int64(word >> uint64(12))) + 0.5) * (1.0 / 4503599627370496.0)
 
 
 @inline
 def uniform_of_round(key: Key, lane: Word, t: Word, kind: Word) -> Word:
-    """The number of round t in a series of uniforms."""
+    """Return the number of round t in a series of uniforms."""
     even, odd = block(key, lane, t >> 1, 0, kind, 0)
     return unit(odd if t & 1 else even)
 
 
 @inline
 def _sin_cos_turn(word: Word) -> tuple[Word, Word]:
-    """Sine and cosine of a uniform angle: two bits choose the quadrant, 52 the angle in (-pi/4, pi/4)."""
+    """Return the sine and cosine of a uniform angle: two bits choose the quadrant, 52 the angle in (-pi/4, pi/4)."""
     quadrant = word >> uint64(62)
     y = (float64(int64((word << uint64(2)) >> uint64(12))) + 0.5) * (0.78539816339744830962 / 2251799813685248.0)
     y = y - 0.78539816339744830962
@@ -125,7 +125,7 @@ def _sin_cos_turn(word: Word) -> tuple[Word, Word]:
 
 @inline
 def box_muller(word0: Word, word1: Word) -> tuple[Word, Word]:
-    """Two independent standard normals from two words; the tail reaches 8.6 standard deviations."""
+    """Return two independent standard normals from two words; the tail reaches 8.6 standard deviations."""
     radius = np.sqrt(-2.0 * log(unit(word0)))
     sine, cosine = _sin_cos_turn(word1)
     return radius * sine, radius * cosine
@@ -133,28 +133,28 @@ def box_muller(word0: Word, word1: Word) -> tuple[Word, Word]:
 
 @inline
 def uniform_pair(key: Key, lane: Word, t: Word, pair: Word) -> tuple[Word, Word]:
-    """Slots ``2 pair`` and ``2 pair + 1`` of the uniform table."""
+    """Return slots ``2 pair`` and ``2 pair + 1`` of the uniform table."""
     word0, word1 = block(key, lane, t, pair, UNIFORM_TABLE, 0)
     return unit(word0), unit(word1)
 
 
 @inline
 def uniform_at(key: Key, lane: Word, t: Word, slot: Word) -> Word:
-    """One slot of the uniform table."""
+    """Return one slot of the uniform table."""
     word0, word1 = block(key, lane, t, slot >> 1, UNIFORM_TABLE, 0)
     return unit(word1) if slot & 1 else unit(word0)
 
 
 @inline
 def normal_pair(key: Key, lane: Word, t: Word, pair: Word) -> tuple[Word, Word]:
-    """Slots ``2 pair`` and ``2 pair + 1`` of the normal table."""
+    """Return slots ``2 pair`` and ``2 pair + 1`` of the normal table."""
     word0, word1 = block(key, lane, t, pair, NORMAL_TABLE, 0)
     return box_muller(word0, word1)
 
 
 @inline
 def choose(weights: Word, uniform: Word) -> Word:
-    """Index with probability proportional to ``weights`` (n,): where the running sum passes the uniform's share."""
+    """Draw an index with probability proportional to ``weights`` (n,), by inverting the cumulative sum."""
     total = 0.0
     for k in range(weights.size):
         total += weights[k]
@@ -181,9 +181,9 @@ def permute(key: Key, lane: Word, t: Word, out: Word) -> None:
 
 @inline
 def nth_of_all(key: Key, lane: Word, n: Word, size: Word) -> Word:
-    """The n-th of the numbers 0..size-1 in a random order that nobody has to store: a Feistel network of four rounds.
+    """Return the n-th element of a random permutation of 0..size-1, without storing the permutation.
 
-    It shuffles the numbers below a power of 4; those beyond the size are passed over.
+    A Feistel network of four rounds shuffles the numbers below a power of 4; results beyond the size are skipped.
     """
     bits = 1
     while (1 << (2 * bits)) < size:
@@ -202,7 +202,7 @@ def nth_of_all(key: Key, lane: Word, n: Word, size: Word) -> Word:
 
 @inline
 def gamma_trial(shape: Word, normal: Word, uniform: Word) -> Word:
-    """One trial of Marsaglia and Tsang [2] for ``shape >= 1``: the draw, or -1 where it is rejected."""
+    """Run one trial of Marsaglia and Tsang [2] for ``shape >= 1``: the draw, or -1 where it is rejected."""
     d = shape - 1.0 / 3.0
     c = 1.0 / np.sqrt(9.0 * d)
     v = 1.0 + c * normal
@@ -214,7 +214,7 @@ def gamma_trial(shape: Word, normal: Word, uniform: Word) -> Word:
 
 @inline
 def gamma_at(key: Key, lane: Word, t: Word, slot: Word, shape: Word, attempt: Word) -> Word:
-    """Gamma(shape, 1) at a slot, trying from ``attempt`` on; a shape below 1 is boosted by ``u^(1/shape)``."""
+    """Draw Gamma(shape, 1) at a slot, trying from ``attempt`` on; a shape below 1 is boosted by ``u^(1/shape)``."""
     pair, odd = slot >> 1, slot & 1
     raised = shape + 1.0 if shape < 1.0 else shape
     draw = -1.0
@@ -232,7 +232,7 @@ def gamma_at(key: Key, lane: Word, t: Word, slot: Word, shape: Word, attempt: Wo
 
 @inline
 def beta_at(key: Key, lane: Word, t: Word, slot: Word, a: Word, b: Word) -> Word:
-    """Beta(a, b) at a slot: ``x / (x + y)`` of the gammas at slots ``2 slot`` and ``2 slot + 1``."""
+    """Draw Beta(a, b) at a slot: ``x / (x + y)`` of the gammas at slots ``2 slot`` and ``2 slot + 1``."""
     x = gamma_at(key, lane, t, 2 * slot, a, 0)
     y = gamma_at(key, lane, t, 2 * slot + 1, b, 0)
     return x / (x + y) if x + y > 0.0 else 0.5

@@ -16,40 +16,42 @@ _CGROUPS = Path("/sys/fs/cgroup")
 
 
 def memory_quota() -> float:
-    """The lowest limit in bytes; infinite if there is none."""
-    files = [folder / name for folder in _cgroups("memory") for name in ("memory.max", "memory.limit_in_bytes")]
-    cpus = _slurm("CPUS_ON_NODE") or _slurm("CPUS_PER_TASK") or 1
-    megabytes = _slurm("MEM_PER_NODE") or _slurm("MEM_PER_CPU") * cpus
-    return min(filter(None, [*(_positive(_read(file)) for file in files), megabytes * 2**20]), default=math.inf)
+    """Return the lowest limit in bytes; infinite if there is none."""
+    files = [
+        folder / name for folder in _list_cgroup_folders("memory") for name in ("memory.max", "memory.limit_in_bytes")
+    ]
+    cpus = _read_slurm_limit("CPUS_ON_NODE") or _read_slurm_limit("CPUS_PER_TASK") or 1
+    megabytes = _read_slurm_limit("MEM_PER_NODE") or _read_slurm_limit("MEM_PER_CPU") * cpus
+    return min(filter(None, [*(_parse_limit(_read(file)) for file in files), megabytes * 2**20]), default=math.inf)
 
 
 def cpu_quota() -> float:
-    """The lowest limit in cores, which may be a fraction; infinite if there is none."""
-    limits = [_slurm("CPUS_PER_TASK") or _slurm("CPUS_ON_NODE")]
-    for folder in _cgroups("cpu"):
+    """Return the lowest limit in cores, which may be a fraction; infinite if there is none."""
+    limits = [_read_slurm_limit("CPUS_PER_TASK") or _read_slurm_limit("CPUS_ON_NODE")]
+    for folder in _list_cgroup_folders("cpu"):
         text = (
             _read(folder / "cpu.max") or f"{_read(folder / 'cpu.cfs_quota_us')} {_read(folder / 'cpu.cfs_period_us')}"
         )
         quota, _, period = text.partition(" ")
-        limits.append(_positive(quota) / (_positive(period) or math.inf))
+        limits.append(_parse_limit(quota) / (_parse_limit(period) or math.inf))
     return min(filter(None, limits), default=math.inf)
 
 
-def _cgroups(controller: str) -> Iterator[Path]:
-    """Folders that may hold limits of a controller. In a container only the topmost may exist, and is its own."""
+def _list_cgroup_folders(controller: str) -> Iterator[Path]:
+    """Yield the folders that may hold a controller's limits. A container may see only its own cgroup, as the root."""
     entries = [line.split(":", 2) for line in _read(_MEMBERSHIP).splitlines()]
     paths = {name: entry[2] for entry in entries if len(entry) == 3 for name in entry[1].split(",")}
     for hierarchy in ("", controller):  # version 2 has one for all controllers, without a name
-        own = PurePosixPath(paths.get(hierarchy, "").lstrip("/"))
-        yield from (_CGROUPS / hierarchy / group for group in (own, *own.parents))
+        cgroup = PurePosixPath(paths.get(hierarchy, "").lstrip("/"))
+        yield from (_CGROUPS / hierarchy / group for group in (cgroup, *cgroup.parents))
 
 
-def _slurm(name: str) -> float:
-    return _positive(os.environ.get(f"SLURM_{name}", ""))
+def _read_slurm_limit(name: str) -> float:
+    return _parse_limit(os.environ.get(f"SLURM_{name}", ""))
 
 
-def _positive(text: str) -> float:
-    """A limit as a number; 0 for the ways to say that there is none: nothing, "max", -1 and 0."""
+def _parse_limit(text: str) -> float:
+    """Parse a limit as a number; 0 for the ways to say that there is none: nothing, "max", -1 and 0."""
     return float(text) if text.isdecimal() else 0.0
 
 

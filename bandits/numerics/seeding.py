@@ -4,8 +4,8 @@
     with reproducibly(seed):
         predicted = estimator.fit(x, y).predict(new)
 
-Both steps are needed. The first reaches the parts that have a seed among their parameters, the second those that draw
-from a global generator, such as ``mutual_info_regression``. Neither reaches code that makes its own unseeded generator.
+Both steps are needed. The first seeds the parts that have a seed parameter. The second covers code that draws from a
+global generator, such as ``mutual_info_regression``. Neither reaches code that makes its own unseeded generator.
 """
 
 from __future__ import annotations
@@ -39,12 +39,13 @@ def seed_estimator(estimator: Any, seed: int) -> None:
     parameters = estimator.get_params() if hasattr(estimator, "get_params") else {}
     parts = [estimator, *(parameters[name] for name in sorted(parameters))]
     for i, part in enumerate(parts):
-        own = part.get_params(deep=False) if _is_estimator(part) else {}
-        for name in ("random_state", *(name for name in _OTHER_SEED_NAMES if name in own)):
+        part_parameters = part.get_params(deep=False) if _is_estimator(part) else {}
+        for name in ("random_state", *(name for name in _OTHER_SEED_NAMES if name in part_parameters)):
             if getattr(part, name, 0) is None:
                 setattr(part, name, (seed + i) % 2**31)
-    # get_params does not look into grids. They come last, so that steps, which are in lists too, have their seeds.
-    for i, candidate in enumerate(_candidates(parts), start=len(parts)):
+
+    # get_params does not look into grids. Seed grids last, so that pipeline steps, which are also in lists, come first.
+    for i, candidate in enumerate(_find_grid_candidates(parts), start=len(parts)):
         seed_estimator(candidate, seed + 1009 * i)
 
 
@@ -55,17 +56,17 @@ def reproducibly(seed: int) -> Iterator[None]:
     So ``n_jobs`` has no effect. Other processes would have generators of their own, and threads add up the trees of a
     forest in any order.
     """
-    joblib = sys.modules.get("joblib")  # scikit-learn has imported it, if the estimator is one of its own
+    joblib = sys.modules.get("joblib")  # already imported if the estimator is from scikit-learn
     with GENERATORS_LOCK:
-        of_numpy = np.random.get_state(legacy=False)  # noqa: NPY002 - the global generator is the subject
-        of_python = random.getstate()
+        numpy_state = np.random.get_state(legacy=False)  # noqa: NPY002 - the global generator is the subject
+        python_state = random.getstate()
         try:
             reseed(seed)
             with joblib.parallel_config(backend="sequential") if joblib else nullcontext():
                 yield
         finally:
-            np.random.set_state(of_numpy)  # noqa: NPY002
-            random.setstate(of_python)
+            np.random.set_state(numpy_state)  # noqa: NPY002
+            random.setstate(python_state)
 
 
 def reseed(seed: int) -> None:
@@ -78,13 +79,13 @@ def _is_estimator(value: Any) -> bool:
     return hasattr(value, "get_params") and not isinstance(value, type)
 
 
-def _candidates(value: Any, *, in_grid: bool = False) -> Iterator[Any]:
+def _find_grid_candidates(value: Any, *, in_grid: bool = False) -> Iterator[Any]:
     """Yield the estimators and splitters that lie in the dictionaries of a value."""
     if isinstance(value, Mapping):
         for key in sorted(value, key=str):
-            yield from _candidates(value[key], in_grid=True)
+            yield from _find_grid_candidates(value[key], in_grid=True)
     elif isinstance(value, list | tuple):
         for item in value:
-            yield from _candidates(item, in_grid=in_grid)
+            yield from _find_grid_candidates(item, in_grid=in_grid)
     elif in_grid and (_is_estimator(value) or hasattr(value, "get_n_splits")):
         yield value

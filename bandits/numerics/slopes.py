@@ -8,7 +8,7 @@ from .arrays import FloatArray, IntArray
 
 
 def log_slopes(t: IntArray, values: FloatArray) -> FloatArray:
-    """Least-squares slope against ln t of each replication, (R,) from (R, C); their mean is the slope of the mean.
+    """Fit each replication's least-squares slope against ln t: (R, C) to (R,). The mean slope is the mean's slope.
 
     Replications are independent, so an interval for the mean of these slopes holds however a curve's points depend on
     each other. NaN where there are fewer than two rounds.

@@ -26,7 +26,7 @@ Entries = NDArray[Any]
 
 
 def is_scipy(value: Any) -> bool:
-    """Whether it is a sparse matrix or array of SciPy, which is not imported to find out."""
+    """Whether a value is a SciPy sparse matrix or array, without importing SciPy."""
     return hasattr(value, "tocoo")
 
 
@@ -54,9 +54,11 @@ class SparseRows(Sequence[Entries]):
         entries["arm"] = arm
         entries["index"] = index
         entries["value"] = value
+
         order = np.lexsort((entries["index"], entries["arm"], rows))
         rows = rows[order]
         entries = entries[order]
+
         is_new = np.ones(len(rows), dtype=np.bool_)
         is_new[1:] = (rows[1:] != rows[:-1]) | (entries["arm"][1:] != entries["arm"][:-1])
         is_new[1:] |= entries["index"][1:] != entries["index"][:-1]
@@ -79,7 +81,7 @@ class SparseRows(Sequence[Entries]):
         return len(self.starts) - 1
 
     def __getitem__(self, rows: Any) -> Any:
-        """The entries of one row; or `SparseRows` for a slice, a mask or an array of row numbers."""
+        """Return the entries of one row; or `SparseRows` for a slice, a mask or an array of row numbers."""
         if isinstance(rows, int | np.integer):
             i = range(len(self))[rows]
             return self.entries[self.starts[i] : self.starts[i + 1]]
@@ -102,7 +104,7 @@ class SparseRows(Sequence[Entries]):
         return int(np.diff(self.starts).max(initial=1))
 
     def dense(self, indices: IntArray | None = None) -> FloatArray:
-        """The rows, which have no pools, as an array (n, d); or only these ascending ``indices``, all that occur."""
+        """Convert rows without pools to an array (n, d). Ascending ``indices``, if given, must cover all entries."""
         if indices is None:
             indices = np.arange(self.n_features)
         array = np.zeros((len(self), len(indices)))
@@ -110,7 +112,7 @@ class SparseRows(Sequence[Entries]):
         return array
 
     def pool_sizes(self) -> IntArray:
-        """The number of arms of each row, up to the last that has entries, (n,)."""
+        """Return the number of arms of each row, up to the last that has entries, (n,)."""
         sizes = np.zeros(len(self), dtype=np.int64)
         filled = np.diff(self.starts) > 0
         sizes[filled] = self.entries["arm"][self.starts[1:][filled] - 1] + 1

@@ -123,7 +123,7 @@ def _fill_long_normal_table(out: FloatArray, key: Key, t: int) -> None:
 
 @inline
 def gamma_first_trials(key: Key, lane: Word, t: Word, pair: Word, shape0: Word, shape1: Word) -> tuple[Word, Word]:
-    """First trial at slots ``2 pair`` and ``2 pair + 1``; a rejected one is negative, to be redone by `gamma_at`.
+    """Run the first trial at slots ``2 pair`` and ``2 pair + 1``. A rejection is negative, for `gamma_at` to redo.
 
     Shapes below 1 count as rejected. Free of branches, so a loop over lanes is vectorised.
     """
@@ -160,7 +160,10 @@ def _fill_permutations(out: IntArray, key: Key, t: int) -> None:
 def _fill_uniforms_of_lanes(
     first: FloatArray, key: Key, t: int, lanes: IntArray, seen: IntArray, out: FloatArray
 ) -> None:
-    """Uniform numbers for ``lanes`` (n,): the first of a lane from ``first`` (B,); seen (B,), of zeros, counts them."""
+    """Write a uniform for each entry of ``lanes`` (n,).
+
+    A lane's first occurrence takes its number from ``first`` (B,). ``seen`` (B,) starts at 0 and counts occurrences.
+    """
     for i in range(lanes.size):
         b = lanes[i]
         if seen[b] == 0:
@@ -191,7 +194,7 @@ class Stream:
     Attributes:
         key: For kernels: seed, first replication and stream number.
         size: Number of replications B.
-        earliest: First round that can be asked for: 1 once an agent is built, for ``integers(0, n)`` is a slip then.
+        earliest: First valid round. It becomes 1 once an agent is built, to catch NumPy-style ``integers(0, n)``.
     """
 
     earliest = 0
@@ -220,7 +223,7 @@ class Stream:
 
     @contextmanager
     def repeated(self, repetition: int) -> Iterator[None]:
-        """Draw other numbers inside the block, for a call that is repeated in one round; for 0, the usual ones."""
+        """Draw fresh numbers inside the block, for a call repeated in one round. Repetition 0 changes nothing."""
         if not repetition:
             yield
             return
@@ -234,7 +237,7 @@ class Stream:
             self.key, self._blocks, self._substreams = usual
 
     def move(self, first: int) -> None:
-        """Go on as the stream of other replications, of which this is the first."""
+        """Switch to the batch of replications that starts at ``first``."""
         self.key = self.key._replace(first=np.uint64(first))
         self._blocks.clear()
         for substream in self._substreams.values():
@@ -262,21 +265,21 @@ class Stream:
         return row
 
     def uniform(self, t: int) -> FloatArray:
-        """Uniform on the open interval (0, 1): shape (B,). A view: copy it to keep it past this round."""
+        """Draw a uniform on the open interval (0, 1): shape (B,). A view: copy it to keep it past this round."""
         return self._series(philox.UNIFORM_SERIES, t, fill_uniform_series)
 
     def uniforms(self, t: int, n: int, out: FloatArray | None = None) -> FloatArray:
-        """N uniforms per replication: shape (n, B), written into ``out`` if given."""
+        """Draw n uniforms per replication: shape (n, B), written into ``out`` if given."""
         out = self._empty(t, n, out)
         launch(_fill_uniform_table, out, self.key, t, philox.UNIFORM_TABLE)
         return out
 
     def normal(self, t: int) -> FloatArray:
-        """Standard normal: shape (B,). A view: copy it to keep it past this round."""
+        """Draw a standard normal: shape (B,). A view: copy it to keep it past this round."""
         return self._series(philox.NORMAL_SERIES, t, fill_normal_series)
 
     def normals(self, t: int, n: int, out: FloatArray | None = None) -> FloatArray:
-        """N standard normals per replication: shape (n, B), written into ``out`` if given."""
+        """Draw n standard normals per replication: shape (n, B), written into ``out`` if given."""
         out = self._empty(t, n, out)
         if self.size < FEW_LANES and n >= _LONG:
             launch(_fill_long_normal_table, out, self.key, t)
@@ -285,18 +288,18 @@ class Stream:
         return out
 
     def exponential(self, t: int) -> FloatArray:
-        """Exponential of mean 1: shape (B,)."""
+        """Draw an exponential of mean 1: shape (B,)."""
         return self._series(philox.EXPONENTIAL_SERIES, t, fill_exponential_series).copy()
 
     def exponentials(self, t: int, n: int) -> FloatArray:
-        """N exponentials of mean 1 per replication: shape (n, B)."""
+        """Draw n exponentials of mean 1 per replication: shape (n, B)."""
         out = self._empty(t, n)
         _fill_uniform_table(out, self.key, t, philox.EXPONENTIAL_TABLE)
         _negative_log(out)
         return out
 
     def gammas(self, t: int, shapes: FloatArray) -> FloatArray:
-        """Gamma(shape, 1) for each entry of ``shapes`` (n, B), which lie in [0.01, 1e12]."""
+        """Draw Gamma(shape, 1) for each entry of ``shapes`` (n, B), which lie in [0.01, 1e12]."""
         shapes = self._table(shapes, "shapes")
         inside = (shapes >= 0.01) & (shapes <= 1e12)
         _check(bool(inside.all()), "gamma and beta shapes must lie in [0.01, 1e12]", shapes[~inside][:1])
@@ -305,7 +308,7 @@ class Stream:
         return out
 
     def betas(self, t: int, a: FloatArray, b: FloatArray) -> FloatArray:
-        """Beta(a, b) for each entry of ``a`` and ``b`` (n, B), which lie in [0.01, 1e12]."""
+        """Draw Beta(a, b) for each entry of ``a`` and ``b`` (n, B), which lie in [0.01, 1e12]."""
         a, b = self._table(a, "a"), self._table(b, "b")
         _check(a.shape == b.shape, "a and b must have the same shape", (a.shape, b.shape))
         shapes = np.empty((2 * a.shape[0], self.size))
@@ -316,14 +319,15 @@ class Stream:
         return ratio
 
     def bernoulli(self, t: int, p: FloatArray | float, lanes: IntArray | None = None) -> IntArray:
-        """1 with probability p, a number or (B,), else 0: int64, shape (B,).
+        """Draw 1 with probability p, a number or (B,), else 0: int64, shape (B,).
 
-        Or for ``lanes`` (n,), with a number of its own for each time that a lane is named.
+        With ``lanes`` (n,), draw once for each entry. A lane that is repeated gets independent draws.
         """
         p = np.asarray(p, dtype=np.float64)
         size = self.size if lanes is None else lanes.size
         _check(p.shape in ((), (size,)), f"p must be a number or have shape ({size},)", p.shape)
         _check(bool(((p >= 0.0) & (p <= 1.0)).all()), "p must lie in [0, 1]", p)
+
         uniform = self._series(philox.BERNOULLI_SERIES, t, fill_uniform_series)
         if lanes is not None:
             first = uniform
@@ -332,7 +336,7 @@ class Stream:
         return (uniform < p).astype(np.int64)
 
     def integers(self, t: int, n: int) -> IntArray:
-        """Uniform on 0..n-1 (bias below n / 2^52): int64, shape (B,)."""
+        """Draw uniformly from 0..n-1 (bias below n / 2^52): int64, shape (B,)."""
         _check(1 <= n <= 2**40, "n must lie in [1, 2^40]", n)
         uniform = self._series(philox.INTEGER_SERIES, t, fill_uniform_series)
         out = np.empty(self.size, dtype=np.int64)
@@ -340,7 +344,7 @@ class Stream:
         return out
 
     def categorical(self, t: int, probabilities: FloatArray) -> IntArray:
-        """Arm k with probability proportional to ``probabilities[k, b]`` (n, B): int64, shape (B,)."""
+        """Draw arm k with probability proportional to ``probabilities[k, b]`` (n, B): int64, shape (B,)."""
         weights = self._table(probabilities, "probabilities")
         sound = (weights >= 0.0).all(axis=0) & (weights <= 1e300).all(axis=0) & (weights > 0.0).any(axis=0)
         _check(bool(sound.all()), "weights must be at least 0, at most 1e300, and one of them positive", weights)
@@ -350,7 +354,7 @@ class Stream:
         return out
 
     def permutation(self, t: int, n: int) -> IntArray:
-        """Uniform permutation of 0..n-1 per replication: int64, shape (n, B)."""
+        """Draw a uniform permutation of 0..n-1 per replication: int64, shape (n, B)."""
         out = np.empty_like(self._empty(t, n), dtype=np.int64)
         _fill_permutations(out, self.key, t)
         return out
@@ -360,7 +364,7 @@ class Stream:
             raise ValueError(f"the first argument, round t, must lie in [{self.earliest}, 2^32), got {t}")
 
     def _empty(self, t: int, n: int, out: FloatArray | None = None) -> FloatArray:
-        """Room for n slots of round t, if the counter has room for them: ``out``, or a new array."""
+        """Check that round t and n slots fit the counter, and return ``out`` or a new array (n, B)."""
         self._check_round(t)
         _check(0 <= n <= 2**24, "a round has at most 2^24 slots", n)
         if out is None:
@@ -382,7 +386,7 @@ def _check(holds: bool, expected: str, got: Any) -> None:
 
 
 class _Withheld:
-    """Stands where an agent finds no stream."""
+    """Placeholder for an environment's stream, which raises an error if an agent uses it."""
 
     def __init__(self, name: str) -> None:
         self._name = name
@@ -433,6 +437,7 @@ class Streams:
             raise BadParameter(f"replications {first}..{first + size - 1} must be a non-empty range within [0, 2^32)")
         if used is not None and not 1 <= used <= size:
             raise BadParameter(f"used must be from 1 to size={size}, got {used}")
+
         self.seed = seed
         self.size = size
         self.first = first
@@ -441,11 +446,11 @@ class Streams:
             setattr(self, name, Stream(seed, first, number, size))
 
     def for_agent(self) -> Streams:
-        """The streams that an agent gets. The environment's are left out: their noise would give away the reward."""
-        mine = copy.copy(self)
+        """Return the streams for an agent, without the environment's streams, whose noise would reveal the reward."""
+        streams = copy.copy(self)
         for name in STREAM_NUMBERS.keys() - {"agent", "ties"}:
-            setattr(mine, name, _Withheld(name))
-        return mine
+            setattr(streams, name, _Withheld(name))
+        return streams
 
     @property
     def replications(self) -> IntArray:

@@ -16,7 +16,7 @@ from .kernels import kernel
 
 
 @kernel
-def _list_of(item: Any) -> Any:
+def _start_list(item: Any) -> Any:
     items = List()
     items.append(item)
     return items
@@ -29,7 +29,7 @@ def _append(items: Any, item: Any) -> None:
 
 def typed_list(items: Sequence[Any]) -> Any:
     """Return a list for kernels of one or more items, which must be of one type. Arrays in them are not copied."""
-    typed = _list_of(items[0])
+    typed = _start_list(items[0])
     for item in items[1:]:
         _append(typed, item)
     return typed

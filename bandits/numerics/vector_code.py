@@ -1,4 +1,4 @@
-"""LLVM code of `vectors`, through numba's public extension interface. It is imported with numba, not before."""
+"""LLVM code of `vectors`, through numba's public extension interface. Imported only once numba is loaded."""
 
 from __future__ import annotations
 
@@ -64,39 +64,41 @@ def _prefetch(builder: Any, array: Any, at: Any) -> None:
         builder.call(hint, [address, _INDEX(0), _INDEX(2), _INDEX(1)])  # to read, into the second level, data
 
 
-def _shuffled(builder: Any, left: Any, right: Any, order: Sequence[int]) -> Any:
+def _shuffle_vectors(builder: Any, left: Any, right: Any, order: Sequence[int]) -> Any:
     return builder.shuffle_vector(left, right, ir.VectorType(_INDEX, 8)(list(order)))
 
 
-def _arithmetic(instruction: str, builder: Any, *operands: Any) -> Any:
-    """One instruction without fast-math flags; a float stands for eight copies of it."""
+def _emit_arithmetic(instruction: str, builder: Any, *operands: Any) -> Any:
+    """Emit one instruction without fast-math flags. A scalar operand is broadcast to a vector."""
 
     def vector(value: Any) -> Any:
         if value.type == _EIGHT:
             return value
         first = builder.insert_element(_EIGHT(None), value, _INDEX(0))
-        return _shuffled(builder, first, first, [0] * 8)
+        return _shuffle_vectors(builder, first, first, [0] * 8)
 
     return getattr(builder, instruction)(*map(vector, operands))
 
 
-def _transposed(builder: Any, rows: list[Any]) -> list[Any]:
-    """Swap the off-diagonal halves of all blocks of size 2, then 4, then 8."""
+def _transpose_block(builder: Any, rows: list[Any]) -> list[Any]:
+    """Transpose an 8 x 8 block by swapping the off-diagonal parts of all sub-blocks of size 2, then 4, then 8."""
     for half in (1, 2, 4):
         upper = [8 + k - half if k & half else k for k in range(8)]
         lower = [8 + k if k & half else k + half for k in range(8)]
-        rows = [_shuffled(builder, rows[r & ~half], rows[r | half], lower if r & half else upper) for r in range(8)]
+        rows = [
+            _shuffle_vectors(builder, rows[r & ~half], rows[r | half], lower if r & half else upper) for r in range(8)
+        ]
     return rows
 
 
 def _read_block(builder: Any, matrix: Any, starts: Any, j: Any, block: Any) -> None:
     rows = [_load(builder, matrix, builder.add(builder.extract_value(starts, r), j)) for r in range(8)]
-    for k, column in enumerate(_transposed(builder, rows)):
+    for k, column in enumerate(_transpose_block(builder, rows)):
         _store(builder, block, j.type(8 * k), column)
 
 
 def _write_block(builder: Any, matrix: Any, starts: Any, j: Any, block: Any) -> None:
-    rows = _transposed(builder, [_load(builder, block, j.type(8 * k)) for k in range(8)])
+    rows = _transpose_block(builder, [_load(builder, block, j.type(8 * k)) for k in range(8)])
     for r in reversed(range(8)):
         _store(builder, matrix, builder.add(builder.extract_value(starts, r), j), rows[r])
 
@@ -113,4 +115,4 @@ for _function, _name in {
     operator.mul: "fmul",
     operator.truediv: "fdiv",
 }.items():
-    _define(_function, _OPERANDS, partial(_arithmetic, _name))
+    _define(_function, _OPERANDS, partial(_emit_arithmetic, _name))

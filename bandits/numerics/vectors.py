@@ -16,7 +16,7 @@ Starts = tuple[int, int, int, int, int, int, int, int]  # where eight rows begin
 
 
 def load(array: FloatArray, at: int) -> FloatArray:
-    """The eight numbers from ``at`` on."""
+    """Return the eight numbers from ``at`` on."""
     return array[at : at + 8].copy()
 
 
@@ -36,6 +36,6 @@ def read_block(matrix: FloatArray, starts: Starts, j: int, block: FloatArray) ->
 
 
 def write_block(matrix: FloatArray, starts: Starts, j: int, block: FloatArray) -> None:
-    """The reverse of `read_block`. Of rows with the same start, the first is written last."""
+    """Undo `read_block`. If rows have the same start, the first row is written last."""
     for r in reversed(range(8)):
         matrix[starts[r] + j : starts[r] + j + 8] = block[r::8]
