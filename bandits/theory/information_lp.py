@@ -364,7 +364,7 @@ class _Exploration:
         edges: _Edges,
         gap: FloatArray,
         free: BoolArray,
-        wanted: BoolArray | bool = True,
+        wanted: BoolArray | np.bool_ | bool = True,
         most_dense: float = math.inf,
     ) -> None:
         free_actions = np.tile(free, edges.n_graphs)

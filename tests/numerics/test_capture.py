@@ -146,7 +146,7 @@ def test_arguments_of_other_types_get_other_code():
     frozen = table[0].copy()
     frozen.flags.writeable = False
     arrays = [table[0], table[:, 0], table[0].astype(np.int32), table]
-    found = {addresses.address_of(add_digits, (one, 0, table[1]), "statement") for one in (*arrays, frozen)}
+    found = {addresses.get_kernel_address(add_digits, (one, 0, table[1]), "statement") for one in (*arrays, frozen)}
     assert len(found) == 5
 
 
@@ -174,7 +174,7 @@ def test_a_launch_whose_result_would_be_lost_is_refused():
 def test_a_numba_that_hides_its_addresses_is_noticed(monkeypatch):
     assert can_call_addresses()
     monkeypatch.setattr(numba_internals, "lost", set())
-    monkeypatch.setattr(addresses, "_known", {})
+    monkeypatch.setattr(addresses, "_address_cache", {})
     monkeypatch.delattr("numba.core.codegen.JITCodeLibrary.get_pointer_to_function")
     assert not can_call_addresses.__wrapped__()
     assert numba_internals.lost == {"calling kernels by their address"}

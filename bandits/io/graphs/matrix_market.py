@@ -1,6 +1,6 @@
 """Adjacency matrices in the Matrix Market format.
 
-SciPy's reader is not used: damaged files, such as one with a zero byte, end its process by a signal.
+SciPy's reader is not used: damaged files, such as one with a zero byte, make that reader crash the process.
 """
 
 from __future__ import annotations
