@@ -321,7 +321,7 @@ def test_the_figure_of_the_graph_has_a_panel_for_the_bound_and_the_agent():
         (GAUSSIAN, {"graph": [["a", "b"]]}, "Pass their order as arm_names"),
         (GAUSSIAN, {"graph": "cycle", "draw": "each"}, "selects a random graph"),
         (GAUSSIAN, {"graph": "cycle", "scale": 2.0}, "Remove scale"),
-        (GAUSSIAN, {"graph": "cycle", "sd": 2.0, "sigma": 2.0}, "Remove one"),
+        (GAUSSIAN, {"graph": "cycle", "sd": 2.0, "sigma": 2.0}, "give only sigma"),
         (GAUSSIAN, {"graph": "similar"}, "need each other"),
         (GAUSSIAN, {"graph": "similar", "radius": 0.1, "graphs": ["star"]}, "exclude each other"),
         (GAUSSIAN, {"sigma": np.full((5, 5), 2.0)}, "its reward has 1"),
