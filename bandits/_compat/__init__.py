@@ -72,11 +72,8 @@ class _Loader(SourceFileLoader):
         for path, former in CALLS.get(short, {}).items():
             kind, _, name = path.rpartition(".")
             if name in vars(owner := getattr(module, kind) if kind else module):  # or else it has a former name, too
-                member = vars(owner)[name]
-                if isinstance(member, staticmethod | classmethod):
-                    setattr(owner, name, type(member)(_with_former_calls(member.__func__, former)))
-                else:
-                    setattr(owner, name, _with_former_calls(member, former))
+                wrapped = _with_former_calls(getattr(owner, name), former)
+                setattr(owner, name, staticmethod(wrapped) if isinstance(vars(owner)[name], staticmethod) else wrapped)
         for path, today in ATTRIBUTES.get(short, {}).items():
             kind, _, name = path.partition(".")
             setattr(getattr(module, kind), name, _attribute(today))

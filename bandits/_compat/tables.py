@@ -179,9 +179,7 @@ CALLS: dict[
     "environments.contextual._data": {"with_arrays": _GIVEN},
     "environments.contextual._score_table": {"with_scores": _GIVEN},
     "environments.multi_agent._gossip_matrix": {"resolve": _GIVEN},
-    "environments.multi_agent.collaborative": {"Collaborative.resolve": _GIVEN},
     "environments.side_observations._feedback_graph": {"resolve": _GIVEN},
-    "environments.side_observations.gaussian_side_observations": {"GaussianSideObservations.resolve": _GIVEN},
     "neural.methods.attention.controls": {
         "cross_validated": {"found": "context"},
         "least_squares": {"found": "context"},

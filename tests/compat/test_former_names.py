@@ -33,7 +33,7 @@ def imported(name):
 
 def takes(thing, arguments: list[str]) -> bool:
     """Whether these arguments can be given by name, by position, and without those that had a default."""
-    function = thing.__init__ if inspect.isclass(thing) else getattr(thing, "__func__", thing)
+    function = thing.__init__ if inspect.isclass(thing) else thing
     is_wrapped = inspect.isfunction(function) and "how" in function.__code__.co_freevars
     how = inspect.getclosurevars(function).nonlocals["how"] if is_wrapped else {}
     if is_wrapped and takes(function.__wrapped__, arguments):
@@ -41,7 +41,7 @@ def takes(thing, arguments: list[str]) -> bool:
     if isinstance(how, str):
         thing, how = located(how), {}
     signature = inspect.signature(getattr(thing, "py_func", thing))
-    if next(iter(signature.parameters), None) in ("self", "cls") and "self" not in how.values():
+    if next(iter(signature.parameters), None) == "self" and "self" not in how.values():
         signature = signature.replace(parameters=[*signature.parameters.values()][1:])
     if [one.kind for one in signature.parameters.values()] == [Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD]:
         return True  # an adapter that tells calls apart itself, and has its own test
