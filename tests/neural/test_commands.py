@@ -62,7 +62,7 @@ def test_export_writes_tables_of_neural_runs(bandits, run):
     assert bandits("export", run, "--format", "latex").out.startswith("% needs")
     refused = bandits("export", run, "--table", "slope").err
     assert "there is no table 'slope'." in refused
-    assert "Choose from: summary, compare, log" in refused
+    assert "Choose from: paper, summary, compare, log" in refused
 
 
 def test_the_report_has_metrics_pictures_and_the_way_back(run):
@@ -82,7 +82,7 @@ def test_one_figure_has_the_answer_of_a_run(bandits, run, tmp_path, monkeypatch)
     texts = re.findall("<!-- (.*?) -->", (tmp_path / "answer.svg").read_text(), flags=re.S)
     assert any(text.startswith("This run: ") for text in texts)
     assert {"norm (smaller is better)", "end"} & set(texts)
-    refused = bandits("plot", run, "--kind", "overview", "--agents", "ucb1")
+    refused = bandits("plot", run, "--kind", "overview", "--band", "t")
     assert refused.code == 2
     assert re.search("--kind overview .*--out", refused.err)
     monkeypatch.setattr("bandits.analysis.plots.trials.overview.kept_by_task", lambda opened: {})

@@ -1,8 +1,10 @@
 """Trials have the paper table and the figures of simulations, with the numbers of their own summary."""
 
 import json
+from dataclasses import replace
 
 import numpy as np
+import pyarrow.compute as pc
 import pytest
 
 from bandits import NeuralExperiment, load, trial
@@ -86,6 +88,14 @@ def test_shared_items_and_networks_count_in_tables_and_bands(logs):
     assert table["1", "best"].to_dict() == {"a": False, "bbb": True, "oracle": False}
     x, y = logs["mend"].plot().axes[0].collections[0].get_paths()[0].vertices.T
     assert [y[x == 2].min(), y[x == 2].max()] == pytest.approx([row.low, row.high])
+
+
+def test_a_trial_with_one_replication_is_not_tested_and_not_bold(logs):
+    poor = logs["adapt"].trials[1]
+    first = logs["adapt"].rows(poor).filter(pc.field("replication") == 0)
+    table = replace(logs["adapt"], _read={(poor.run, poor.cell): first}).table(column="score")
+    assert table.to_pandas()["score", "best"].tolist() == [True, False, True, False]
+    assert "over 1 to 6 replications" in table.caption
 
 
 def test_a_curve_ends_with_its_shortest_replication(logs):

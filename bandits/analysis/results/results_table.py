@@ -229,9 +229,13 @@ def _write_caption(
     if len(set(rounds)) > 1 and shown[0].is_trial:
         when = "the last step"
     mean = f"Mean {name_quantities(shown, column)} at {when}"
-    if not all(math.isnan(entry.half_width) for entry in results):
-        mean += f", ± the half-width of its {100 * level:g} % confidence interval"
-    caption = [f"{mean} over {_span([sizes[facts.cell] for facts in shown])} {units_of(shown)}{_name_shared(shown)}."]
+    size = _span([sizes[facts.cell] for facts in shown])
+    over = units_of(shown, 1) if size == "1" else f"{size} {units_of(shown)}"
+    caption = [
+        f"{mean}, ± the half-width of its {100 * level:g} % confidence interval over {over}{_name_shared(shown)}."
+    ]
+    if all(math.isnan(entry.half_width) for entry in results):
+        caption = [f"{mean} over {over}."]
 
     caption += explain_missing_intervals(shown)
     if shown[0].is_trial and any(math.isnan(entry.mean) for entry in results):
@@ -293,7 +297,8 @@ def _best_cells(log: LogView, means: Mapping[str, float], column: str, at: int |
         leader = min(cells, key=lambda facts: signs[facts.cell] * means[facts.cell]).agent
         tested = [pair for pair in own if leader in (pair.agent, pair.other) and not math.isnan(pair.p)]
         beaten = {pair.other for pair in tested if pair.separated}
-        best |= {facts.cell for facts in cells if tested and facts.agent not in beaten}
+        unbeaten = {agent for pair in tested for agent in (pair.agent, pair.other)} - beaten
+        best |= {facts.cell for facts in cells if facts.agent in unbeaten}
     return best
 
 
