@@ -29,8 +29,9 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from ...errors import BadParameter, BanditsError, NotLogged, RunFolderError, in_one_line
-from ...io.store.run_folder import RunFolder, warn_of_failures
+from ...io.store.run_folder import warn_of_failures
 from ...io.store.run_notes import run_notes
+from ...io.store.run_view import RunView
 from ...text.html import html, joined
 from ...text.tables import TextTable
 from ...text.wording import count
@@ -295,7 +296,8 @@ def load_quietly(place: Runs, skip_damaged: bool) -> Any:
     """Open a run as `load` does, but do not warn about failed cells."""
     if isinstance(place, Log):
         return place
-    folders = [RunFolder.open(path) for path in _paths(place)]
+    paths = _paths(place)
+    folders = [RunView(path, beside_others=len(paths) > 1) for path in paths]
     cells = []
     runs = {folder.place: folder.facts() for folder in folders}
     neural = [facts["experiment"].get("kind") == "neural" for facts in runs.values()]
