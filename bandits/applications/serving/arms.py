@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 
 from ...errors import BadParameter, UnsupportedProblem
 from ...problem_features import Feature
-from ...protocol import Agent, BoolArray, Problem
+from ...protocol import Agent, BoolArray, FloatArray, IntArray, Problem
 from ...simulation.loop import MIN_LANES
 from .batches import each
 from .knowledge import is_array, is_plain, list_changes, put, take
@@ -25,39 +25,40 @@ _EXTENSIBLE = frozenset(
 
 
 class Absence:
-    """Sleeping arms: a twin of the agent that can leave out arms, and is asked in its place.
+    """Sleeping arms: a twin of the agent that can leave out arms, and chooses instead of the agent.
 
     Args:
         problem: The policy's problem.
-        build: Builds an agent that knows nothing yet, for another problem.
+        build: Builds an untrained agent for a given problem.
 
     Raises:
         UnsupportedProblem: The agent cannot leave out arms.
     """
 
-    def __init__(self, problem: Problem, build: Callable[[Problem], Any]) -> None:
+    def __init__(self, problem: Problem, build: Callable[[Problem], Agent]) -> None:
         self._away = np.zeros((problem.n_arms, MIN_LANES), dtype=np.bool_)
         self.twin = build(problem.replace(absent=lambda t: self._away))
 
-    def follow(self, agent: Any) -> None:
-        """Give the twin the agent's state, but not its switches, which say whether arms can be absent."""
+    def follow(self, agent: Agent) -> None:
+        """Copy the agent's state to the twin, except boolean flags, which say whether arms can be absent."""
         if agent is not self.twin:
             put({path: value for path, value in take(agent).items() if _is_state(value)}, self.twin)
 
     def mark(self, absent: BoolArray) -> None:
-        """Let the twin leave out these arms, (K,)."""
+        """Make the twin leave out the arms in the mask ``absent`` (K,)."""
         self._away[:] = absent[:, None]
 
     def clear(self) -> None:
         """Let the twin choose among all arms again."""
         self._away[:] = False
 
-    def choose(self, agent: Any, t: int, context: Any, absent: BoolArray) -> Any:
+    def choose(self, agent: Agent, t: int, context: FloatArray | None, absent: BoolArray) -> IntArray:
         """Return the agent's choice in round t without the absent arms, (K,). The agent does not change."""
         self.mark(absent)
         self.follow(agent)
         action = self.twin.act(t, context)
         self.clear()
+
         listed = np.flatnonzero(absent).tolist()
         if not set(listed).isdisjoint(np.ravel(action).tolist()):
             raise BadParameter(f"absent leaves too few arms to fill a slate, got {listed}")
@@ -68,15 +69,17 @@ def absent_mask(absent: Iterable[Any], n_arms: int) -> BoolArray | None:
     """Convert the absent arms of one request, as numbers or as K booleans, to a mask (K,); None if there are none.
 
     Raises:
-        BadParameter: ``absent`` names something that is no arm, or all arms.
+        BadParameter: ``absent`` has an invalid arm, or lists all arms.
     """
     if not _is_list(absent):
         raise BadParameter(f"absent must be a list of arms, such as [0, 3], got {absent!r:.80}")
     if isinstance(absent, np.ndarray) and absent.dtype == np.bool_ and absent.shape == (n_arms,) and not absent.all():
         return absent if absent.any() else None
+
     listed = [*absent]
     if not listed:
         return None
+
     booleans = [isinstance(arm, bool | np.bool_) for arm in listed]
     mask = np.zeros(n_arms, dtype=np.bool_)
     if all(booleans) and len(listed) == n_arms:
@@ -84,7 +87,8 @@ def absent_mask(absent: Iterable[Any], n_arms: int) -> BoolArray | None:
     elif not any(booleans) and all(isinstance(arm, int | np.integer) and 0 <= arm < n_arms for arm in listed):
         mask[listed] = True
     else:
-        mask[:] = True
+        mask[:] = True  # invalid entries get the error below
+
     if mask.all():
         shown = [arm.item() if isinstance(arm, np.generic) else arm for arm in listed]
         raise BadParameter(f"absent must list some, but not all, of the arms 0 to {n_arms - 1}, got {shown!r:.80}")
@@ -98,11 +102,13 @@ def absent_masks(absent: Any, n: int, n_arms: int) -> BoolArray | None:
     is_mask = isinstance(absent, np.ndarray) and absent.dtype == np.bool_ and absent.shape == (n, n_arms)
     if is_mask and not absent.all(axis=1).any():  # else the checks below name the row
         return absent if absent.any() else None
+
     if _is_list(absent):
         absent = [*absent]
     if not isinstance(absent, list) or not is_per_request(absent):
         mask = absent_mask(absent, n_arms)
         return None if mask is None else np.broadcast_to(mask, (n, n_arms))
+
     if len(absent) != n:
         raise BadParameter(f"absent must have a list of arms for each of {n:,} requests, got {len(absent):,}")
     masks = np.zeros((n, n_arms), dtype=np.bool_)
@@ -113,12 +119,12 @@ def absent_masks(absent: Any, n: int, n_arms: int) -> BoolArray | None:
 
 
 def is_per_request(absent: Any) -> bool:
-    """Whether a collection of absent arms has an entry for each request, and is not one list for all."""
+    """Return whether a collection of absent arms has an entry for each request, and is not one list for all."""
     return getattr(absent, "ndim", 1) > 1 or any(map(_is_list, absent))
 
 
 def _mask_of_request(n_arms: int, absent: Any) -> BoolArray | None:
-    """`absent_mask`, which also refuses K zeros and ones: they may be meant as a mask, or as the arms 0 and 1."""
+    """Call `absent_mask`, but refuse K zeros and ones, which could mean either a mask or the arms 0 and 1."""
     if _is_list(absent):
         absent = [*absent]
         bits = (isinstance(arm, int | np.integer) and not isinstance(arm, bool) and arm in (0, 1) for arm in absent)
@@ -127,20 +133,21 @@ def _mask_of_request(n_arms: int, absent: Any) -> BoolArray | None:
     return absent_mask(absent, n_arms)
 
 
-def _is_list(value: Any) -> bool:
+def _is_list(value: object) -> bool:
     return isinstance(value, Iterable) and not isinstance(value, str | Mapping) and getattr(value, "ndim", 1) > 0
 
 
 def with_more_arms(problem: Problem, n_arms: int) -> Problem:
-    """Return the problem with more arms, described as the others are.
+    """Return the problem with more arms. The new arms get default names and the noise level of arm 0.
 
     Raises:
-        BadParameter: There are not more, or the problem says something of each arm.
+        BadParameter: ``n_arms`` is not above the current number, or the problem has data for each arm.
     """
     if not isinstance(n_arms, int | np.integer) or n_arms <= problem.n_arms:
         raise BadParameter(f"n_arms must be an integer above the current {problem.n_arms} arms, got {n_arms!r}")
     if reason := problem.why_unsupported(_EXTENSIBLE):
         raise BadParameter(f"cannot add arms: with_arms {reason}. Declare a new problem that describes all arms")
+
     noise = problem.noise_sd
     if noise is not None:
         noise = np.full(n_arms, noise[0])
@@ -151,11 +158,11 @@ def with_more_arms(problem: Problem, n_arms: int) -> Problem:
 
 
 def transfer_state(agent: Agent, initial: Agent, new: Agent, *, grows: bool) -> None:
-    """Give a new agent for more arms, or for another budget, what an agent has learnt.
+    """Copy an agent's learnt state to a new agent that has more arms or another budget.
 
     Args:
         agent: The agent that has learnt.
-        initial: The same agent before its first round. What the user's code has not changed since is a constant.
+        initial: The same agent before round 1. A user's attribute that has not changed since counts as a constant.
         new: The agent for the other problem.
         grows: Whether arrays grow as the agent learns.
 
@@ -164,11 +171,13 @@ def transfer_state(agent: Agent, initial: Agent, new: Agent, *, grows: bool) -> 
     """
     ownership = Ownership(agent)
     state = take(agent, public=True)
-    at_first = take(initial, public=True)
-    learnt = {path: state[path] for path in list_changes(state, at_first) if ownership.find_owner(path) is Owner.USER}
+    initial_state = take(initial, public=True)
+    learnt = {
+        path: state[path] for path in list_changes(state, initial_state) if ownership.find_owner(path) is Owner.USER
+    }
     public = {path: value for path, value in state.items() if "/_" not in f"/{path}"}
 
-    put(learnt | with_room(public | learnt, take(new), at_first if grows else None), new)
+    put(learnt | with_room(public | learnt, take(new), initial_state if grows else None), new)
     if lost := sorted(learnt.keys() - take(new).keys()):
         raise UnsupportedProblem(
             f"the agent's state {lost[0]!r:.60} cannot be moved to another problem: keep what it learns in arrays"
@@ -178,16 +187,16 @@ def transfer_state(agent: Agent, initial: Agent, new: Agent, *, grows: bool) -> 
 def with_room(
     knowledge: Mapping[str, Any], current: Mapping[str, Any], former: Mapping[str, Any] | None = None
 ) -> dict[str, NDArray[Any]]:
-    """Pad an agent's arrays to the shapes of an agent with more arms, with the entries that this one has.
+    """Pad an agent's arrays to the shapes of an agent with more arms, using the new agent's initial values.
 
     Args:
         knowledge: The state of the agent.
-        current: That of a new agent with more arms.
-        former: That of a new agent with as many arms, if its arrays grow as it learns. Those whose first shape does not
-            depend on the arms stay as they are.
+        current: The state of a new agent with more arms.
+        former: The state of a new agent with the old number of arms; given if arrays grow during learning. An array
+            whose initial shape does not depend on the number of arms is then not padded.
 
     Raises:
-        UnsupportedProblem: One of them has another shape altogether.
+        UnsupportedProblem: An array does not fit into the new agent's array.
     """
     grown = {}
     for path, value in knowledge.items():
@@ -197,6 +206,7 @@ def with_room(
         if former and path in former and np.shape(former[path]) == new.shape:
             grown[path] = value
             continue
+
         if value.ndim != new.ndim or any(a > b for a, b in zip(value.shape, new.shape, strict=True)):
             raise UnsupportedProblem(
                 f"cannot add arms: the agent's state '{path}' cannot be extended. Train a new policy"
@@ -206,5 +216,5 @@ def with_room(
     return grown
 
 
-def _is_state(value: Any) -> bool:
+def _is_state(value: object) -> bool:
     return is_array(value) or (is_plain(value) and not isinstance(value, bool))

@@ -1,4 +1,4 @@
-"""Validation of many requests at once. Everything is checked before the agent sees any of it."""
+"""Validation of a batch of requests. The whole batch is checked before the agent sees the first request."""
 
 from __future__ import annotations
 
@@ -44,13 +44,13 @@ class Requests:
         return self.n
 
     def __iter__(self) -> Iterator[FloatArray | None]:
-        """Each context as the agent gets it."""
+        """Iterate over the contexts, each with the replication axis that the agent expects."""
         if self.contexts is None:
             return repeat(None, self.n)
         return map(repeated, self.contexts)
 
-    def absent_in(self, request: int) -> BoolArray | None:
-        """The absent arms of a request, (K,); None if it has none."""
+    def get_absent(self, request: int) -> BoolArray | None:
+        """Return the mask (K,) of a request's absent arms; None if no arm is absent."""
         if self.absent is None or not self.absent[request].any():
             return None
         mask: BoolArray = self.absent[request]
@@ -66,7 +66,7 @@ class Outcomes(NamedTuple):
 
 
 def contexts_of(rows: Rows, problem: Problem, given: Contexts, expected: int | None = None) -> Requests:
-    """The requests with these contexts; a number stands for so many without one."""
+    """Validate contexts and return them as requests. An integer n stands for n requests without a context."""
     if isinstance(given, int | np.integer):
         check_whole("the number of requests", given, 0)
         if not rows.needs_context:
@@ -78,6 +78,7 @@ def contexts_of(rows: Rows, problem: Problem, given: Contexts, expected: int | N
         if fixed is None:
             return Requests(n, None)
         return Requests(n, np.broadcast_to(fixed[..., 0], (n, *fixed.shape[:-1])))
+
     if problem.context is None:
         instead = "the number of requests" if expected is None else "None"
         raise BadParameter(f"the problem has no context: pass {instead} as contexts, got a {type(given).__name__}")
@@ -89,6 +90,7 @@ def contexts_of(rows: Rows, problem: Problem, given: Contexts, expected: int | N
         if problem.context.per_arm:
             axes += f", {problem.n_arms}"
         raise BadParameter(f"contexts must have the shape (n, {axes}) for n requests, got {given.shape}")
+
     contexts = rows.contexts(given)
     if expected not in (None, len(contexts)):
         raise BadParameter(f"contexts must have an entry for each of {expected:,} rounds, got {len(contexts):,}")
@@ -96,7 +98,7 @@ def contexts_of(rows: Rows, problem: Problem, given: Contexts, expected: int | N
 
 
 def by_index(**arguments: Any) -> list[Any]:
-    """Return the arguments, with all pandas objects among them in the row order of the first of these."""
+    """Return the arguments, with every pandas object reordered to match the index of the first pandas object."""
     indexed = [name for name, value in arguments.items() if hasattr(value, "iloc")]
     if len(indexed) < 2:  # so a service needs no pandas
         return list(arguments.values())
@@ -105,7 +107,7 @@ def by_index(**arguments: Any) -> list[Any]:
 
 
 def each(name: str, convert: Callable[..., T], *columns: Sequence[Any]) -> list[T]:
-    """Convert the entries of an argument one by one, and say which is refused."""
+    """Convert the entries of an argument one by one. An error names the index of the invalid entry."""
     converted = []
     try:
         for entry in zip(*columns, strict=True):
@@ -116,16 +118,16 @@ def each(name: str, convert: Callable[..., T], *columns: Sequence[Any]) -> list[
 
 
 def rounds_of(t: Any) -> list[Any]:
-    """Return the rounds as a list; refuse one that is named twice."""
+    """Return the rounds as a list, and refuse duplicates."""
     rounds = _entries("t", t)
-    with suppress(TypeError):  # what is no number is refused as a round
+    with suppress(TypeError):  # an unhashable entry is refused later, as an invalid round
         if len({*rounds}) < len(rounds):
             raise BadParameter(f"t names round {Counter(rounds).most_common(1)[0][0]} twice: pass each reward once")
     return rounds
 
 
 def logged_arms(problem: Problem, arms: Any) -> list[Any]:
-    """The arms or slates that were shown."""
+    """Validate the logged arms or slates, and return them as a list."""
     shown = _entries("arms", arms)
     if problem.n_places is None and {*map(type, shown)} == {int} and 0 <= min(shown) <= max(shown) < problem.n_arms:
         return shown
@@ -133,7 +135,7 @@ def logged_arms(problem: Problem, arms: Any) -> list[Any]:
 
 
 def outcomes_of(problem: Problem, arms: Sequence[Any], rewards: Any, observations: Any, costs: Any) -> Outcomes:
-    """The feedback of the rounds with these arms."""
+    """Validate the feedback of the rounds in which ``arms`` were played."""
     n = len(arms)
     if rewards is None and problem.n_places is None:
         raise BadParameter(f"rewards are required, one for each of {n:,} rounds")
@@ -141,19 +143,21 @@ def outcomes_of(problem: Problem, arms: Sequence[Any], rewards: Any, observation
     if not _in_range(problem, numbers):
         each("rewards", partial(check_reward, problem), numbers)
 
-    def more(name: str, convert: Callable[..., FloatArray | None], given: Any, needed: bool) -> list[FloatArray | None]:
+    def validate_entries(
+        name: str, convert: Callable[..., FloatArray | None], given: Any, needed: bool
+    ) -> list[FloatArray | None]:
         entries = [None] * n if given is None else _entries(name, given, n)
         if given is None and not needed:
             return entries
         return each(name, partial(convert, problem), arms, entries)
 
-    shows_more = problem.n_places is not None or problem.has_side_observations
-    shown = more("observations", observed, observations, shows_more)
-    return Outcomes(numbers, shown, more("costs", spent, costs, problem.budgets is not None))
+    has_observations = problem.n_places is not None or problem.has_side_observations
+    checked_observations = validate_entries("observations", observed, observations, has_observations)
+    return Outcomes(numbers, checked_observations, validate_entries("costs", spent, costs, problem.budgets is not None))
 
 
 def _in_range(problem: Problem, rewards: list[Any]) -> bool:
-    """Whether all rewards are plain numbers that pass, as their extremes show."""
+    """Return whether all rewards are Python numbers in the problem's range. Only the extremes need a check."""
     if rewards and {*map(type, rewards)} <= {bool, int, float}:
         numbers = np.array(rewards, dtype=np.float64)
         with suppress(BadParameter):
@@ -164,7 +168,7 @@ def _in_range(problem: Problem, rewards: list[Any]) -> bool:
 
 
 def _entries(name: str, given: Any, n: int | None = None) -> list[Any]:
-    """An array, a column or a list as a list, of n entries if that is given."""
+    """Convert an array, a column or a list to a list, and check that its length is ``n``, if given."""
     if isinstance(given, str | Mapping | set) or not isinstance(given, Collection) or getattr(given, "ndim", 1) == 0:
         raise BadParameter(f"{name} must be a list or an array with an entry for each round, got {given!r:.80}")
     entries: list[Any] = np.asarray(given).tolist() if hasattr(given, "__array__") else list(given)

@@ -1,4 +1,4 @@
-"""Fast path for many requests: linear agents of the package take them as the lanes of one batch."""
+"""Fast path for many requests: the package's linear agents process requests as the lanes of one batch."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from ...numerics.arrays import BoolArray, FloatArray, IntArray
 from ...numerics.consecutive_rounds import consecutive_rounds
 from ...numerics.streams import Streams
 from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD
-from ...protocol import Abilities, Problem
+from ...protocol import Abilities, Agent, Problem
 from ...simulation.loop import MIN_LANES
 from ...simulation.specs import Spec
 from .chances import ELSEWHERE
@@ -32,74 +32,76 @@ class Bulk:
         self._seed = seed
 
     @classmethod
-    def of(cls, agent: Any, spec: Spec, problem: Problem, seed: int) -> Bulk | None:
-        """Return the fast path of an agent; None for users' code, and if feedback is more than a reward."""
+    def of(cls, agent: Agent, spec: Spec, problem: Problem, seed: int) -> Bulk | None:
+        """Return the fast path of an agent; None for a user's agent, or if the feedback is more than one reward."""
         plain = problem.why_unsupported(ONE_ARM_ONE_REWARD | DENSE_CONTEXTS) is None
         if plain and spec.built_in and supports(agent, SupportsBulkRequests) and not has_user_methods(type(agent)):
             return cls(agent, seed)
         return None
 
-    def chooses(self, n: int) -> bool:
-        """Whether `choose` and `probabilities` can make so many choices, and gain by it."""
+    def can_choose(self, n: int) -> bool:
+        """Return whether `choose` and `probabilities` support n choices, and are faster than single rounds."""
         return bool(self._agent.lanes_for(n))
 
-    def learns(self, n: int) -> bool:
-        """Whether `learn` can take so many rounds, and gains by it."""
+    def can_learn(self, n: int) -> bool:
+        """Return whether `learn` supports n rounds, and is faster than single updates."""
         return bool(self._agent.learns_all(n))
 
     def choose(self, problem: Problem, first: int, contexts: FloatArray, absent: BoolArray | None) -> IntArray:
-        """The arms of the rounds from ``first`` on; the agent stays as it is."""
+        """Choose the arms of consecutive rounds, starting at round ``first``. The agent does not change."""
         arms = np.empty(len(contexts), dtype=np.int64)
         streams = consecutive_rounds(self._seed, self._agent.lanes_for(len(arms)))
-        for wide, start, requests, context in self._blocks(problem, streams, contexts, absent):
-            arms[requests] = wide.act(first + start, context)[: len(requests)]
+        for batch_agent, start, requests, context in self._iterate_blocks(problem, streams, contexts, absent):
+            arms[requests] = batch_agent.act(first + start, context)[: len(requests)]
         return arms
 
     def probabilities(
         self, problem: Problem, t: int, contexts: FloatArray, absent: BoolArray | None, draws: int
     ) -> FloatArray:
-        """Return the probabilities (n, K) in round t, as `Chances.of_each` does; ``draws`` is 1 if they are exact."""
-        found = np.zeros((len(contexts), problem.n_arms))
-        name = Abilities.of(self._agent).drawn_from
+        """Return the probabilities (n, K) in round t, like `Chances`. ``draws`` is 1 for exact probabilities."""
+        weights = np.zeros((len(contexts), problem.n_arms))
+        drawn_from = Abilities.of(self._agent).drawn_from
         streams = Streams(self._seed, self._agent.lanes_for(len(contexts) * draws))
-        for wide, start, requests, context in self._blocks(problem, streams, contexts, absent, draws):
+        for batch_agent, start, requests, context in self._iterate_blocks(problem, streams, contexts, absent, draws):
             streams.agent.move(ELSEWHERE + start)
             streams.ties.move(ELSEWHERE + start)
-            arms = wide.act(t, context)
-            if name is None:
-                np.add.at(found, (requests, arms[: len(requests)]), 1.0)
+            arms = batch_agent.act(t, context)
+            if drawn_from is None:
+                np.add.at(weights, (requests, arms[: len(requests)]), 1.0)
             else:
-                found[requests] = getattr(wide, name).T[: len(requests)]
-        return np.asarray(found / found.sum(axis=1, keepdims=True))
+                weights[requests] = getattr(batch_agent, drawn_from).T[: len(requests)]
+        return np.asarray(weights / weights.sum(axis=1, keepdims=True))
 
     def learn(self, features: FloatArray, arms: IntArray, rewards: Any) -> None:
-        """Learn from the features (n, d) of the played arms, and let every replication know what the first does."""
+        """Learn from the features (n, d) of the played arms, and copy the first replication's state to the others."""
         self._agent.learn_all(np.ascontiguousarray(features), arms, np.array(rewards, dtype=np.float64))
         for value in take(self._agent).values():
             if isinstance(value, np.ndarray) and value.shape[-1:] == (MIN_LANES,):
                 for lane in range(1, MIN_LANES):
                     value[..., lane] = value[..., 0]
 
-    def _blocks(
+    def _iterate_blocks(
         self, problem: Problem, streams: Streams, contexts: FloatArray, absent: BoolArray | None, times: int = 1
     ) -> Iterator[tuple[Any, int, IntArray, FloatArray]]:
         """Lay the requests out as blocks of lanes, each request in ``times`` lanes.
 
         Yields:
-            The agent for a block, the number of its first lane, the request of each lane, and their context.
+            For each block: the agent, the number of the first lane, the request of each lane, and the contexts.
         """
-        away = np.zeros((problem.n_arms, streams.size), dtype=np.bool_)
+        absent_in_block = np.zeros((problem.n_arms, streams.size), dtype=np.bool_)
         if absent is not None:
-            problem = dataclasses.replace(problem, absent=lambda t: away)
-        wide = self._agent.for_requests(problem, streams)
+            problem = dataclasses.replace(problem, absent=lambda t: absent_in_block)
+        batch_agent = self._agent.for_requests(problem, streams)
         total = len(contexts) * times
         for start in range(0, total, streams.size):
-            requests = np.minimum(np.arange(start, start + streams.size), total - 1) // times  # the last fills up
+            # the last request is repeated to fill the last block
+            requests = np.minimum(np.arange(start, start + streams.size), total - 1) // times
+
             if absent is not None:
-                away[:] = absent[requests].T
-            yield wide, start, requests[: total - start], np.moveaxis(contexts[requests], 0, -1).copy()
+                absent_in_block[:] = absent[requests].T
+            yield batch_agent, start, requests[: total - start], np.moveaxis(contexts[requests], 0, -1).copy()
 
 
 def played_features(contexts: FloatArray, arms: IntArray) -> FloatArray:
-    """The features (n, d) of the played arms, from (n, d) or (n, d, K)."""
+    """Return the features (n, d) of the played arms, from (n, d) or (n, d, K)."""
     return contexts if contexts.ndim == 2 else contexts[np.arange(len(arms)), :, arms]

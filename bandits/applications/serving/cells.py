@@ -1,4 +1,4 @@
-"""Cells of raw rows as the numbers that the policy's table had before standardisation."""
+"""Conversion of the cells of raw rows to the features of the policy's table, before standardisation."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class Cells:
     """Converts the cells of any number of rows, a column at a time.
 
     Attributes:
-        columns: For each column, the position of each of its features among those of the table.
+        columns: For each column, the positions of the column's features in the feature vector.
     """
 
     def __init__(self, table: Preparation) -> None:
@@ -38,6 +38,7 @@ class Cells:
         self.columns: dict[str, dict[Source, int]] = {}
         for i, source in enumerate(table.sources):
             self.columns.setdefault(source.column, {})[source] = i
+
         numbers = {source.column: i for i, source in enumerate(table.sources) if source.kind == "number"}
         self._numbers = list(numbers)
         self._numbers_at = np.array(list(numbers.values()), dtype=np.int64)
@@ -46,67 +47,75 @@ class Cells:
             for name, parts in self.columns.items()
             if name not in numbers
         ]
+
         self._missing_at = {source.column: i for i, source in enumerate(table.sources) if source.kind == "missing"}
         positions = (self.columns[source.column][source] for source in table.sources)
         self._repeated = [(i, at) for i, at in enumerate(positions) if at != i]
         self._encode: Encode | None = None
 
     def values(self, cells: Mapping[str, Sequence[Any]], warn: Warn) -> FloatArray:
-        """The features of n rows, (n, features), from the n cells of each column."""
+        """Return the features of n rows, (n, features), from the n cells of each column."""
         values = np.zeros((len(next(iter(cells.values()))), len(self._table.sources)), order="F")
         if self._numbers:
             block = _finite([cells[name] for name in self._numbers], (len(self._numbers), len(values)))
             if block is None:
-                block = np.array([self._imputed(name, cells[name], values, warn) for name in self._numbers])
+                block = np.array([self._impute_numbers(name, cells[name], values, warn) for name in self._numbers])
             values[:, self._numbers_at] = block.T
-        for name, kind, at in self._others:
+
+        for name, kind, positions in self._others:
             if name in self._table.separators:
-                self._mark_labels(name, cells[name], at, values, warn)
+                self._mark_labels(name, cells[name], positions, values, warn)
             elif kind == "word":
-                _mark_words(name, cells[name], at, values, warn)
+                _mark_words(name, cells[name], positions, values, warn)
             elif kind == "bucket":
-                _mark_buckets(cells[name], self._table.lengths[name], at, values)
+                _mark_buckets(cells[name], self._table.lengths[name], positions, values)
             elif kind == "missing":  # the column's numbers were all the same, so its indicator is its only feature
-                self._imputed(name, cells[name], values, warn)
+                self._impute_numbers(name, cells[name], values, warn)
             elif kind == "token":
-                values[:, list(at.values())] = self._tokenised(name, cells[name], warn)
+                values[:, list(positions.values())] = self._tokenise_texts(name, cells[name], warn)
             elif kind in ("list", "text"):
-                lists = self._embedded(name, cells[name]) if kind == "text" else cells[name]
-                values[:, list(at.values())] = _column(name, lists, self._table.lengths[name])[:, list(map(int, at))]
+                lists = self._embed_texts(name, cells[name]) if kind == "text" else cells[name]
+                values[:, list(positions.values())] = _column(name, lists, self._table.lengths[name])[
+                    :, list(map(int, positions))
+                ]
             else:
                 angles = [_angles(name, cell) for cell in cells[name]]
                 for source, i in self.columns[name].items():
                     values[:, i] = (np.sin, np.cos)[int(source.key)]([row[source.kind] for row in angles]).round(12)
-        for i, same in self._repeated:  # a column that was named twice
-            values[:, i] = values[:, same]
+
+        for i, source_position in self._repeated:  # a column that was named twice
+            values[:, i] = values[:, source_position]
         return values
 
     def read_words(self, name: str, cells: Sequence[Any]) -> Sequence[Cell]:
-        """Return the cells of a column of words as the table had them: texts, or the different labels of each."""
+        """Normalise the cells of a categorical column: to a text, or to the distinct labels of a multi-label cell."""
         if (separator := self._table.separators.get(name)) is None:
             return [*map(tidy, cells)]
         return [sorted({*_list_labels(cell, separator)}) for cell in cells]
 
     def _mark_labels(
-        self, name: str, cells: Sequence[Any], at: Mapping[Any, int], values: FloatArray, warn: Warn
+        self, name: str, cells: Sequence[Any], positions: Mapping[Any, int], values: FloatArray, warn: Warn
     ) -> None:
-        """Set the indicator of each label in the cells of a multi-label column, or that of the label's bucket."""
+        """Set the indicator of each label, or of the label's hash bucket, for the cells of a multi-label column."""
         n_buckets = self._table.lengths.get(name)
         for row, labels in enumerate(self.read_words(name, cells)):
             for label in labels:
-                if (i := at.get(label if n_buckets is None else bucket_of(label, n_buckets))) is not None:
+                key = label if n_buckets is None else bucket_of(label, n_buckets)
+                i = positions.get(key)
+                if i is not None:
                     values[row, i] = 1.0
                 elif n_buckets is None and Source(name, "word", label) not in self._table.ones:
                     warn(f"word {name}", f"column '{name}' has the label {label!r:.80}, which is new and is ignored")
 
-    def _imputed(self, name: str, cells: Sequence[Any], values: FloatArray, warn: Warn) -> FloatArray:
-        """Return the numbers (n,) of a column with the table's mean for missing ones, and mark these in ``values``."""
+    def _impute_numbers(self, name: str, cells: Sequence[Any], values: FloatArray, warn: Warn) -> FloatArray:
+        """Return a column's numbers (n,) with the table's mean imputed, and set missing indicators in ``values``."""
         fill = self._table.fills.get(name)
         numbers = _finite(cells, (len(cells),))
         if numbers is not None:
             return numbers
         if fill is None:
             return _column(name, cells, None)[:, 0]
+
         missing = [_is_empty(cell) or (isinstance(cell, str) and is_missing(cell)) for cell in cells]
         numbers = _column(name, [fill if gap else cell for cell, gap in zip(cells, missing, strict=True)], None)[:, 0]
         if name in self._missing_at:
@@ -115,13 +124,14 @@ class Cells:
             warn(f"missing {name}", f"column '{name}' has no number, and counts as the table's mean, {fill:g}")
         return numbers
 
-    def _embedded(self, name: str, cells: Sequence[Any]) -> Sequence[Any]:
-        """The embedding of each text. A list of numbers is taken as one that the service has computed itself."""
-        lists = [isinstance(cell, list | tuple | np.ndarray) for cell in cells]
-        if all(lists):
+    def _embed_texts(self, name: str, cells: Sequence[Any]) -> Sequence[Any]:
+        """Return the embedding of each text. Lists of numbers are taken as embeddings that the caller computed."""
+        is_vector = [isinstance(cell, list | tuple | np.ndarray) for cell in cells]
+        if all(is_vector):
             return cells
+
         texts = _texts(name, cells)
-        if self._encode is None:  # not before it is needed: that takes seconds
+        if self._encode is None:  # loaded lazily, because loading takes seconds
             encode = load(self._table.encoder)
             if not same_encoder(self._table.probe, encode(PROBES)):
                 raise BadParameter(
@@ -129,12 +139,13 @@ class Cells:
                     "differ. Pass that one, as in Policy.load(path, encoder=...), or train the policy again"
                 )
             self._encode = encode
-        different = list(dict.fromkeys(texts))
-        vectors = dict(zip(different, self._encode(different), strict=True))
+
+        unique_texts = list(dict.fromkeys(texts))
+        vectors = dict(zip(unique_texts, self._encode(unique_texts), strict=True))
         return [vectors[text] for text in texts]
 
-    def _tokenised(self, name: str, cells: Sequence[Any], warn: Warn) -> FloatArray:
-        """The token ids of each text, for an agent that runs the encoder itself."""
+    def _tokenise_texts(self, name: str, cells: Sequence[Any], warn: Warn) -> FloatArray:
+        """Return the token ids of each text, for an agent that runs the encoder itself."""
         texts = _texts(name, cells)
         encoder = str(self._table.encoder)
         if warning := truncation_warning(load(encoder), texts):
@@ -142,53 +153,53 @@ class Cells:
         return token_ids(encoder, texts)
 
 
-def _list_labels(cell: Any, separator: str) -> list[str]:
+def _list_labels(cell: object, separator: str) -> list[str]:
     if isinstance(cell, list | tuple | set | frozenset | np.ndarray):
         return [*map(tidy, cell)]
     return split_cell(tidy(cell), separator)
 
 
 def _texts(name: str, cells: Sequence[Any]) -> list[str]:
-    """The cells of a column of text, as a table has them."""
+    """Check that the cells of a text column are texts or empty, and normalise them."""
     for cell in cells:
         if not (isinstance(cell, str) or _is_empty(cell)):
             raise BadParameter(f"column '{name}' of the context must be a text, got {cell!r:.80}")
     return [tidy(cell) for cell in cells]
 
 
-def _mark_words(name: str, cells: Sequence[Any], at: Mapping[Any, int], values: FloatArray, warn: Warn) -> None:
-    """Set the indicator of each row's word; ``at`` has its position for each word of the table."""
-    found = [at.get(cell, -1) if isinstance(cell, str) else -1 for cell in cells]
-    for row, i in enumerate(found):
+def _mark_words(name: str, cells: Sequence[Any], positions: Mapping[Any, int], values: FloatArray, warn: Warn) -> None:
+    """Set the indicator of each row's word. ``positions`` maps the table's words to feature positions."""
+    exact_matches = [positions.get(cell, -1) if isinstance(cell, str) else -1 for cell in cells]
+    for row, i in enumerate(exact_matches):
         if i < 0:
-            i = _position(cells[row], at)
+            i = _position(cells[row], positions)
         if i < 0:
-            known = ", ".join(map(repr, at))
+            known = ", ".join(map(repr, positions))
             warn(f"word {name}", f"column '{name}' is {tidy(cells[row])!r:.80}, and counts as none of {known:.300}")
         else:
             values[row, i] = 1.0
 
 
-def _mark_buckets(cells: Sequence[Any], n_buckets: int, at: Mapping[Any, int], values: FloatArray) -> None:
-    """Set the indicator of each row's hashed word; ``at`` has the position of each bucket that the table used."""
+def _mark_buckets(cells: Sequence[Any], n_buckets: int, positions: Mapping[Any, int], values: FloatArray) -> None:
+    """Set the indicator of each row's hashed word. ``positions`` maps the table's buckets to feature positions."""
     for row, cell in enumerate(cells):
-        if (i := at.get(bucket_of(tidy(cell), n_buckets))) is not None:
+        if (i := positions.get(bucket_of(tidy(cell), n_buckets))) is not None:
             values[row, i] = 1.0
 
 
-def _position(cell: Any, at: Mapping[Any, int]) -> int:
-    """The position for a cell that is not spelt as in the table, or -1. The number 7 matches the code 007."""
+def _position(cell: Any, positions: Mapping[Any, int]) -> int:
+    """Return the feature position for a cell that is not spelt as in the table, or -1. The number 7 matches "007"."""
     for word in (tidy(cell), str(cell)):
-        if word in at:
-            return at[word]
+        if word in positions:
+            return positions[word]
     if not isinstance(cell, int | float | np.number):
         return -1
-    codes = [i for word, i in at.items() if word.isdecimal() and int(word) == cell]
+    codes = [i for word, i in positions.items() if word.isdecimal() and int(word) == cell]
     return codes[0] if len(codes) == 1 else -1
 
 
 def _column(name: str, cells: Sequence[Any], length: int | None) -> FloatArray:
-    """Cells as finite numbers, (n, 1), or as lists of them, (n, length)."""
+    """Convert cells to finite numbers: (n, 1), or (n, length) if each cell is a list."""
     numbers = _finite(cells, (len(cells), *_shape_of_cell(length)))
     if numbers is None:
         return np.array([_numbers(name, cell, length) for cell in cells])
@@ -209,7 +220,7 @@ def _finite(cells: Any, shape: tuple[int, ...]) -> FloatArray | None:
 
 
 def _numbers(name: str, cell: Any, length: int | None) -> list[float]:
-    """A cell as one finite number, or as a list of ``length``. Texts are refused: 1.250 has two readings."""
+    """Convert a cell to one finite number, or to ``length`` numbers. Numeric text is refused: "1.250" is ambiguous."""
     if length is None and isinstance(cell, int | float) and math.isfinite(cell):
         return [float(cell)]
     with suppress(TypeError, ValueError):
@@ -222,8 +233,8 @@ def _numbers(name: str, cell: Any, length: int | None) -> list[float]:
     raise BadParameter(f"column '{name}' of the context must be {expected}, got {cell!r:.80}")
 
 
-def _angles(name: str, cell: Any) -> dict[str, float]:
-    """The positions of a time on the dials of `bandits.io.tables.times.clock`."""
+def _angles(name: str, cell: object) -> dict[str, float]:
+    """Return a time's hour, weekday and month as angles, for the cyclic features of `bandits.io.tables.times`."""
     try:
         if isinstance(cell, int | float | np.number):
             raise ValueError(cell)
@@ -236,13 +247,13 @@ def _angles(name: str, cell: Any) -> dict[str, float]:
     return {part: 2 * math.pi * turn for part, turn in turns.items()}
 
 
-def tidy(cell: Any) -> str:
-    """A cell as the text that a table has for it."""
+def tidy(cell: object) -> str:
+    """Convert a cell to text, with Unicode and white space normalised as in a table."""
     if _is_empty(cell):
         return ""
     return re.sub(SPACES, " ", unicodedata.normalize("NFC", as_text(cell))).strip()
 
 
-def _is_empty(cell: Any) -> bool:
-    """Whether a cell is None, NaN or the NA of pandas."""
+def _is_empty(cell: object) -> bool:
+    """Return whether a cell is None, NaN or the NA of pandas."""
     return cell is None or (not isinstance(cell, str) and str(cell) in ("nan", "<NA>"))

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import numpy as np
 
 from ...numerics.arrays import FloatArray
 from ...numerics.philox import Key
 from ...numerics.streams import Streams
-from ...protocol import Abilities
+from ...protocol import Abilities, Agent
 from ...simulation.state import is_deterministic, leaves
 from .arms import Absence
 from .batches import Requests
@@ -17,7 +15,7 @@ from .batches import Requests
 ELSEWHERE = 2**31  # the first of the replications whose random numbers no simulation or policy uses
 
 
-def exact_probabilities(agent: Any, drawn_from: str, t: int, context: Any) -> FloatArray:
+def exact_probabilities(agent: Agent, drawn_from: str, t: int, context: FloatArray | None) -> FloatArray:
     """Let an agent act, and return the probabilities (K,) from which its first replication has drawn."""
     agent.act(t, context)
     weights: FloatArray = getattr(agent, drawn_from)[:, 0]
@@ -28,26 +26,27 @@ class Chances:
     """Action probabilities of an agent's first replication, exact or by Monte Carlo.
 
     Args:
-        agent: The agent. It is only asked, but with other random numbers: let it be one that does not play.
-        streams: Its random streams.
+        agent: The agent. Estimation moves its random streams, so pass a copy and not the agent that is served.
+        streams: The agent's random streams.
     """
 
-    def __init__(self, agent: Any, streams: Streams) -> None:
+    def __init__(self, agent: Agent, streams: Streams) -> None:
         self._agent = agent
         self._streams = (streams.agent, streams.ties)
         self._name = Abilities.of(agent).drawn_from
         self._keys = [leaf for leaf in leaves(agent) if isinstance(leaf.value, Key)]
         self.exact = self._name is not None or is_deterministic(agent)
 
-    def of(self, t: int, context: Any, n_arms: int, draws: int, skipped: int = 0) -> FloatArray:
-        """Probability of each arm in round t, shape (K,): exact, or from so many draws after the ``skipped`` ones."""
+    def of(self, t: int, context: FloatArray | None, n_arms: int, draws: int, skipped: int = 0) -> FloatArray:
+        """Return each arm's probability in round t, (K,): exact, or from ``draws`` draws after ``skipped`` draws."""
         if self._name is not None:
             return exact_probabilities(self._agent, self._name, t, context)
+
         counts: FloatArray = np.zeros(n_arms)
         if self.exact:
             draws = 1
         for i in range(draws):
-            self._move(ELSEWHERE + skipped + i)
+            self._move_streams(ELSEWHERE + skipped + i)
             arms = np.atleast_1d(self._agent.act(t, context)[..., 0])
             counts[arms[arms >= 0]] += 1.0  # -1 is an empty position of a slate
         return np.asarray(counts / draws)
@@ -55,21 +54,22 @@ class Chances:
     def of_each(
         self, t: int, requests: Requests, n_arms: int, draws: int, absence: Absence | None = None
     ) -> FloatArray:
-        """Probability of each arm for each request, (n, K); each request has draws of its own.
+        """Return each arm's probability for each request, (n, K), with independent draws for each request.
 
         If the requests have absent arms, the agent must be the twin of ``absence``.
         """
         if self.exact and requests.contexts is None and requests.absent is None:
             return np.tile(self.of(t, None, n_arms, draws), (len(requests), 1))
+
         rows = []
-        for i, seen in enumerate(requests):
+        for i, context in enumerate(requests):
             if absence is not None and requests.absent is not None:
                 absence.mark(requests.absent[i])
-            rows.append(self.of(t, seen, n_arms, draws, i * draws))
+            rows.append(self.of(t, context, n_arms, draws, i * draws))
         return np.array(rows).reshape(-1, n_arms)
 
-    def _move(self, first: int) -> None:
-        """Let the random numbers be those of another replication."""
+    def _move_streams(self, first: int) -> None:
+        """Switch the agent's random streams to the replications that start at ``first``."""
         for stream in self._streams:
             stream.move(first)
         for leaf in self._keys:

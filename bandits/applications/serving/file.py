@@ -1,7 +1,7 @@
-"""File format of saved policies: plain arrays in an ``.npz`` file, with metadata as JSON in one of them.
+"""File format of saved policies: plain arrays in an ``.npz`` file, with metadata as JSON in one array.
 
-Reading a file executes nothing that is in it. A checksum over all arrays finds what was damaged or changed by accident;
-it does not tell who wrote the file.
+Reading a file executes no code. A checksum over all arrays detects accidental damage, but does not authenticate the
+file's author.
 """
 
 from __future__ import annotations
@@ -26,19 +26,20 @@ from ...io.store.disk import Disk
 Arrays = Mapping[str, NDArray[Any]]
 
 FORMAT = 1
-_LARGE = 2**15  # bytes of an array
+_LARGE = 2**15  # smaller arrays are never compressed
 _FACTS, _CHECKSUM = "facts", "sha256"
 
 
 def write(path: str | os.PathLike[str], facts: Mapping[str, Any], arrays: Arrays) -> None:
-    """Write a file, whole or not at all, and remove what killed writers of it have left.
+    """Write a policy file atomically, and remove temporary files that killed writers have left.
 
     Raises:
-        StoreError: It cannot be written.
+        StoreError: The file cannot be written.
     """
     text = json.dumps({"format": FORMAT, **facts})
     members: dict[str, Any] = {_FACTS: np.frombuffer(text.encode(), dtype=np.uint8), **arrays}
     members[_CHECKSUM] = _checksum(members)
+
     data = io.BytesIO()
     with zipfile.ZipFile(data, "w") as archive:  # as `numpy.savez` does, which would compress all arrays or none
         for name, array in members.items():
@@ -46,9 +47,10 @@ def write(path: str | os.PathLike[str], facts: Mapping[str, Any], arrays: Arrays
             np.save(member, array, allow_pickle=False)
             method = zipfile.ZIP_DEFLATED if _is_mostly_zeros(array) else zipfile.ZIP_STORED
             archive.writestr(zipfile.ZipInfo(f"{name}.npy"), member.getbuffer(), method, compresslevel=1)
+
     try:
         disk = Disk()
-        target = Path(path).resolve()  # a link stays one
+        target = Path(path).resolve()  # write through a symbolic link, and keep the link
         remove_leftovers(target.parent, target.name)
         disk.write(target, data.getvalue())
         disk.settle()
@@ -57,7 +59,7 @@ def write(path: str | os.PathLike[str], facts: Mapping[str, Any], arrays: Arrays
 
 
 def _is_mostly_zeros(array: NDArray[Any]) -> bool:
-    """Whether an array is worth the time to compress it, as a hash table or a buffer with room to spare is."""
+    """Return whether an array is large and at least half zeros, like a hash table, and so worth compressing."""
     return array.nbytes >= _LARGE and 2 * int(np.count_nonzero(array)) <= array.size
 
 
@@ -65,12 +67,13 @@ def read(path: str | os.PathLike[str]) -> tuple[dict[str, Any], dict[str, NDArra
     """Return the metadata and the arrays of a file.
 
     Raises:
-        PolicyFileError: It cannot be read, is damaged, or holds no policy.
+        PolicyFileError: The file cannot be read, is damaged, or holds no policy.
     """
     try:
         data = Path(path).read_bytes()
     except OSError as error:
         raise PolicyFileError(f"cannot read {path}: {error.strerror}") from error
+
     try:
         with zipfile.ZipFile(io.BytesIO(data)) as members:
             damaged = members.testzip()
@@ -78,15 +81,19 @@ def read(path: str | os.PathLike[str]) -> tuple[dict[str, Any], dict[str, NDArra
             arrays = {} if damaged else {name: file[name] for name in file.files}
     except _UNREADABLE as error:
         raise PolicyFileError(f"{path} is not a saved policy, or is truncated: save it again") from error
+
     checksum = arrays.pop(_CHECKSUM, None)
     if not damaged and (checksum is None or _FACTS not in arrays):
         raise PolicyFileError(f"{path} holds arrays, but no policy: load a file that Policy.save wrote")
     if damaged or not np.array_equal(checksum, _checksum(arrays)):
         raise PolicyFileError(f"{path} fails its checksum, so it was damaged or changed: save it again")
-    facts = json.loads(arrays.pop(_FACTS).tobytes())
-    if facts["format"] != FORMAT:
-        raise PolicyFileError(f"{path} was saved by version {facts['version']} of this package: install that, or later")
-    return facts, arrays
+
+    metadata = json.loads(arrays.pop(_FACTS).tobytes())
+    if metadata["format"] != FORMAT:
+        raise PolicyFileError(
+            f"{path} was saved by version {metadata['version']} of this package: install that, or later"
+        )
+    return metadata, arrays
 
 
 _UNREADABLE = (
@@ -96,7 +103,7 @@ _UNREADABLE = (
 
 
 def _checksum(arrays: Arrays) -> NDArray[np.uint8]:
-    """Checksum over names, types, shapes and numbers."""
+    """Compute the SHA-256 checksum of the arrays' names, dtypes, shapes and values."""
     checksum = hashlib.sha256()
     for name, array in sorted(arrays.items()):
         checksum.update(f"{name} {array.dtype.str} {array.shape}\n".encode())

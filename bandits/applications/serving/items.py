@@ -1,4 +1,4 @@
-"""Requests for a policy of ratings: a user's raw row, with the items that the policy keeps or a list of others."""
+"""Requests for a policy trained on ratings: a user's raw row, paired with the stored items or with listed items."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ Prepared = FloatArray | SparseRows  # the features of some users or items
 
 @dataclass(frozen=True, eq=False)
 class PairedContexts:
-    """The contexts of n users with the same K items. Each is made when it is needed: all would take n K d numbers."""
+    """The contexts of n users with the same K items, built lazily: together they would take n K d numbers."""
 
     users: Prepared
     items: Prepared
@@ -54,7 +54,7 @@ def make_converter(problem: Problem) -> Rows:
 
 
 class ItemRows(Rows):
-    """Converts a user's row, or a pair of it and a list of items' rows. Arrays are taken as prepared contexts."""
+    """Converts a user's row, or a pair (user's row, list of items' rows). Arrays are taken as prepared contexts."""
 
     def __init__(self, problem: Problem, table: PairPreparation) -> None:
         super().__init__(problem.replace(preparation=None))
@@ -74,7 +74,7 @@ class ItemRows(Rows):
         return Rows(Problem(n_arms=1, context=context, preparation=table))
 
     def context(self, given: Request) -> FloatArray | None:
-        """The context of one request, as the agent gets it."""
+        """Return the context of one request, as the agent gets it."""
         if _is_pair(given):
             paired = PairedContexts(self._prepare_users([given[0]]), self._prepare_items(given[1]))
         elif _is_row(given):
@@ -85,16 +85,18 @@ class ItemRows(Rows):
             )
         else:
             return super().context(given)
+
         context = next(iter(paired))
         return repeated(context) if self._sparse else context_of(self._problem, context)
 
     def contexts(self, given: Any) -> Any:
-        """The contexts of n requests: `PairedContexts` for users' rows, else as for any other problem."""
+        """Return the contexts of n requests: `PairedContexts` for users' rows, else as for any other problem."""
         is_list = isinstance(given, list | tuple) and len(given) > 0
         if is_frame(given) or (is_list and all(map(_is_row, given))):
             return self._pair_with_catalogue(given)
         if not self._sparse or isinstance(given, SparseRows):
             return super().contexts(given)
+
         if not isinstance(given, list | tuple):
             raise BadParameter(f"contexts must be a data frame of users, or a list of requests, got {given!r:.80}")
         if not given:
@@ -103,7 +105,7 @@ class ItemRows(Rows):
         return checked(self._problem, SparseRows(np.cumsum([0, *map(len, rows)]), np.concatenate(rows), MOST_FEATURES))
 
     def lists_own_arms(self, requests: Any) -> bool:
-        """Whether any of these requests has a pool of its own, in which an arm is a position."""
+        """Return whether any request lists its own pool of items. An arm is then a position in that pool."""
         return self._sparse and isinstance(requests, list | tuple) and any(map(_is_pair, requests))
 
     def _pair_with_catalogue(self, users: Any) -> PairedContexts:
@@ -128,22 +130,30 @@ class ItemRows(Rows):
                 f"a request must list {'1 to ' * self._sparse}{n_arms} items, got {len(rows)}: to choose among some "
                 "items of the table, pass the user's row alone, and the other items as absent"
             )
+
         names = [tidy(row.get(self._pairs.item_column, row.get("id"))) or None for row in rows]
         prepared = self._items.contexts(rows)
         if isinstance(prepared, SparseRows):
             return self._add_names(prepared, names)
 
-        for k, (name, own) in enumerate(zip(names, self._names, strict=False)):
-            if name != own and name is not None and name in self._names:
-                raise BadParameter(f"item {k} of the request is '{name}', expected '{own}': list them as in arm_names")
+        for k, (name, expected) in enumerate(zip(names, self._names, strict=False)):
+            if name != expected and name is not None and name in self._names:
+                raise BadParameter(
+                    f"item {k} of the request is '{name}', expected '{expected}': list them as in arm_names"
+                )
         return prepared
 
     def _add_names(self, items: SparseRows, names: Sequence[str | None]) -> Prepared:
         """Add the feature for each item's name. The table's own items, in their order, are known without names."""
-        own = self._pairs.catalogue
-        assert isinstance(own, SparseRows)  # as the items are
-        if not any(names) and np.array_equal(items.starts, own.starts) and np.array_equal(items.entries, own.entries):
+        catalogue = self._pairs.catalogue
+        assert isinstance(catalogue, SparseRows)  # as the items are
+        if (
+            not any(names)
+            and np.array_equal(items.starts, catalogue.starts)
+            and np.array_equal(items.entries, catalogue.entries)
+        ):
             return self._catalogue
+
         if None in names:
             self.warn(
                 "item names",
@@ -157,7 +167,7 @@ class ItemRows(Rows):
 
 
 def _is_row(given: object) -> bool:
-    """Whether it is a dict, a pandas Series or a named tuple; or None, for a user without features."""
+    """Return whether a value is a dict, a pandas Series, a named tuple, or None (a user without features)."""
     return given is None or hasattr(given, "_asdict") or (hasattr(given, "keys") and getattr(given, "ndim", 1) == 1)
 
 

@@ -1,12 +1,12 @@
-"""Agent state: extract it from one agent, and restore it in another that was constructed alike.
+"""Export of an agent's state, and import into another agent that was constructed with the same arguments.
 
-It is a dictionary from paths in the agent, such as "models/theta", to what lies there. Arrays, numbers and texts can
-be moved. Anything else, such as a generator of random numbers, must be as it is in a new agent. The engine's own random
-numbers need not be moved: they are a function of seed, replication and round.
+The state is a dictionary from paths in the agent, such as "models/theta", to values. Arrays, numbers and texts can be
+copied. Any other value, such as a random generator, must equal the value in a new agent. The engine's random streams
+need no copy: they are a function of seed, replication and round.
 
-Agents of the package keep what they know in attributes without a leading underscore. These names are a promise, because
-saved policies use them. All else is scratch, or can be computed again. A user's code may keep state anywhere:
-`ownership` tells the two apart.
+The package's agents keep their learnt state in attributes without a leading underscore. These names are stable, because
+saved policies use them. Private attributes are scratch space, or can be recomputed. A user's code may keep state in any
+attribute: `ownership` tells the user's attributes from the package's.
 """
 
 from __future__ import annotations
@@ -28,70 +28,73 @@ from ...simulation.specs import Spec
 from ...simulation.state import Leaf, leaves
 from .ownership import Owner, Ownership, join_path
 
-FORMER_NAMES: dict[str, str] = {}  # of attributes that were renamed, by the new name
+FORMER_NAMES: dict[str, str] = {}  # maps the new name of a renamed attribute to the old name
 FORMER_DEFAULTS: dict[str, dict[str, Any]] = {"glr_kl_ucb": {"budget": "code"}}  # of version 0.1.0, which saved none
-FORMER_VERSIONS = {"glr_kl_ucb": 2}  # in files up to 0.3.0, which did not save it; all other agents had version 1
+# Files up to 0.3.0 do not store the agent's version. All agents not listed here had version 1.
+FORMER_VERSIONS = {"glr_kl_ucb": 2}
 
 
-def saved_agent(facts: Mapping[str, Any]) -> Spec:
-    """The agent of a policy's file, with the defaults and, if its class still plays it, the version of that time.
+def saved_agent(metadata: Mapping[str, Any]) -> Spec:
+    """Return the agent of a policy file, with the file's defaults and, if still available, the file's version.
 
     A user's subclass gets the version of its parent that the file's release had.
     """
-    name = facts["agent"]["name"]
-    declared = {"defaults": FORMER_DEFAULTS.get(name), **facts["agent"]}
-    version = facts.get("agent_version", FORMER_VERSIONS.get(name, 1))
+    name = metadata["agent"]["name"]
+    declared = {"defaults": FORMER_DEFAULTS.get(name), **metadata["agent"]}
+    version = metadata.get("agent_version", FORMER_VERSIONS.get(name, 1))
     entry = lookup("agent", name)
     if version in former_versions(entry.target):
         declared["version"] = version
 
-    if found := find_parent(entry):
-        parent, inherited = found
-        if find_version(parent, facts["version"]) < inherited:
-            declared.setdefault("release", facts["version"])
+    if inheritance := find_parent(entry):
+        parent, inherited = inheritance
+        if find_version(parent, metadata["version"]) < inherited:
+            declared.setdefault("release", metadata["version"])
     return Spec.from_json("agent", declared)
 
 
 def take(agent: Agent, *, public: bool = False) -> dict[str, Any]:
-    """Return an agent's state, with ``public`` only what a policy saves. Arrays are its own, not copies."""
-    known = {path: leaf.value for path, leaf in _leaves(agent).items()}
+    """Return an agent's state; with ``public``, only the parts that a policy saves. Arrays are not copied."""
+    state = {path: leaf.value for path, leaf in _leaves(agent).items()}
     if not public:
-        return known
+        return state
     ownership = Ownership(agent)
-    return {path: value for path, value in known.items() if ownership.find_owner(path) is not Owner.SCRATCH}
+    return {path: value for path, value in state.items() if ownership.find_owner(path) is not Owner.SCRATCH}
 
 
 def renamed(saved: Mapping[str, Any], there: Iterable[str]) -> dict[str, Any]:
-    """Return the saved state under today's paths, which may have had other names when it was written.
+    """Return the saved state under the current paths, translating the names of renamed attributes.
 
     Version 0.1.0 saved everything, and some names that are public today had an underscore.
     """
-    known = {f"/{name}".replace("/_", "/")[1:]: value for name, value in saved.items()}
-    known |= saved
+    state = {f"/{name}".replace("/_", "/")[1:]: value for name, value in saved.items()}
+    state |= saved
     former = {path: "/".join(FORMER_NAMES.get(name, name) for name in path.split("/")) for path in there}
-    return {path: known[name] for path, old in former.items() for name in (old, path) if name in known}
+    return {path: state[name] for path, old in former.items() for name in (old, path) if name in state}
 
 
 def put(known: Mapping[str, Any], agent: Agent) -> None:
-    """Restore a state in an agent, as far as it has these paths.
+    """Write a state into an agent, skipping the paths for which the agent has no place.
 
-    Paths are looked for among those that `take` finds, and never by a name that a file gives: that could lead out of
-    the agent.
+    Paths are looked up among the paths that `take` finds. Names from a file are never followed with ``getattr``, which
+    could reach objects outside the agent.
     """
     by_path = _leaves(agent)
     holders = {"": agent} | {path.rpartition("/")[0]: leaf.holder for path, leaf in by_path.items()}
     for path, value in known.items():
         leaf = by_path.get(path)
         if leaf is None:
-            within, _, name = path.rpartition("/")
-            leaf = _free_leaf(holders.get(within), name)
+            parent_path, _, name = path.rpartition("/")
+            leaf = _free_leaf(holders.get(parent_path), name)
+
         if leaf is None or not _can_move(value) or not _can_move(leaf.value):
             continue
         is_set = path in by_path or leaf.name in getattr(leaf.holder, "__dict__", ())  # a function is no leaf
         if is_set and _same(leaf.value, value):
             continue
+
         if isinstance(leaf.value, np.ndarray) and isinstance(value, np.ndarray) and _kind(leaf.value) == _kind(value):
-            leaf.value[...] = value  # where it lies: it may be a part of another array
+            leaf.value[...] = value  # in place: the array may be a view of another array
             continue
         value = value.copy() if isinstance(value, np.ndarray) else value
         if isinstance(leaf.holder, dict | list):
@@ -102,54 +105,54 @@ def put(known: Mapping[str, Any], agent: Agent) -> None:
 
 
 def wipe(agent: Agent, twin: Agent) -> None:
-    """Write zeros where a new agent has found leftovers in memory, so that they get into no file.
+    """Zero the uninitialised memory in a new agent's arrays, so that no file gets its contents.
 
-    Scratch arrays begin with them. Nothing else can differ between two new agents.
+    Scratch arrays start uninitialised. Nothing else can differ between the agent and ``twin``, another new agent.
     """
-    others = take(twin)
+    twin_state = take(twin)
     for path, value in take(agent).items():
-        other = others.get(path)
+        other = twin_state.get(path)
         if isinstance(value, np.ndarray) and isinstance(other, np.ndarray) and _kind(value) == _kind(other):
             leftovers = _bits(value) != _bits(other)
             if leftovers.any():
                 value[leftovers] = 0
 
 
-def list_changes(known: Mapping[str, Any], initial: Mapping[str, Any]) -> list[str]:
+def list_changes(state: Mapping[str, Any], initial: Mapping[str, Any]) -> list[str]:
     """Return the paths of the arrays, numbers and texts that differ from those of a new agent."""
-    return [path for path, value in known.items() if _can_move(value) and not _same(value, initial.get(path))]
+    return [path for path, value in state.items() if _can_move(value) and not _same(value, initial.get(path))]
 
 
 def difference(known: Mapping[str, Any], other: Mapping[str, Any]) -> str | None:
-    """The first path where two agents differ in a single bit; None if there is none."""
+    """Return the first path at which two states differ in any bit; None if the states are identical."""
     paths = (*known, *(other.keys() - known.keys()))
     return next((p for p in paths if p not in known or p not in other or not _same(known[p], other[p])), None)
 
 
-def is_array(value: Any) -> bool:
-    """Whether a value can be an array of a file."""
+def is_array(value: object) -> bool:
+    """Return whether a value can be saved as a NumPy array without pickling."""
     return isinstance(value, np.ndarray | np.generic) and not value.dtype.hasobject
 
 
-def is_plain(value: Any) -> bool:
-    """Whether a value can be written as text, and read back as it was."""
+def is_plain(value: object) -> bool:
+    """Return whether a value can be written as text, and read back as it was."""
     return isinstance(value, int | float | str | None) and not isinstance(value, np.generic)
 
 
 def _leaves(agent: Agent) -> dict[str, Leaf]:
-    of_agent = (leaf for leaf in leaves(agent) if not isinstance(leaf.value, Stream | Streams))
-    return {join_path(leaf.path): leaf for leaf in of_agent}
+    without_streams = (leaf for leaf in leaves(agent) if not isinstance(leaf.value, Stream | Streams))
+    return {join_path(leaf.path): leaf for leaf in without_streams}
 
 
 def _free_leaf(holder: Any, name: str) -> Leaf | None:
-    """The leaf for an attribute that an agent gets only as it plays; None if that cannot be one."""
+    """Return a leaf for an attribute that an agent creates only during play; None if no such attribute may be set."""
     default = getattr(type(holder), name, None)
     if holder is None or isinstance(holder, dict | list | tuple) or name.startswith("__") or not is_plain(default):
         return None
     return Leaf(holder, name, default, (name,))
 
 
-def _can_move(value: Any) -> bool:
+def _can_move(value: object) -> bool:
     return is_array(value) or is_plain(value)
 
 

@@ -18,8 +18,8 @@ def migrate_state(saved: Mapping[str, Any], agent: Agent) -> dict[str, Any]:
     """Return the state from a file with the paths and types of a new agent, and without the package's scratch."""
     current = take(agent)
     ownership = Ownership(agent)
-    of_package = [path for path in current if ownership.find_owner(path) is Owner.PACKAGE]
-    state = renamed(_convert_hash_table(saved), of_package)
+    package_paths = [path for path in current if ownership.find_owner(path) is Owner.PACKAGE]
+    state = renamed(_convert_hash_table(saved), package_paths)
 
     for path, value in saved.items():
         owner = ownership.find_owner(path)
@@ -33,46 +33,49 @@ def restore_state(state: Mapping[str, Any], agent: Agent) -> str | None:
     put(state, agent)
 
     ownership = Ownership(agent)
-    later = {join_path(leaf.path) for leaf in leaves(agent) if _was_not_always_saved(leaf)}
+    optional_paths = {join_path(leaf.path) for leaf in leaves(agent) if _was_not_always_saved(leaf)}
     expected = {
         path: value
         for path, value in take(agent).items()
-        if path in state or (path not in later and _is_required(value, ownership.find_owner(path)))
+        if path in state or (path not in optional_paths and _is_required(value, ownership.find_owner(path)))
     }
     return difference(state, expected)
 
 
 def lacks_noise_estimate(state: Mapping[str, Any], agent: Agent) -> bool:
-    """Whether the agent learns the noise level, and the state is from version 0.1.0, which did not."""
+    """Return whether the agent learns the noise level, and the state is from version 0.1.0, which did not."""
     ownership = Ownership(agent)
     missing = take(agent).keys() - state.keys()
     return any("noise/" in path and ownership.find_owner(path) is Owner.PACKAGE for path in missing)
 
 
 def _was_not_always_saved(leaf: Leaf) -> bool:
-    """Whether older files lack a leaf, which then stays as it begins. Up to 0.5.0, callable objects counted as code."""
+    """Return whether older files may lack a leaf, which then keeps its initial value.
+
+    Up to 0.5.0, callable objects counted as code and were not saved.
+    """
     return isinstance(leaf.value, LaterArray) or any(map(callable, leaf.holders[1:]))
 
 
 def _is_required(value: object, owner: Owner) -> bool:
-    """Whether a file must have a value. The package learns in arrays; a user's class also in numbers and texts."""
+    """Return whether a file must have a value. Required are arrays, and the numbers and texts of a user's class."""
     if is_array(value):
         return owner in (Owner.USER, Owner.PACKAGE)
     return owner is Owner.USER and is_plain(value)
 
 
 def _convert_hash_table(saved: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the saved state with the hash table of `hashed_ucb` as it is today.
+    """Return the saved state with the hash table of `hashed_ucb` in the current layout.
 
-    Version 0.4.0 had the replication as its second axis, and kept the discarded second one.
+    Version 0.4.0 had the replication as the second axis, and also saved the discarded second replication.
     """
     state = dict(saved)
     for path in saved:
-        within = path.removesuffix("keys")
-        if f"/{path}".endswith("/weights/keys") and {f"{within}table", f"{within}n_filled"} <= saved.keys():
-            state[f"{within}slots"] = saved[path][None, :, 0]
-            state[f"{within}values"] = saved[f"{within}table"][None, :, 0]
-            state[f"{within}n_filled"] = saved[f"{within}n_filled"][:1]
+        prefix = path.removesuffix("keys")
+        if f"/{path}".endswith("/weights/keys") and {f"{prefix}table", f"{prefix}n_filled"} <= saved.keys():
+            state[f"{prefix}slots"] = saved[path][None, :, 0]
+            state[f"{prefix}values"] = saved[f"{prefix}table"][None, :, 0]
+            state[f"{prefix}n_filled"] = saved[f"{prefix}n_filled"][:1]
     return state
 
 

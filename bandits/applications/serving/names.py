@@ -12,7 +12,7 @@ import numpy as np
 from ...errors import BadParameter
 from ...text.wording import some
 
-_MANY = 20  # logged arms, which are seldom all names by chance
+_MANY = 20  # with fewer logged arms, all numbers may match names by chance
 
 
 class ArmNames:
@@ -20,7 +20,7 @@ class ArmNames:
 
     Args:
         names: The name of each arm; None if arms have only numbers.
-        why_unnamed: The reason why no name is taken then.
+        why_unnamed: The reason that an error gives for refusing a name if ``names`` is None.
     """
 
     def __init__(self, names: Sequence[object] | None, why_unnamed: str = "the problem has no arm_names") -> None:
@@ -39,17 +39,18 @@ class ArmNames:
                 f"arms have the numbers 0 to {self._n_arms - 1}, got {arms}: pass names as texts, such as '{arms}', "
                 "or a column with .astype(str)"
             )
+
         if hasattr(arms, "__array__"):
             array = np.asarray(arms)
-            is_beyond = array.dtype.kind in "iu" and self._numbers and array.max(initial=0) >= self._n_arms
-            return self.to_numbers(array.tolist()) if array.dtype.kind in "OUT" or is_beyond else arms
+            is_out_of_range = array.dtype.kind in "iu" and self._numbers and array.max(initial=0) >= self._n_arms
+            return self.to_numbers(array.tolist()) if array.dtype.kind in "OUT" or is_out_of_range else arms
         if isinstance(arms, Iterable) and not isinstance(arms, Mapping | bytes):
             collect: type = type(arms) if type(arms) in (tuple, set) else list
             return collect(map(self.to_numbers, arms))
         return arms
 
     def convert_list(self, arms: Any) -> Any:
-        """`to_numbers` for an argument that must be a list: a lone name stays, to be refused as it was given."""
+        """Apply `to_numbers` to an argument that must be a list. A lone name is kept, for a later error to quote."""
         return arms if isinstance(arms, str) else self.to_numbers(arms)
 
     def _find_number(self, name: str) -> int:
@@ -62,11 +63,15 @@ class ArmNames:
         return self._numbers[name]
 
     def warn_of_ids(self, arms: Any) -> None:
-        """Warn if the numbers in a log are all names of arms, too, like ids of items, and as such mean other arms."""
-        if not self._numbers or (logged := np.asarray(arms)).dtype.kind not in "iuf" or logged.size < _MANY:
+        """Warn if all numbers in a log are also names of arms, such as item ids, and as names mean other arms."""
+        if not self._numbers:
             return
-        meant = {arm: self._numbers.get(str(arm)) for arm in np.unique(logged).astype(int).tolist()}
-        if None not in meant.values() and any(arm != number for arm, number in meant.items()):
+        logged = np.asarray(arms)
+        if logged.dtype.kind not in "iuf" or logged.size < _MANY:
+            return
+
+        numbers_by_name = {arm: self._numbers.get(str(arm)) for arm in np.unique(logged).astype(int).tolist()}
+        if None not in numbers_by_name.values() and any(arm != number for arm, number in numbers_by_name.items()):
             warnings.warn(
                 f"arms are taken as numbers from 0 to {self._n_arms - 1}, but all of them are also names of arms: if "
                 "they are names, pass them as texts, with .astype(str)",

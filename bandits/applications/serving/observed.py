@@ -12,31 +12,32 @@ from ...errors import BadParameter
 from ...protocol import FloatArray, Problem
 from ...simulation.loop import MIN_LANES
 
-LARGEST_FEATURE = 1e6  # sums of squares of larger ones have no digits left for the others
+LARGEST_FEATURE = 1e6  # in sums of squares, a larger feature leaves no precision for the other features
 
 
-def check_whole(name: str, value: Any, least: int) -> None:
-    """Refuse what is no whole number, or too small."""
+def check_whole(name: str, value: object, least: int) -> None:
+    """Check that a value is an integer of at least ``least``."""
     if not (isinstance(value, int | np.integer) and value >= least):
         raise BadParameter(f"{name} must be a whole number of at least {least}, got {value!r}")
 
 
 def check_reward(problem: Problem, reward: Any) -> None:
-    """Refuse a reward that is no number in the problem's range."""
+    """Check that a reward is a finite number in the problem's range."""
     low, high = -math.inf, math.inf
-    if problem.reward_range and problem.n_places is None:  # of a slate, it is the range of one position
+    if problem.reward_range and problem.n_places is None:  # for a slate, reward_range applies to each position
         low, high = problem.reward_range
     if problem.family == "pareto":
         low = max(low, problem.family_parameter or 0.0)
     elif problem.family is not None:
         low = max(low, 0.0)
-    number = np.ndim(reward) == 0 and isinstance(reward, SupportsFloat) and math.isfinite(reward)
-    if not number or not low <= reward <= high:
+
+    is_number = np.ndim(reward) == 0 and isinstance(reward, SupportsFloat) and math.isfinite(reward)
+    if not is_number or not low <= reward <= high:
         raise BadParameter(f"reward must be a number in [{low:g}, {high:g}], got {reward!r}")
 
 
 def _floats(values: Any, expected: str) -> FloatArray:
-    """A new array of these numbers; if they are none, the message says what is ``expected``."""
+    """Convert values to a new float array; on failure, raise an error that begins with ``expected``."""
     try:
         return np.array(values, dtype=np.float64)
     except (TypeError, ValueError):
@@ -44,23 +45,29 @@ def _floats(values: Any, expected: str) -> FloatArray:
 
 
 def context_of(problem: Problem, context: ArrayLike | None) -> FloatArray | None:
-    """The context as the agent gets it, from (d, K) or (d,): that of the problem if it never changes, None without."""
-    facts = problem.context
-    if facts is None:
+    """Validate a context of shape (d, K) or (d,), and add the replication axis.
+
+    A problem with fixed features supplies these if ``context`` is None. A problem without contexts gives None.
+    """
+    declared = problem.context
+    if declared is None:
         if context is not None:
             raise BadParameter("the problem has no context: describe it with Problem(context=Context(...))")
         return None
-    if context is None and facts.features is not None:
-        context = facts.features[..., 0]
-    shape: tuple[int, ...] = (facts.n_features, problem.n_arms) if facts.per_arm else (facts.n_features,)
+
+    if context is None and declared.features is not None:
+        context = declared.features[..., 0]
+    shape: tuple[int, ...] = (declared.n_features, problem.n_arms) if declared.per_arm else (declared.n_features,)
     if context is None:
         raise BadParameter(f"context must have the shape {shape}, got none")
+
     features = _floats(context, "context must be an array of numbers")
-    if facts.shape is not None and not facts.per_arm and features.shape != shape:
-        shape = facts.shape  # such as an image
+    if declared.shape is not None and not declared.per_arm and features.shape != shape:
+        shape = declared.shape  # such as an image
     if features.shape != shape:
         raise BadParameter(f"context must have the shape {shape}, got {features.shape}")
-    if not facts.per_arm:
+
+    if not declared.per_arm:
         features = features.ravel()
     if not (np.abs(features) <= LARGEST_FEATURE).all():
         raise BadParameter(
@@ -70,60 +77,63 @@ def context_of(problem: Problem, context: ArrayLike | None) -> FloatArray | None
 
 
 def repeated(values: ArrayLike) -> NDArray[Any]:
-    """Repeat values along a new last axis of replications: an agent plays at least two."""
+    """Repeat values along a new last axis of replications: an agent plays at least two replications."""
     return np.repeat(np.asarray(values)[..., None], MIN_LANES, axis=-1)
 
 
 def arms_of(problem: Problem, arm: Any) -> int | tuple[int, ...]:
-    """The arm that a service has shown, or the slate."""
+    """Validate an arm or a slate that a service has shown, and return it as an int or a tuple."""
     if problem.n_places is None:
         if arm not in range(problem.n_arms):
             raise BadParameter(f"arm must be a whole number from 0 to {problem.n_arms - 1}, got {arm!r}")
         return int(arm)
-    listed = np.atleast_1d(np.asarray(arm))
-    named = [entry for entry in listed.tolist() if entry != -1]  # an empty place
-    if len(listed) != problem.n_places or len({*named}) < len(named) or not {*named} <= {*range(problem.n_arms)}:
+
+    slate = np.atleast_1d(np.asarray(arm))
+    filled = [entry for entry in slate.tolist() if entry != -1]  # -1 is an empty position
+    if len(slate) != problem.n_places or len({*filled}) < len(filled) or not {*filled} <= {*range(problem.n_arms)}:
         raise BadParameter(
             f"a slate must list {problem.n_places} different arms from 0 to {problem.n_arms - 1}, in order of "
             f"position, got {arm!r}"
         )
-    if problem.lists is not None and not (problem.lists == listed).all(axis=1).any():
-        raise BadParameter(f"the slate {listed.tolist()} is not among those that Problem.lists allows")
-    return tuple(map(int, listed))
+    if problem.lists is not None and not (problem.lists == slate).all(axis=1).any():
+        raise BadParameter(f"the slate {slate.tolist()} is not among those that Problem.lists allows")
+    return tuple(map(int, slate))
 
 
 def observed(problem: Problem, arm: Any, observations: ArrayLike | None) -> FloatArray | None:
-    """Observations as the agent gets them.
+    """Validate the observations of a round, and convert them for the agent.
 
     Args:
         problem: The policy's problem.
         arm: The arm that was shown, or the slate.
         observations: Side observations, (K,); or the feedback at each position of a slate, (M,), with None or NaN
-            where it was not examined; else None.
+            where the position was not examined; else None.
 
     Returns:
-        The observations, with 0 for arms that the one played does not show.
+        The observations, with 0 for arms that the played arm does not reveal.
     """
     graph = problem.feedback_graph
-    places = problem.n_places
-    if places is None and (observations is None) != (graph is None):
+    slate_size = problem.n_places
+    if slate_size is None and (observations is None) != (graph is None):
         raise BadParameter("observations must be given if the problem has side observations, and only then")
     if observations is None:
-        if places is not None:
+        if slate_size is not None:
             raise BadParameter(
-                f"observations are required for each of the {places} positions of the slate, for example "
+                f"observations are required for each of the {slate_size} positions of the slate, for example "
                 "observations=[0, 1, None]"
             )
         return None
+
     values = _floats(observations, "observations must be numbers, one for each arm")
-    if places is not None:
+    if slate_size is not None:
         low, high = problem.reward_range or (-np.inf, np.inf)
-        if values.shape != (places,) or ((values < low) | (values > high)).any() or np.isinf(values).any():
+        if values.shape != (slate_size,) or ((values < low) | (values > high)).any() or np.isinf(values).any():
             raise BadParameter(
-                f"observations must have one entry for each of {places} positions, in [{low:g}, {high:g}] or None, got "
+                f"observations must have one entry for each of {slate_size} positions, in [{low:g}, {high:g}] or None, got "
                 f"{observations!r:.80}"
             )
         return np.where(np.array(arm) >= 0, values, np.nan)  # an empty position is not examined
+
     assert graph is not None  # or else observations would be None
     if values.shape != (problem.n_arms,):
         raise BadParameter(
@@ -138,13 +148,14 @@ def observed(problem: Problem, arm: Any, observations: ArrayLike | None) -> Floa
 
 
 def spent(problem: Problem, arm: Any, costs: ArrayLike | None) -> FloatArray | None:
-    """Return the costs of a round, (D,); None if there are no budgets. To skip a round costs nothing."""
+    """Validate and return the costs of a round, (D,); None without budgets. A skipped round costs nothing."""
     if problem.budgets is None:
         if costs is not None:
             raise BadParameter(
                 "costs were given, but the problem has no budgets: leave out costs, or use Problem(budgets=...)"
             )
         return None
+
     n = len(problem.budgets)
     if costs is None and arm == problem.n_arms - 1:
         return np.zeros(n)
@@ -156,7 +167,7 @@ def spent(problem: Problem, arm: Any, costs: ArrayLike | None) -> FloatArray | N
 
 
 def budgets_of(budgets: ArrayLike) -> FloatArray:
-    """Budgets as a new array (D,)."""
+    """Validate budgets, and return them as a new array (D,)."""
     expected = "budgets must be a list of numbers of at least 1 (the most that a round can spend), such as [250]"
     units = _floats(budgets, expected)
     if units.ndim != 1 or not units.size or not ((units >= 1) & np.isfinite(units)).all():

@@ -77,13 +77,13 @@ def join_path(names: Iterable[object]) -> str:
 
 
 def _follow_path(holders: Sequence[object], names: Sequence[object]) -> Owner:
-    """Return the owner at the end of a path, on which each holder has the next holder under the next name."""
+    """Return the owner at the end of a path, where ``holders[i]`` holds ``holders[i + 1]`` under ``names[i]``."""
     owner = Owner.PACKAGE
     user_code: list[_ClassCode] = []
     plain_objects: list[object] = []
     for holder, name in zip(holders, map(str, names), strict=False):
         code = _read_code(holder)
-        if any(holder is each for each in plain_objects) or (user_code and code.is_own):
+        if any(holder is plain for plain in plain_objects) or (user_code and code.is_own):
             owner = Owner.USER
         if owner is Owner.SCRATCH or isinstance(holder, dict | list | tuple):
             continue
@@ -96,7 +96,7 @@ def _follow_path(holders: Sequence[object], names: Sequence[object]) -> Owner:
         if (code.user and name not in code.package) or name in getattr(type(holder), "_user_state", ()):
             owner = Owner.USER
         elif name.startswith("_"):
-            is_borrowed = any(name in each.user or each.restarts for each in user_code)
+            is_borrowed = any(name in outer.user or outer.restarts for outer in user_code)
             owner = Owner.BORROWED if is_borrowed else Owner.SCRATCH
         elif owner is Owner.USER:
             owner = Owner.PACKAGE
@@ -109,7 +109,7 @@ class _ClassCode(NamedTuple):
     Attributes:
         package, user: The names in the code of the package, and in all other code.
         restarts: Whether the user's code calls a constructor again, as the doubling trick does, which sets every name.
-        is_own: Whether the user wrote the class. Its objects are state also where a parent keeps them in private.
+        is_own: Whether the user wrote the class. Its instances are state even in a private attribute of a base class.
     """
 
     package: set[str]

@@ -6,9 +6,9 @@
     policy.save("policy.npz")
     policy = Policy.load("policy.npz")
 
-The agent plays as replication 0 of a simulation with the same seed does, to the last bit, if rewards come at once. A
-batch has at least two replications (see `bandits.simulation.loop`): the second is given the same rewards, and its
-choices are discarded.
+If every reward arrives before the next request, the agent plays bit for bit like replication 0 of a simulation with the
+same seed. A batch has at least two replications (see `bandits.simulation.loop`): the second replication gets the same
+rewards, and its choices are discarded.
 """
 
 from __future__ import annotations
@@ -61,18 +61,18 @@ class Choice(NamedTuple):
 class Policy(ServedAgent):
     """An agent for production: it chooses an arm for each request, and learns from delayed rewards.
 
-    An argument that takes arms takes their numbers 0..K-1, or as texts their names in ``problem.arm_names``.
+    Arguments accept an arm by its number 0..K-1, or by its name in ``problem.arm_names`` as a string.
 
     Args:
         agent: The agent, as for a simulation: ``agent("thompson_beta")``, its name, or a class.
-        problem: A `Problem`: what the agent may know. Of an environment only its `Problem` is taken, not its means.
+        problem: A `Problem`: what the agent may know. An environment supplies only its `Problem`, not its means.
         horizon: Expected number of requests; some agents choose their parameters by it.
         seed: Seed of the agent's randomness.
         most_waiting: How many requests can wait for their reward; the oldest are dropped.
 
     Attributes:
         t: Number of requests (rounds) so far.
-        left: What is left of each budget, (D,); None without budgets.
+        left: The remainder of each budget, (D,); None without budgets.
 
     Raises:
         BadParameter: A parameter is wrong, or the horizon is missing.
@@ -102,6 +102,7 @@ class Policy(ServedAgent):
             check_whole("horizon", horizon, 1)
             horizon = int(horizon)
         check_whole("most_waiting", most_waiting, 1)
+
         forget_outdated_code()
         if isinstance(agent, str | type):
             agent = as_spec("agent", agent)
@@ -109,6 +110,7 @@ class Policy(ServedAgent):
             raise BadParameter(f"the first argument must be an agent, declared with agent(...), got {agent!r:.80}")
         if isinstance(problem, Spec) and problem.kind != "environment":
             raise BadParameter(f"the problem must be a Problem or declared with environment(...), got {problem.label}")
+
         if isinstance(problem, Spec):
             world = problem.build(Streams(seed, MIN_LANES))
             match_contexts(agent, world)
@@ -119,28 +121,33 @@ class Policy(ServedAgent):
         super().__init__(agent, stated, horizon, int(seed), int(most_waiting))
 
     def act(self, context: Request = None, *, arm: Any = None, absent: Iterable[int | str] = ()) -> Choice:
-        """Choose an arm for the next request. Once a budget has no unit left, that is the last arm: skip the round.
+        """Choose an arm for the next request. Once a budget has no unit left, choose the last arm, which skips.
 
         Args:
-            context: Features of the round: shape (d, K), or (d,) if all arms share them. None if there are none, or if
-                they never change. If the problem is from a table: a raw row, such as ``{"age": 20}``, which is prepared
-                as the table was. An array is taken as it is. A sparse context is a dict of named features, a row of a
-                SciPy matrix, or an example of Vowpal Wabbit; with features of arms, a pair of it and a list of theirs.
-                The arm is then a position in this list. Of ratings with ``item_features``: the raw row of the user.
-            arm: Use this arm instead of the agent's choice, for example to learn from past data. Agents that divide by
-                the probability of their own choice cannot.
-            absent: Sleeping arms: those unavailable for this request, such as sold-out items. Index policies, Thompson
-                sampling and linear agents can leave them out.
+            context: Features of the round: shape (d, K), or (d,) if shared by all arms. None if the problem has no
+                features, or fixed features. If the problem is from a table, pass a raw row, such as ``{"age": 20}``,
+                which is prepared as the table was; an array is used unchanged. A sparse context is a dict of named
+                features, a row of a SciPy matrix, or a Vowpal Wabbit example. If arms have sparse features, pass a
+                pair (shared features, list of the arms' features); the arm is then a position in this list. For
+                ratings with ``item_features``, pass the user's raw row.
+            arm: Use this arm instead of the agent's choice, for example to learn from past data. Not supported by
+                agents that divide by the probability of their own choice.
+            absent: Sleeping arms, which are unavailable for this request, such as sold-out items. Supported by index
+                policies, Thompson sampling and linear agents.
         """
         names = self._get_names([context])
         if arm is not None:
             self._check_learns_from_others(f"arm={arm}")
             arm = arms_of(self.problem, names.to_numbers(arm))
-        seen = self._rows.context(context)
+
+        features = self._rows.context(context)
         mask = absent_mask(names.convert_list(absent), self.problem.n_arms)
-        if seen is not None and seen.dtype.names:
-            check_pools(self.problem, seen.T[:1], None if mask is None else mask[None], None if arm is None else [arm])
-        arm = self._choose(seen, arm, mask)
+        if features is not None and features.dtype.names:
+            masks = None if mask is None else mask[None]
+            arms = None if arm is None else [arm]
+            check_pools(self.problem, features.T[:1], masks, arms)
+
+        arm = self._choose(features, arm, mask)
         return Choice(self.t, arm)
 
     def update(
@@ -149,14 +156,14 @@ class Policy(ServedAgent):
         """Learn from the reward of a round. Rewards may come in any order, once for each round.
 
         Args:
-            t: The round, as `act` gave it.
+            t: The round that `act` returned.
             reward: The reward of that round; leave it out for a slate.
             observations: What each arm showed, shape (K,), if the problem has side observations; anything, such as None
                 or NaN, for arms that showed nothing. For a slate, the feedback at each position, shape (M,), and
                 None where the position was not examined.
-            costs: What the round has spent of each budget, if the problem has some, (D,).
+            costs: The amount that the round spent of each budget, (D,), if the problem has budgets.
         """
-        arm = self._pending_arm(t)
+        arm = self._get_pending_arm(t)
         check_reward(self.problem, reward)
         self._learn(t, reward, observed(self.problem, arm, observations), spent(self.problem, arm, costs))
 
@@ -172,12 +179,13 @@ class Policy(ServedAgent):
         Returns:
             The rounds ``t`` (n,) and the arms ``arm``: (n,), or (n, M) for slates.
         """
-        requests = self._requests(contexts, absent)
+        requests = self._prepare_requests(contexts, absent)
         if len(requests) > self.most_waiting:
             raise BadParameter(
                 f"{len(requests):,} requests cannot all wait for their reward: pass at most {self.most_waiting:,} at "
                 "a time, or raise most_waiting"
             )
+
         first = self.t + 1
         arms = self._choose_many(requests)
         return Choices(np.arange(first, self.t + 1), arms)
@@ -186,14 +194,14 @@ class Policy(ServedAgent):
         """Return the names that the arms of these requests have."""
         return IN_POOL if self._rows.lists_own_arms(contexts) else self._names
 
-    def _one_request(self, context: Request, absent: Iterable[int | str]) -> Requests:
+    def _prepare_request(self, context: Request, absent: Iterable[int | str]) -> Requests:
         """Check and convert the context and the absent arms of one request."""
-        seen = self._rows.context(context)
-        contexts = None if seen is None else seen[None, ..., 0]
+        features = self._rows.context(context)
+        contexts = None if features is None else features[None, ..., 0]
         mask = absent_mask(self._get_names([context]).convert_list(absent), self.problem.n_arms)
         return Requests(1, contexts, None if mask is None else mask[None])
 
-    def _requests(self, contexts: Contexts, absent: Iterable[Any]) -> Requests:
+    def _prepare_requests(self, contexts: Contexts, absent: Iterable[Any]) -> Requests:
         """Check and convert the contexts and the absent arms of many requests."""
         if hasattr(absent, "iloc") and is_per_request(absent):
             contexts, absent = by_index(contexts=contexts, absent=absent)
@@ -204,14 +212,14 @@ class Policy(ServedAgent):
     def update_many(
         self, t: ArrayLike, rewards: ArrayLike | None = None, observations: Any = None, costs: Any = None
     ) -> None:
-        """Learn from the rewards of n rounds, as n calls of `update` do; if one is refused, from none.
+        """Learn from the rewards of n rounds, like n calls of `update`. If any round is invalid, learn nothing.
 
-        Each argument has an entry for each round, as `update` takes it. Linear agents learn all in one step, which
-        changes the last bits of their estimates, and for `linucb_auto` which rounds count as exploration of prices.
+        Each argument has an entry for each round, in the form for `update`. Linear agents learn all rounds in one step.
+        That changes the last bits of their estimates, and for `linucb_auto` which rounds count as price exploration.
         """
         t, rewards, observations, costs = by_index(t=t, rewards=rewards, observations=observations, costs=costs)
         rounds = rounds_of(t)
-        arms = self._pending_arms(rounds)
+        arms = self._get_pending_arms(rounds)
         self._learn_many(rounds, arms, outcomes_of(self.problem, arms, rewards, observations, costs))
 
     def learn(
@@ -222,14 +230,14 @@ class Policy(ServedAgent):
         observations: Any = None,
         costs: Any = None,
     ) -> None:
-        """Warm start from n logged rounds, as ``act(context, arm=arm)`` and `update` do; if one is refused, from none.
+        """Warm start from n logged rounds, like calls of ``act(context, arm=arm)`` and `update`.
 
-        Arguments that are pandas objects are matched by their index, as they are in `update_many`.
+        If any round is invalid, nothing is learnt. Pandas objects are matched by their index, as in `update_many`.
 
         Args:
             contexts: As for `act_many`; None if there are none.
             arms: The arms that were shown, by number or name: (n,), or (n, M) for slates.
-            rewards: Their rewards, (n,).
+            rewards: The rewards, (n,).
             observations: As for `update_many`.
             costs: As for `update_many`.
         """
@@ -237,9 +245,11 @@ class Policy(ServedAgent):
         contexts, arms, rewards, observations, costs = by_index(
             contexts=contexts, arms=arms, rewards=rewards, observations=observations, costs=costs
         )
+
         names = self._get_names(contexts)
         shown = logged_arms(self.problem, names.convert_list(arms))
         names.warn_of_ids(arms)
+
         if contexts is None:
             contexts = len(shown)
         requests = contexts_of(self._rows, self.problem, contexts, len(shown))
@@ -254,39 +264,41 @@ class Policy(ServedAgent):
         self.learn(*logged_events(self.problem, os.fspath(path)))
 
     def with_arms(self, n_arms: int) -> Policy:
-        """Return a copy with more arms: it knows what it knew of the others, and nothing of the new ones.
+        """Return a copy with more arms. The copy keeps the state of the old arms, and the new arms start untrained.
 
         Raises:
-            BadParameter: There are not more, or the problem or a round that waits for its reward says too much of each.
-            UnsupportedProblem: The agent has no room for them.
+            BadParameter: ``n_arms`` is not above the current number, or the problem or a pending round has data that
+                cannot be extended to new arms.
+            UnsupportedProblem: The agent's state cannot be extended.
         """
         problem = with_more_arms(self.problem, n_arms)
         if any(notes for _, notes in self._waiting.values()):
             raise BadParameter(
                 f"cannot add arms while {len(self._waiting)} rounds wait for their reward: call update for them first"
             )
-        return self._changed(problem, self.horizon)
+        return self._copy_to_problem(problem, self.horizon)
 
     def with_budget(self, budget: ArrayLike, horizon: int) -> Policy:
-        """Return the same policy with a new budget, such as that of the next day; what was left is discarded.
+        """Return a copy with a new budget, such as the next day's. The remainder of the old budget is discarded.
 
         Args:
             budget: What may be spent of each resource from now on, (D,).
             horizon: How many rounds you expect from now on.
         """
         check_whole("horizon", horizon, 1)
-        new_money = budgets_of(budget)
+        new_budgets = budgets_of(budget)
         budgets = self.problem.budgets
         n = 0 if budgets is None else len(budgets)
-        if self.left is None or budgets is None or len(new_money) != n:
+        if self.left is None or budgets is None or len(new_budgets) != n:
             raise BadParameter(f"budget must have one entry for each of the problem's {n} budgets, got {budget!r:.80}")
-        problem = self.problem.replace(budgets=budgets - self.left + new_money)  # with what was spent
-        new = self._changed(problem, self.t + horizon)
-        new.left = new_money
+
+        problem = self.problem.replace(budgets=budgets - self.left + new_budgets)  # the total includes past spending
+        new = self._copy_to_problem(problem, self.t + horizon)
+        new.left = new_budgets
         return new
 
-    def _changed(self, problem: Problem, horizon: int | None) -> Policy:
-        """A policy for another problem that knows what this one does."""
+    def _copy_to_problem(self, problem: Problem, horizon: int | None) -> Policy:
+        """Return a policy for another problem, with this policy's learnt state and pending rounds."""
         new = Policy(self.spec, problem, horizon=horizon, seed=self.seed, most_waiting=self.most_waiting)
         transfer_state(self._agent, self._new_agent(), new._agent, grows=self._reads_sparse)
         new.t = self.t
@@ -298,7 +310,8 @@ class Policy(ServedAgent):
     def play(self, environment: Spec, rounds: int) -> FloatArray:
         """Train in a simulation, before the first request; return the rewards, shape (rounds,).
 
-        The arms of another table are matched by their names. Items that it lacks are absent; such classes earn 0.
+        The arms of another table are matched by name. An item that this table lacks is absent, and a class that this
+        table lacks earns 0.
         """
         if environment.arrivals is not None:
             raise BadParameter(
@@ -311,7 +324,8 @@ class Policy(ServedAgent):
         arms = match_arms(environment.label, world.problem, self.problem)
         lacks_items = arms is not None and self.problem.context is not None and self.problem.context.per_arm
         if self.t == 0 and has_table_for(world.problem, self.problem) and not lacks_items:
-            names = self.problem.arm_names or world.problem.arm_names  # the scale is that of what it learns from
+            # An untrained policy adopts the feature scales of the training table.
+            names = self.problem.arm_names or world.problem.arm_names
             self._start(self.problem.replace(arm_names=names, preparation=world.problem.preparation))
         elif environment.release is None and reads_whole_cells(self.problem, environment, world.problem):
             world = self._build_world(dataclasses.replace(environment, release=LAST_WITH_WHOLE_CELLS))
@@ -336,18 +350,18 @@ class Policy(ServedAgent):
 
     @property
     def phases(self) -> Sequence[int]:
-        """Rounds of each phase, if the agent looks at rewards at their ends only; else empty."""
+        """The number of rounds in each phase, if the agent uses rewards only at the end of a phase; else empty."""
         return tuple(self._agent.phases) if supports(self._agent, SupportsPhases) else ()
 
     def answer(self) -> int | None:
-        """The arm that the agent recommends; None while it is undecided, or if it never gives an answer."""
+        """Return the recommended arm; None if the agent is still undecided, or never recommends an arm."""
         if not supports(self._agent, SupportsRecommendation):
             return None
         arm = int(self._agent.answer()[0])
         return None if arm < 0 else arm
 
     def leading(self) -> int | None:
-        """The arm that looks best so far, if you must stop before the agent is sure; None if it never answers."""
+        """Return the arm that looks best so far, even if the agent is undecided; None if it never recommends an arm."""
         arm = self.answer()
         if arm is None and supports(self._agent, SupportsLeadingArm):
             return int(self._agent.leading()[0])
@@ -361,58 +375,59 @@ class Policy(ServedAgent):
     def probabilities(
         self, context: Request = None, *, absent: Iterable[int | str] = (), draws: int = 1000
     ) -> FloatArray:
-        """Probability of each arm in the next round, shape (K,). Asking changes nothing.
+        """Return the probability of each arm in the next round, shape (K,). The policy does not change.
 
-        They are exact if `exact` says so. Otherwise they are estimated from ``draws`` simulated choices: with 1000, the
-        standard error is at most 0.016. ``context`` and ``absent`` are those of `act`; absent arms get 0.
+        Unless `exact` is true, the probabilities are estimated from ``draws`` simulated choices: with 1000, the
+        standard error is at most 0.016. ``context`` and ``absent`` are as for `act`; absent arms get 0.
         """
         if draws < 1:
             raise BadParameter(f"draws must be at least 1, got {draws}")
-        found: FloatArray = self._probabilities_many(self._one_request(context, absent), draws)[0]
-        return found
+        probabilities: FloatArray = self._compute_probabilities(self._prepare_request(context, absent), draws)[0]
+        return probabilities
 
     def probabilities_many(self, contexts: Contexts, *, absent: Iterable[Any] = (), draws: int = 100) -> FloatArray:
-        """`probabilities` in the next round for each of n requests, given as for `act_many`: shape (n, K).
+        """Return `probabilities` in the next round for each of n requests, given as for `act_many`: shape (n, K).
 
-        Unless they are `exact`, each row is an unbiased estimate from ``draws`` choices, independent of the others.
+        Unless `exact` is true, each row is an independent, unbiased estimate from ``draws`` choices.
         """
         check_whole("draws", draws, 1)
-        return self._probabilities_many(self._requests(contexts, absent), draws)
+        return self._compute_probabilities(self._prepare_requests(contexts, absent), draws)
 
     def estimates(self, context: Request = None) -> FloatArray:
-        """Estimated mean reward of each arm, in the units of the rewards, shape (K,). Asking changes nothing.
+        """Return each arm's estimated mean reward, in the rewards' units, shape (K,). The policy does not change.
 
-        It has no bonus and no random draw, so `act` may choose another arm than the best one here. An arm without
-        rewards has the mean of the agent's prior, or NaN. ``context`` is that of `act`.
+        The estimates have no exploration bonus and no random draw, so `act` may not choose the arm with the highest
+        estimate. An arm without rewards has the mean of the agent's prior, or NaN. ``context`` is as for `act`.
 
         Raises:
-            UnsupportedProblem: The agent keeps no such estimate, as adversarial and dueling agents do not.
+            UnsupportedProblem: The agent keeps no such estimates, like adversarial and dueling agents.
         """
-        found: FloatArray = self._estimate_many(self._one_request(context, ()))[0]
-        return found
+        estimates: FloatArray = self._estimate_many(self._prepare_request(context, ()))[0]
+        return estimates
 
     def estimates_many(self, contexts: Contexts) -> FloatArray:
-        """`estimates` for each of n requests, given as for `act_many`: shape (n, K)."""
-        return self._estimate_many(self._requests(contexts, ()))
+        """Return `estimates` for each of n requests, given as for `act_many`: shape (n, K)."""
+        return self._estimate_many(self._prepare_requests(contexts, ()))
 
     def save(self, path: str | os.PathLike[str]) -> None:
-        """Write what the agent knows into a file of plain arrays, from which `load` goes on to the bit.
+        """Write the policy to a file of plain arrays, from which `load` continues bit for bit.
 
         Raises:
             PolicyFileError: The agent keeps something that is neither an array nor a number.
             StoreError: The file cannot be written.
         """
-        knowledge, _ = self._copied()
-        arrays = {f"agent/{name}": np.asarray(value) for name, value in knowledge.items() if is_array(value)}
+        state, _ = self._copy_agent()
+        arrays = {f"agent/{name}": np.asarray(value) for name, value in state.items() if is_array(value)}
         arrays["waiting/t"] = np.array(list(self._waiting), dtype=np.int64)
         arrays["waiting/arm"] = np.array([arm for arm, _ in self._waiting.values()], dtype=np.int64)
-        for i, notes in enumerate(zip(*(own for _, own in self._waiting.values()), strict=True)):
+        for i, notes in enumerate(zip(*(round_notes for _, round_notes in self._waiting.values()), strict=True)):
             if notes[0].dtype.names:  # sparse contexts differ in length
                 arrays[f"waiting/notes/{i}"] = np.concatenate(notes)
                 arrays[f"waiting/ends/{i}"] = np.cumsum([len(note) for note in notes])
             else:
                 arrays[f"waiting/notes/{i}"] = np.stack(notes)
-        facts = {
+
+        metadata = {
             "version": __version__,
             "streams": STREAM_VERSION,
             "agent": self.spec.as_json(),
@@ -421,13 +436,13 @@ class Policy(ServedAgent):
             "options": {"horizon": self.horizon, "seed": self.seed, "most_waiting": self.most_waiting},
             "rounds": [self.t, self._learnt, self._reminded],
             "left": None if self.left is None else self.left.tolist(),
-            "values": {name: value for name, value in knowledge.items() if is_plain(value)},
+            "values": {name: value for name, value in state.items() if is_plain(value)},
         }
-        write(path, facts, arrays)
+        write(path, metadata, arrays)
 
     @classmethod
     def load(cls, path: str | os.PathLike[str], *, encoder: Any = None) -> Policy:
-        """Read what `save` wrote. Nothing in the file is executed, and an oracle's text must pass the allow-list.
+        """Load a saved policy. Nothing in the file is executed, and an oracle's text must pass the allow-list.
 
         Args:
             path: The file.
@@ -436,35 +451,42 @@ class Policy(ServedAgent):
 
         Raises:
             PolicyFileError: The file cannot be read, is damaged, or was saved by a version that is too different.
-            UnknownName: No agent of its name is registered; load the plug-in that it comes from first.
+            UnknownName: The saved agent is not registered; load its plug-in first.
         """
-        facts, arrays = read(path)
-        saved = f"{path} was saved by bandits {facts['version']}: load it with that version. In {__version__}, "
-        stated = facts["problem"]
+        metadata, arrays = read(path)
+        error_prefix = (
+            f"{path} was saved by bandits {metadata['version']}: load it with that version. In {__version__}, "
+        )
+        problem_data = metadata["problem"]
         if encoder is not None:  # before the agent is built, which may load the encoder
-            stated = described(with_encoder(problem_of(stated), encoder))
+            problem_data = described(with_encoder(problem_of(problem_data), encoder))
         try:
-            policy = cls(saved_agent(facts), problem_of(stated), **facts["options"])
+            policy = cls(saved_agent(metadata), problem_of(problem_data), **metadata["options"])
         except (TypeError, BadParameter) as error:
-            raise PolicyFileError(saved + in_one_line(error)) from error
-        knowledge = {name.removeprefix("agent/"): a[()] for name, a in arrays.items() if name.startswith("agent/")}
-        knowledge |= facts["values"]
-        knowledge = migrate_state(knowledge, policy._agent)
-        if lacks_noise_estimate(knowledge, policy._agent):
-            policy = cls(policy.spec, of_known_noise(policy.problem), **facts["options"])
-        key = restore_state(knowledge, policy._agent)
-        if facts["streams"] != STREAM_VERSION:
-            raise PolicyFileError(f"{saved}the random streams are different")
-        if key is not None:
-            raise PolicyFileError(f"{saved}agent {policy.spec.name} has a different '{key}'")
-        policy.t, policy._learnt, _ = facts["rounds"]
+            raise PolicyFileError(error_prefix + in_one_line(error)) from error
+
+        state = {name.removeprefix("agent/"): a[()] for name, a in arrays.items() if name.startswith("agent/")}
+        state |= metadata["values"]
+        state = migrate_state(state, policy._agent)
+        if lacks_noise_estimate(state, policy._agent):
+            policy = cls(policy.spec, of_known_noise(policy.problem), **metadata["options"])
+        mismatch = restore_state(state, policy._agent)
+        if metadata["streams"] != STREAM_VERSION:
+            raise PolicyFileError(f"{error_prefix}the random streams are different")
+        if mismatch is not None:
+            raise PolicyFileError(f"{error_prefix}agent {policy.spec.name} has a different '{mismatch}'")
+
+        policy.t, policy._learnt, _ = metadata["rounds"]
         if policy.left is not None:
-            policy.left[:] = facts["left"]
-        policy._reminded = True  # what the agent computed for its last choice was scratch
+            policy.left[:] = metadata["left"]
+        policy._reminded = True  # the scratch arrays of the last choice were not saved
+
         notes: list[Any] = [array for name, array in arrays.items() if name.startswith("waiting/notes/")]
         for i, joined in enumerate(notes):
             if (ends := arrays.get(f"waiting/ends/{i}")) is not None:
                 notes[i] = np.split(joined, ends[:-1])
-        for t, arm, *own in zip(arrays["waiting/t"].tolist(), arrays["waiting/arm"].tolist(), *notes, strict=True):
-            policy._waiting[t] = (tuple(arm) if isinstance(arm, list) else arm, own)
+        for t, arm, *round_notes in zip(
+            arrays["waiting/t"].tolist(), arrays["waiting/arm"].tolist(), *notes, strict=True
+        ):
+            policy._waiting[t] = (tuple(arm) if isinstance(arm, list) else arm, round_notes)
         return policy

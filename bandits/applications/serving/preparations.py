@@ -1,4 +1,4 @@
-"""The feature preprocessing of a policy's table as plain data, for its file."""
+"""Conversion of a table's feature preprocessing to and from plain data, for policy files."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _FIGURES = ("mean", "sd", "low", "high")
 
 
 def fits_context(table: Preparation, context: Context) -> bool:
-    """Whether the contexts are those of the table, and were not replaced."""
+    """Return whether the contexts have the form that the table produces, and so were not replaced."""
     n_features = len(table.sources) + table.intercept
     if isinstance(table, PairPreparation):
         n_features *= len(table.items.sources) + table.items.intercept
@@ -26,23 +26,24 @@ def fits_context(table: Preparation, context: Context) -> bool:
 
 def describe_preparation(table: Preparation) -> dict[str, Any]:
     """Return a preparation as plain data."""
-    facts = {name: getattr(table, name).tolist() for name in _FIGURES} | {
+    data = {name: getattr(table, name).tolist() for name in _FIGURES} | {
         "sources": [list(source) for source in table.sources],
         "intercept": table.intercept,
         "lengths": table.lengths,
         "fills": table.fills,
     }
+
     if table.encoder is not None:
-        facts |= {"encoder": table.encoder, "probe": list(table.probe)}
+        data |= {"encoder": table.encoder, "probe": list(table.probe)}
     if table.hashed:
-        facts["hashed"] = table.hashed
+        data["hashed"] = table.hashed
     if table.separators:
-        facts["separators"] = table.separators
+        data["separators"] = table.separators
     if table.ones:
-        facts["ones"] = [list(source) for source in table.ones]
+        data["ones"] = [list(source) for source in table.ones]
     if isinstance(table, PairPreparation):
-        facts["items"] = _describe_items(table)
-    return facts
+        data["items"] = _describe_items(table)
+    return data
 
 
 def _describe_items(table: PairPreparation) -> dict[str, Any]:
@@ -56,15 +57,15 @@ def _describe_items(table: PairPreparation) -> dict[str, Any]:
     }
 
 
-def restore_preparation(facts: Mapping[str, Any]) -> Preparation:
-    """Read back what `describe_preparation` returned."""
-    fields = {name: value for name, value in facts.items() if name != "items"}
-    fields |= {name: tuple(Source(*source) for source in facts.get(name, ())) for name in ("sources", "ones")}
-    fields |= {name: np.array(facts[name], dtype=np.float64) for name in _FIGURES}
+def restore_preparation(data: Mapping[str, Any]) -> Preparation:
+    """Rebuild a preparation from the plain data of `describe_preparation`."""
+    fields = {name: value for name, value in data.items() if name != "items"}
+    fields |= {name: tuple(Source(*source) for source in data.get(name, ())) for name in ("sources", "ones")}
+    fields |= {name: np.array(data[name], dtype=np.float64) for name in _FIGURES}
     table = Preparation(**fields)
-    if "fills" not in facts:
+    if "fills" not in data:
         table = dataclasses.replace(table, fills=_means_of_numbers(table))
-    if (items := facts.get("items")) is None:
+    if (items := data.get("items")) is None:
         return table
 
     rows = SparseRows.of_entries(items["shape"], *items["entries"])
@@ -73,6 +74,6 @@ def restore_preparation(facts: Mapping[str, Any]) -> Preparation:
 
 
 def _means_of_numbers(table: Preparation) -> dict[str, float]:
-    """The ``fills`` for a file of version 0.3.0, which has the mean only of columns that were standardised."""
-    figures = zip(table.sources, table.mean.tolist(), table.sd.tolist(), strict=True)
-    return {source.column: mean for source, mean, sd in figures if source.kind == "number" and (mean, sd) != (0, 1)}
+    """Return the ``fills`` for a file of version 0.3.0, which has the mean only of columns that were standardised."""
+    statistics = zip(table.sources, table.mean.tolist(), table.sd.tolist(), strict=True)
+    return {source.column: mean for source, mean, sd in statistics if source.kind == "number" and (mean, sd) != (0, 1)}

@@ -19,7 +19,7 @@ from ...simulation.specs import Spec, plain
 from .preparations import describe_preparation, fits_context, restore_preparation
 
 _SERVED = (
-    (ONE_ARM_ONE_REWARD - {Feature.INFO})  # which a saved policy could not hold
+    (ONE_ARM_ONE_REWARD - {Feature.INFO})  # a policy file cannot hold info
     | DENSE_CONTEXTS
     | {Feature.SPARSE_CONTEXTS, Feature.SLATES, Feature.FEASIBLE_SLATES, Feature.BUDGETS, Feature.SIDE_OBSERVATIONS}
 )
@@ -32,41 +32,47 @@ _WHY_NOT_SERVED = {
     ),
     Feature.UNCERTAIN_GRAPH: "needs a fixed feedback graph, whose edges always fire",
 }
-# The fields that a policy keeps as they are. Those of contexts have a form of their own.
+# The fields that a policy saves unchanged. Contexts are saved separately.
 _KEPT = (_SERVED | {Feature.ARMS, Feature.REWARD_LAW}) - {Feature.CONTEXTS}
 _FIELDS = tuple(name for feature in Feature if feature in _KEPT for name in feature.fields)
 _DTYPES = {"FloatArray": np.float64, "IntArray": np.int64}  # by the annotation of a field
-_MOST_ARMS_AS_MATRIX = 256  # the feedback graph of more is kept as a list of edges
+_MOST_ARMS_AS_MATRIX = 256  # a larger feedback graph is saved as a list of edges
 
 
 def described(problem: Problem) -> dict[str, Any]:
-    """The problem as plain data, with the features of one replication."""
-    facts: dict[str, Any] = {}
-    if problem.n_arms > _MOST_ARMS_AS_MATRIX and (graph := problem.feedback_graph) is not None:
-        facts["edges"] = plain({"played": graph.played, "seen": graph.seen, "sd": graph.sd})
+    """Convert a problem to plain data, with the features of one replication."""
+    data: dict[str, Any] = {}
+    graph = problem.feedback_graph if problem.n_arms > _MOST_ARMS_AS_MATRIX else None
+    if graph is not None:
+        data["edges"] = plain({"played": graph.played, "seen": graph.seen, "sd": graph.sd})
         problem = problem.replace(observation_sd=None)
-    facts |= {name: plain(getattr(problem, name)) for name in _FIELDS}
+    data |= {name: plain(getattr(problem, name)) for name in _FIELDS}
+
     if problem.context is None:
-        return facts
+        return data
     context = {field.name: getattr(problem.context, field.name) for field in dataclasses.fields(Context)}
     if context["features"] is not None:
         context["features"] = context["features"][..., :1]
-    if not context["sparse"]:  # as files have it that know no sparse contexts
+    if not context["sparse"]:  # keep the format of files from before sparse contexts
         del context["sparse"], context["max_nonzeros"]
     if context["shape"] is None:
         del context["shape"]
-    if problem.preparation is not None and fits_context(table := problem.preparation(), problem.context):
-        facts["preparation"] = describe_preparation(table)
-    return facts | {"context": plain(context)}
+
+    if problem.preparation is not None:
+        table = problem.preparation()
+        if fits_context(table, problem.context):
+            data["preparation"] = describe_preparation(table)
+    return data | {"context": plain(context)}
 
 
 def problem_of(facts: Mapping[str, Any]) -> Problem:
-    """Read back what `described` returned."""
+    """Rebuild a problem from the plain data of `described`."""
     fields = {name: _from_json(name, value) for name, value in facts.items() if name != "context"}
     if "edges" in fields:
         fields["observation_sd"] = FeedbackGraph.of_edges(fields["n_arms"], **fields.pop("edges"))
     if fields.get("lists") is not None:
         fields["lists"] = lists_of(fields["lists"], fields["n_arms"], fields["n_places"])
+
     context = facts.get("context")
     if context is not None:
         fields["context"] = Context(**{name: _from_json(name, value) for name, value in context.items()})
@@ -76,7 +82,7 @@ def problem_of(facts: Mapping[str, Any]) -> Problem:
 
 
 def _from_json(name: str, value: Any) -> Any:
-    """A field of a problem or a context: a list becomes an array, or else a tuple."""
+    """Restore a field of a problem or a context: a list becomes an array or a tuple, as the field is annotated."""
     if not isinstance(value, list) or name == "lists":
         return value
     declared = (Problem.__dataclass_fields__ | Context.__dataclass_fields__).get(name)
@@ -85,52 +91,58 @@ def _from_json(name: str, value: Any) -> Any:
 
 
 def check(agent: Spec, problem: Problem) -> None:
-    """Refuse what cannot work in a service."""
+    """Check that the problem is valid, and that a policy can serve the agent on this problem."""
     if not isinstance(problem, Problem):
         raise BadParameter(f"the problem must be a Problem or declared with environment(...), got {problem!r}")
-    can = lookup("agent", agent.name).abilities
+
+    abilities = lookup("agent", agent.name).abilities
     context = problem.context
     has_pools = context is not None and context.sparse and context.per_arm  # each request says which arms it has
     reason = problem.why_unsupported(_SERVED | {Feature.SLEEPING_ARMS} if has_pools else _SERVED, _WHY_NOT_SERVED)
-    if can.plays_population:
+    if abilities.plays_population:
         reason = _WHY_NOT_SERVED[Feature.MULTI_AGENT]
-    if can.chooses_points:
+    if abilities.chooses_points:
         reason = _WHY_NOT_SERVED[Feature.POINTS]
     if reason:
         raise UnsupportedProblem(f"agent {agent.label}: a policy {reason}")
-    if can.is_oracle:
+
+    if abilities.is_oracle:
         raise UnsupportedProblem(
             f"agent {agent.label}: an oracle needs the true best arm, which a policy does not know"
         )
-    if problem.budgets is not None and can.learns_own_choices:
+    if problem.budgets is not None and abilities.learns_own_choices:
         raise UnsupportedProblem(
             f"agent {agent.label}: learns only from arms that it chose, but a policy overrides its choice when a "
             "budget is spent. Use thompson_lp"
         )
+
     if context is not None and context.sparse and not 1 <= context.n_features <= MOST_FEATURES:
         raise BadParameter(f"sparse contexts have from 1 to 2**32 features, got n_features={context.n_features}")
-    if has_pools and can.context_form != "sparse":
+    if has_pools and abilities.context_form != "sparse":
         raise UnsupportedProblem(f"agent {agent.label}: cannot read the pool of a sparse context. Use hashed_ucb")
+
     if problem.n_arms < 1:
         raise BadParameter(f"a problem needs at least 1 arm, got n_arms={problem.n_arms}")
     if problem.n_items is not None and problem.n_items < 1:
         raise BadParameter(f"a problem needs at least 1 item, got n_items={problem.n_items}")
     n = problem.n_arms
-    places = problem.n_places
-    if places is not None and not 1 <= places <= n:
-        raise BadParameter(f"n_places, the slate size, must be from 1 to n_arms={n}, got {places}")
+    slate_size = problem.n_places
+    if slate_size is not None and not 1 <= slate_size <= n:
+        raise BadParameter(f"n_places, the slate size, must be from 1 to n_arms={n}, got {slate_size}")
+
     if problem.lists is not None:
         try:
             longest = lists_of(problem.lists, n).shape[1]
         except ValueError as error:
             raise BadParameter(str(error)) from None
-        if places is None or longest > places:
-            raise BadParameter(f"lists has slates of up to {longest} arms: set n_places={longest}, got {places}")
-    for name, shape in (("noise_sd", (n,)), ("observation_sd", (n, n)), ("looks", (places,))):
-        value = vars(problem)[name]  # as it was given: a sparse graph stays one
-        found = (value.n_arms,) * 2 if isinstance(value, FeedbackGraph) else np.shape(value)
-        if value is not None and found != shape:
-            raise BadParameter(f"{name} must have the shape {shape} for {n} arms, got {found}")
+        if slate_size is None or longest > slate_size:
+            raise BadParameter(f"lists has slates of up to {longest} arms: set n_places={longest}, got {slate_size}")
+
+    for name, shape in (("noise_sd", (n,)), ("observation_sd", (n, n)), ("looks", (slate_size,))):
+        value = vars(problem)[name]  # bypass the attribute, which would make a sparse graph dense
+        actual_shape = (value.n_arms,) * 2 if isinstance(value, FeedbackGraph) else np.shape(value)
+        if value is not None and actual_shape != shape:
+            raise BadParameter(f"{name} must have the shape {shape} for {n} arms, got {actual_shape}")
     for name in ("arm_names", "arm_values", "arm_groups", "prices"):
         if (value := getattr(problem, name)) is not None and len(value) != n:
             raise BadParameter(f"{name} must have an entry for each of {n} arms, got {len(value)}")
@@ -140,6 +152,6 @@ def check(agent: Spec, problem: Problem) -> None:
 
 
 def of_known_noise(problem: Problem) -> Problem:
-    """The problem for agents that learn the noise level today: version 0.1.0 took half the width of the interval."""
+    """Return the problem with the noise level that version 0.1.0 assumed: half the width of the reward range."""
     low, high = problem.reward_range or (0.0, 1.0)
     return problem.replace(noise_sd=np.full(problem.n_arms, 0.5 * (high - low)))

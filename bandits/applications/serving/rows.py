@@ -1,4 +1,4 @@
-"""Feature preprocessing in a service: prepare a raw row as the policy's table was, and notice arrays that are not."""
+"""Feature preprocessing in serving: prepare raw rows like the policy's table, and detect unprepared arrays."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import re
 import warnings
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
@@ -24,14 +24,17 @@ from .observed import context_of, repeated
 from .scales import standardised
 from .sparse_requests import checked, sparse_rows
 
+if TYPE_CHECKING:
+    import pandas as pd
+
 Row = Mapping[str, Any]
 Request = Any  # the context of a request: None, an array, a `Row`, or a sparse one in any form
 
-_RARE = math.log(1e-6)  # the probability below which a prepared row does not look raw by chance
+_RARE = math.log(1e-6)  # A row counts as raw if a prepared row would look so raw with a log-probability below this.
 
 
 class Rows:
-    """Converts what a service passes as a context: a row by the names of its columns, or an array."""
+    """Converts the context of a request: a raw row with named columns, or an array."""
 
     def __init__(self, problem: Problem) -> None:
         self._problem = problem
@@ -44,11 +47,11 @@ class Rows:
         self._warned: set[str] = set()
         self.needs_context = True  # False if the policy keeps all features itself
 
-    def context(self, given: Any) -> FloatArray | None:
-        """The context as the agent gets it: see `context_of`."""
+    def context(self, given: Request) -> FloatArray | None:
+        """Convert the context of one request for the agent: see `context_of`."""
         table = self._table
         if self._sparse:
-            return repeated(self._sparse_context(given))
+            return repeated(self._convert_sparse_request(given))
         if is_scipy(given):
             return repeated(self.contexts(_one_row(given))[0])
         if table is None:
@@ -58,20 +61,26 @@ class Rows:
                     "declare the policy with the environment of the table, or with Context(sparse=True)"
                 )
             return context_of(self._problem, given)
+
         if (row := self._as_row(table, given)) is not None:
             assert self._cells is not None  # there is a table
             values = self._cells.values({name: (row[name],) for name in self._columns}, self.warn)
             return context_of(self._problem, standardised(table, values[0]))
-        try:
-            seen = context_of(self._problem, given)
-        except BadParameter as error:
-            raise BadParameter(f"{error}. {self._advice()}") from None
-        if seen is not None and "scale" not in self._warned and (reason := _why_off_scale(table, seen[:, 0])):
-            self.warn("scale", f"context is not on the scale that the policy learnt: {reason}. {self._advice()}")
-        return seen
 
-    def _sparse_context(self, given: Any) -> Entries:
-        """The entries of one request."""
+        try:
+            context = context_of(self._problem, given)
+        except BadParameter as error:
+            raise BadParameter(f"{error}. {self._format_advice()}") from None
+        if context is not None and "scale" not in self._warned:
+            reason = _why_off_scale(table, context[:, 0])
+            if reason:
+                self.warn(
+                    "scale", f"context is not on the scale that the policy learnt: {reason}. {self._format_advice()}"
+                )
+        return context
+
+    def _convert_sparse_request(self, given: Any) -> Entries:
+        """Return the entries of one request."""
         if isinstance(given, np.ndarray) and given.dtype == ENTRY and given.ndim == 1:  # as an environment shows it
             entries: Entries = given[given["value"] != 0]
             return entries
@@ -79,10 +88,10 @@ class Rows:
             requests = _one_row(given)
         else:
             requests = [given._asdict() if hasattr(given, "_asdict") else given]
-        return next(iter(self._sparse_contexts(requests)))
+        return next(iter(self._convert_sparse_requests(requests)))
 
-    def _sparse_contexts(self, given: Any) -> SparseRows:
-        """The entries of n requests: of their features, or of raw rows if there is a table."""
+    def _convert_sparse_requests(self, given: Any) -> SparseRows:
+        """Convert n requests to sparse rows. The requests are raw rows if the policy has a table, else features."""
         table = self._table
         if table is None or self._cells is None or isinstance(given, SparseRows):
             if _has_lost_items(self._problem) and not isinstance(given, SparseRows):
@@ -92,22 +101,27 @@ class Rows:
                     "request may not be those that it has learnt: declare it again, and train it",
                 )
             return sparse_rows(self._problem, given)
-        columns = self._numbered_columns(given)
+
+        columns = self._split_matrix(given)
         if columns is None and is_frame(given):
             columns = self._as_columns(pandas_frame(given))
         elif columns is None and isinstance(given, list | tuple):
             columns = self._as_columns([dict(row.items()) if hasattr(row, "iloc") else row for row in given])
         if columns is None:
-            raise BadParameter(f"the policy hashes the rows of a table, and takes no prepared ones. {self._advice()}")
+            raise BadParameter(
+                f"the policy hashes the rows of a table, and takes no prepared ones. {self._format_advice()}"
+            )
+
         numbers = standardised(table, self._cells.values(columns, self.warn))
         words = {name: self._cells.read_words(name, columns[name]) for name in table.hashed}
         return checked(self._problem, hashed_table(numbers, words, table.hashed))
 
-    def _numbered_columns(self, given: Any) -> Mapping[str, Any] | None:
-        """The raw columns of a matrix, if the table was made from one, as their names x0, x1 and so on show."""
+    def _split_matrix(self, given: Any) -> Mapping[str, Any] | None:
+        """Split a matrix into raw columns if the policy's table came from a matrix (columns x0, x1, ...); else None."""
         is_matrix = (is_scipy(given) or isinstance(given, np.ndarray)) and given.ndim == 2
         if not is_matrix or not self._columns or not all(re.fullmatch(r"x\d+", name) for name in self._columns):
             return None
+
         indices = [int(name[1:]) for name in self._columns]
         if max(indices) >= given.shape[1]:
             raise BadParameter(f"the policy's table has a column x{max(indices)}, but the rows have {given.shape[1]}")
@@ -115,107 +129,118 @@ class Rows:
         return dict(zip(self._columns, np.asarray(used).T, strict=True))
 
     def contexts(self, given: Any) -> FloatArray | SparseRows:
-        """The contexts of n requests, (n, d) or (n, d, K): each is what `context` makes of it, without replications.
+        """Convert the contexts of n requests like `context`, but without the replication axis: (n, d) or (n, d, K).
 
         Args:
             given: A data frame, a list of rows, a sparse matrix, or an array with the requests on its first axis.
         """
-        facts = self._problem.context
-        if facts is None:
+        declared = self._problem.context
+        if declared is None:
             raise BadParameter("the problem has no context: describe it with Problem(context=Context(...))")
         if self._sparse:
-            return self._sparse_contexts(given)
+            return self._convert_sparse_requests(given)
+
         if is_scipy(given):
             given = self._as_dense(given)
         if is_frame(given):
             given = pandas_frame(given)
         elif isinstance(given, str | Mapping) or not isinstance(given, Collection) or getattr(given, "ndim", 1) == 0:
             raise BadParameter(f"contexts must be a data frame, a list of rows or an array, got {given!r:.80}")
-        shape = (facts.n_features, self._problem.n_arms) if facts.per_arm else (facts.n_features,)
+        shape = (declared.n_features, self._problem.n_arms) if declared.per_arm else (declared.n_features,)
         if not len(given):
             return np.empty((0, *shape))
-        if self._table and self._cells and (columns := self._as_columns(given)) is not None:
+
+        columns = self._as_columns(given) if self._table and self._cells else None
+        if self._table and self._cells and columns is not None:
             features = standardised(self._table, self._cells.values(columns, self.warn))
-            context_of(self._problem, features[_most_extreme(features)])
+            context_of(self._problem, features[_most_extreme(features)])  # raises if any row is invalid
             return features
+
         rows = given.to_numpy() if is_frame(given) else given
-        if (array := _as_numbers(rows)) is None or array.shape[1:] != shape:
+        array = _as_numbers(rows)
+        if array is None or array.shape[1:] != shape:
             return np.stack([np.asarray(self.context(row))[..., 0] for row in rows])
         for i in (0, _most_extreme(array)):
-            self.context(array[i])
+            self.context(array[i])  # only for the errors and warnings
         return array
 
     def _as_dense(self, matrix: Any) -> Any:
-        """A sparse matrix for dense contexts: raw rows if the table was made from a matrix, else an array."""
-        if (columns := self._numbered_columns(matrix)) is not None:
+        """Make a sparse matrix dense: a data frame of raw rows if the table came from a matrix, else an array."""
+        if (columns := self._split_matrix(matrix)) is not None:
             import pandas as pd
 
             return pd.DataFrame(columns)
         assert self._problem.context is not None  # `contexts` has checked it
-        if matrix.ndim != 2 or matrix.shape[1] != self._problem.context.n_features:  # before it takes any memory
+        if matrix.ndim != 2 or matrix.shape[1] != self._problem.context.n_features:  # check before allocating
             d = self._problem.context.n_features
             raise BadParameter(f"contexts must have the shape (n, {d}) for n requests, got {matrix.shape}")
         return matrix.toarray()
 
     def lists_own_arms(self, requests: Any) -> bool:
-        """Whether any of these requests lists other arms than those that the problem names."""
+        """Return whether any request lists its own arms instead of the problem's arms."""
         return False
 
     def _as_row(self, table: Preparation, given: Any) -> dict[str, Any] | None:
-        """The cells by the policy's names of the columns; None for an array.
+        """Return a row's cells under the policy's column names; None for an array.
 
-        A pandas Series or a named tuple is both: it is an array if it lacks a column or looks prepared.
+        A pandas Series or a named tuple could be either. It counts as an array if it lacks a column or looks prepared.
         """
         named = given._asdict() if hasattr(given, "_asdict") else given
         if not hasattr(named, "keys") or getattr(named, "ndim", 1) != 1:
             return None
-        cells = self._renamed(dict(named.items()))
+
+        cells = self._match_names(dict(named.items()))
         missing = [name for name in self._columns if name not in cells]
-        if not isinstance(given, Mapping) and (array := self._as_array(given)) is not None:
+        array = None if isinstance(given, Mapping) else self._as_array(given)
+        if array is not None:
             if missing:
                 return None
             if not _why_off_scale(table, array):
                 self.warn("both", "context may be raw or prepared, and is taken as prepared: pass a dict or an array")
                 return None
         if missing:
-            raise BadParameter(f"context has no column '{missing[0]}'. {self._advice()}")
+            raise BadParameter(f"context has no column '{missing[0]}'. {self._format_advice()}")
         return cells
 
     def _as_columns(self, given: Any) -> Mapping[str, Sequence[Any]] | None:
-        """The cells of a data frame or of dicts, by the policy's names of the columns; None for anything else."""
+        """Return the columns of a data frame or a list of dicts under the policy's names; None for other inputs."""
         if is_frame(given):
-            names = self._renamed({name: name for name in given.columns})
+            names = self._match_names({name: name for name in given.columns})
             if self._columns.keys() <= names.keys():
                 return {name: _cells_of(given[names[name]]) for name in self._columns}
             if not any(isinstance(name, str) for name in given.columns):
                 return None
             missing = next(name for name in self._columns if name not in names)
-            raise BadParameter(f"contexts have no column '{missing}'. {self._advice()}")
+            raise BadParameter(f"contexts have no column '{missing}'. {self._format_advice()}")
+
         if not all(isinstance(row, Mapping) for row in given):
             return None
         with suppress(KeyError):
             return {name: [row[name] for row in given] for name in self._columns}
-        rows = [self._renamed(dict(row)) for row in given]
+
+        rows = [self._match_names(dict(row)) for row in given]
         for i, row in enumerate(rows):
             if missing_here := [name for name in self._columns if name not in row]:
-                raise BadParameter(f"contexts[{i}] has no column '{missing_here[0]}'. {self._advice()}")
+                raise BadParameter(f"contexts[{i}] has no column '{missing_here[0]}'. {self._format_advice()}")
         return {name: [row[name] for row in rows] for name in self._columns}
 
-    def _renamed(self, cells: dict[Any, Any]) -> dict[Any, Any]:
+    def _match_names(self, cells: dict[Any, Any]) -> dict[Any, Any]:
         """Add cells under the policy's names, where these differ only in letter case, spaces or underscores."""
         if self._columns.keys() <= cells.keys():
             return cells
-        alike = {_folded(name): value for name, value in cells.items()}
-        return {name: alike[_folded(name)] for name in self._columns if _folded(name) in alike} | cells
+        by_folded_name = {_folded(name): value for name, value in cells.items()}
+        return {
+            name: by_folded_name[_folded(name)] for name in self._columns if _folded(name) in by_folded_name
+        } | cells
 
     def _as_array(self, given: Any) -> FloatArray | None:
-        """Return the input as a context (d,); None if it is no valid one."""
+        """Return the input as a context (d,); None if the input is invalid."""
         with suppress(BadParameter):
-            if (seen := context_of(self._problem, given)) is not None:
-                return seen[:, 0]
+            if (context := context_of(self._problem, given)) is not None:
+                return context[:, 0]
         return None
 
-    def _advice(self) -> str:
+    def _format_advice(self) -> str:
         entries = [f"{name!r}: ..." for name in self._columns]
         if len(entries) > 5:
             entries[5:] = ["..."]
@@ -229,38 +254,41 @@ class Rows:
 
 
 def _has_lost_items(problem: Problem) -> bool:
-    """Whether it is of sparse ratings with features of items, as release 0.5.0 saved it: no log names a pool's arms."""
+    """Return whether release 0.5.0 saved this problem of sparse ratings without the items' features.
+
+    Such a problem has both pools and arm names. A problem from a log never names the arms of a pool.
+    """
     context = problem.context
     return bool(context and context.per_arm and context.max_nonzeros and problem.arm_names)
 
 
 def has_table_for(other: Problem, problem: Problem) -> bool:
-    """Whether the contexts of another problem are from a table, and have the shape of those of this one."""
+    """Return whether the contexts of ``other`` are from a table, and have the shape that ``problem`` declares."""
     shapes = [p.context and (p.context.n_features, p.context.per_arm) for p in (other, problem)]
     return other.preparation is not None and shapes[0] == shapes[1]
 
 
 def with_encoder(problem: Problem, encoder: Any) -> Problem:
-    """The problem of a saved policy whose encoder is given anew: as a name, a folder or a function."""
+    """Return the problem of a saved policy with another text encoder: a name, a folder or a function."""
     if problem.preparation is None or (table := problem.preparation()).encoder is None:
         raise BadParameter(f"the policy embeds no text: leave out encoder={encoder!r:.80}")
     return problem.replace(preparation=dataclasses.replace(table, encoder=name_of(encoder)))
 
 
 def _one_row(row: Any) -> Any:
-    """A row of a sparse or dense matrix, in the shape (1, d)."""
+    """Reshape one row of a sparse or dense matrix to (1, d)."""
     if row.ndim not in (1, 2) or row.shape[:-1] not in ((), (1,)):
         raise BadParameter(f"context must be one row, got the shape {row.shape}: for several, use act_many")
     return row.reshape((1, -1))
 
 
-def _cells_of(column: Any) -> Any:
-    """A column of pandas as an array of numbers, or else as a list."""
+def _cells_of(column: pd.Series) -> Any:
+    """Return a column of pandas as an array of numbers, or else as a list."""
     return column.to_numpy() if column.dtype.kind in "biuf" else column.tolist()
 
 
 def _as_numbers(rows: Any) -> FloatArray | None:
-    """Rows as a new array; None if they have names, or are not all numbers."""
+    """Convert rows to a new float array; None if the rows have named fields, or are not all numbers."""
     if not isinstance(rows, np.ndarray) and any(hasattr(row, "keys") or hasattr(row, "_asdict") for row in rows):
         return None
     with suppress(TypeError, ValueError):
@@ -269,31 +297,38 @@ def _as_numbers(rows: Any) -> FloatArray | None:
 
 
 def _most_extreme(contexts: FloatArray) -> int:
-    """The first context with a NaN, or else that with the largest entry: if any is refused, this one is."""
+    """Return the index of the first context with a NaN, or else of the context with the largest magnitude.
+
+    If any context is invalid, then this context is.
+    """
     return int(np.abs(contexts).argmax()) // int(contexts[0].size)
 
 
 def _why_off_scale(table: Preparation, context: FloatArray) -> str | None:
-    """Return the reason why an array (d,) is plainly no prepared row; None if it may be one.
+    """Return the reason why an array (d,) is clearly not a prepared row; None if it may be prepared.
 
-    Large raw values lie far outside the standardised range. Small ones, as of an embedding, lie inside the raw range,
-    which is too narrow for standardised values to hit in many features at once. An encoder's are small in any case.
+    Large raw values lie far outside the standardised range. Small raw values, as in an embedding, lie inside the raw
+    range, which is too narrow for standardised values to hit in many features at once. The second test is skipped for
+    a text encoder, whose features are small even when prepared.
     """
     if table.intercept and context[-1] != 1:
         return f"its last entry is {context[-1]:g}, not the constant 1"
+
     x = context[: len(table.sources)]
     raw = x * table.sd + table.mean
     width = table.high - table.low
-    if (far := (raw < table.low - width) | (raw > table.high + width)).any():
+    far = (raw < table.low - width) | (raw > table.high + width)
+    if far.any():
         i = far.argmax()
         low, high = ((bound[i] - table.mean[i]) / table.sd[i] for bound in (table.low, table.high))
         return f"'{table.sources[i].column}' is {x[i]:g}, and was standardised to between {low:.2g} and {high:.2g}"
+
     inside = (table.low <= x) & (x <= table.high)
     if table.encoder is None and np.count_nonzero(inside) >= 0.9 * len(x) and np.log(table.sd[inside]).sum() < _RARE:
         return "its values are as small as those of the table before standardisation"
     return None
 
 
-def _folded(name: Any) -> str:
-    """A name without letter case, spaces and underscores."""
+def _folded(name: object) -> str:
+    """Return a name without letter case, spaces and underscores."""
     return "".join(filter(str.isalnum, str(name).casefold())) or str(name)

@@ -1,4 +1,4 @@
-"""Scales of the features of a policy's table: standardise raw numbers, and convert those of another table."""
+"""Feature scaling: standardise raw features, and convert another table's features to the policy's scale."""
 
 from __future__ import annotations
 
@@ -16,56 +16,70 @@ from .cells import Warn
 
 
 def standardised(table: Preparation, values: FloatArray) -> FloatArray:
-    """The context for the features of one row, (n,), or of several, (rows, n)."""
+    """Standardise the features of one row (n,) or several rows (rows, n), and append the intercept, if any."""
     context = np.ones((*values.shape[:-1], len(table.sources) + table.intercept))
     np.divide(values - table.mean, table.sd, out=context[..., : len(table.sources)])
     return context
 
 
-def rescaler(mine: Preparation | None, other: Problem, label: str, warn: Warn) -> Callable[[FloatArray], FloatArray]:
-    """A function that brings the contexts (d,) of an environment to the scale of the policy's table."""
-    if mine is None or other.preparation is None:
+def rescaler(
+    policy_table: Preparation | None, other: Problem, label: str, warn: Warn
+) -> Callable[[FloatArray], FloatArray]:
+    """Return a function that brings the contexts (d,) of an environment to the scale of the policy's table."""
+    if policy_table is None or other.preparation is None:
         return np.asarray
-    theirs = other.preparation()
-    if mine.encoder and theirs.encoder and not same_encoder(mine.probe, theirs.probe):
-        raise BadParameter(f"{label} has another encoder than the policy: declare it with '{mine.encoder}'")
-    if mine.hashed != theirs.hashed:
+
+    other_table = other.preparation()
+    if policy_table.encoder and other_table.encoder and not same_encoder(policy_table.probe, other_table.probe):
+        raise BadParameter(f"{label} has another encoder than the policy: declare it with '{policy_table.encoder}'")
+    if policy_table.hashed != other_table.hashed:
         warn(f"hashed {label}", f"{label} hashes other columns than the policy's table, or in another way")
-    if (unlike := _find_unlike_split(mine, theirs)) is not None:
+    if (split_column := _find_unlike_split(policy_table, other_table)) is not None:
         warn(
             f"split {label}",
-            f"column '{unlike}' is split into labels in only one of {label} and the policy's table: give both as "
+            f"column '{split_column}' is split into labels in only one of {label} and the policy's table: give both as "
             "lists of words",
         )
-    at = {source: i for i, source in enumerate(theirs.sources)}
-    encoded = {(source.column, source.kind) for source in (*at, *theirs.ones) if source.kind in INDICATORS}
-    encoded |= {(column, "missing") for column in theirs.fills}
-    encoded |= {(source.column, "missing") for source in at if source.kind == "number"}
-    constants = {source: _constant(theirs, source, encoded) for source in mine.sources if source not in at}
+
+    positions = {source: i for i, source in enumerate(other_table.sources)}
+    encoded = {(source.column, source.kind) for source in (*positions, *other_table.ones) if source.kind in INDICATORS}
+    encoded |= {(column, "missing") for column in other_table.fills}
+    encoded |= {(source.column, "missing") for source in positions if source.kind == "number"}
+    constants = {
+        source: _constant(other_table, source, encoded) for source in policy_table.sources if source not in positions
+    }
     if None in constants.values():
         warn(label, f"{label} has other features than the policy's table: they are taken by position")
         return np.asarray
-    same = np.array_equal([mine.mean, mine.sd], [theirs.mean, theirs.sd])
-    if same and (mine.sources, mine.intercept) == (theirs.sources, theirs.intercept):
-        return np.asarray
-    own = np.array([at.get(source, -1) for source in mine.sources], dtype=np.int64)
-    lacking = np.array([constants.get(source, 0.0) for source in mine.sources])
-    gaps = np.array([at.get(Source(source.column, "missing"), -1) for source in mine.sources], dtype=np.int64)
-    gaps[[source.kind != "number" or source.column not in mine.fills for source in mine.sources]] = -1
-    fills = np.array([mine.fills.get(source.column, 0.0) for source in mine.sources])
 
-    def rescaled(x: FloatArray) -> FloatArray:
-        raw = np.append(x[: len(at)] * theirs.sd + theirs.mean, 0.0)
-        return standardised(mine, np.where(raw[gaps] > 0.5, fills, raw[own] + lacking))
+    same_scale = np.array_equal([policy_table.mean, policy_table.sd], [other_table.mean, other_table.sd])
+    if same_scale and (policy_table.sources, policy_table.intercept) == (other_table.sources, other_table.intercept):
+        return np.asarray
+
+    other_positions = np.array([positions.get(source, -1) for source in policy_table.sources], dtype=np.int64)
+    constant_values = np.array([constants.get(source, 0.0) for source in policy_table.sources])
+    missing_indicators = np.array(
+        [positions.get(Source(source.column, "missing"), -1) for source in policy_table.sources], dtype=np.int64
+    )
+    missing_indicators[
+        [source.kind != "number" or source.column not in policy_table.fills for source in policy_table.sources]
+    ] = -1
+    fills = np.array([policy_table.fills.get(source.column, 0.0) for source in policy_table.sources])
+
+    def rescale(x: FloatArray) -> FloatArray:
+        raw = np.append(x[: len(positions)] * other_table.sd + other_table.mean, 0.0)
+        return standardised(
+            policy_table, np.where(raw[missing_indicators] > 0.5, fills, raw[other_positions] + constant_values)
+        )
 
     if other.context is not None and other.context.sparse:
-        return partial(_rescaled_entries, rescaled, len(at))
-    return rescaled
+        return partial(_rescaled_entries, rescale, len(positions))
+    return rescale
 
 
-def _find_unlike_split(mine: Preparation, theirs: Preparation) -> str | None:
+def _find_unlike_split(policy_table: Preparation, other_table: Preparation) -> str | None:
     """Return a column that one table splits into labels, and whose cells with several labels the other may keep."""
-    for split, whole in ((mine, theirs), (theirs, mine)):
+    for split, whole in ((policy_table, other_table), (other_table, policy_table)):
         for name in sorted(split.separators.keys() - whole.separators.keys()):
             words = (str(source.key) for source in (*whole.sources, *whole.ones) if source.column == name)
             if name in whole.hashed or any(split.separators[name] in word for word in words):
@@ -74,9 +88,10 @@ def _find_unlike_split(mine: Preparation, theirs: Preparation) -> str | None:
 
 
 def _constant(table: Preparation, source: Source, encoded: Collection[tuple[str, str]]) -> float | None:
-    """Return the value in all rows of a table that lacks this feature; None if it lacks the information, too.
+    """Return the constant value of a feature that a table has dropped; None if the value is unknown.
 
-    ``encoded`` has the columns and kinds of its indicators: of these, one that it lacks is 0.
+    ``encoded`` lists the (column, kind) pairs that the table encodes as indicators. Such a dropped indicator is 0,
+    unless it is in ``table.ones``.
     """
     if (source.column, source.kind) in encoded:
         return float(source in table.ones)
@@ -85,10 +100,10 @@ def _constant(table: Preparation, source: Source, encoded: Collection[tuple[str,
     return None
 
 
-def _rescaled_entries(rescaled: Callable[[FloatArray], FloatArray], n_numbers: int, entries: Entries) -> Entries:
-    """Apply a function of dense numbers to a sparse context of a table, whose first indices are its numbers."""
+def _rescaled_entries(rescale: Callable[[FloatArray], FloatArray], n_numbers: int, entries: Entries) -> Entries:
+    """Apply ``rescale`` to the numeric features of a sparse context, which are the first ``n_numbers`` indices."""
     entries = entries[entries["value"] != 0]
     is_number = entries["index"] < n_numbers
     numbers = np.zeros(n_numbers)
     numbers[entries["index"][is_number]] = entries["value"][is_number]
-    return np.concatenate([SparseRows.of_matrix(rescaled(numbers)[None]).entries, entries[~is_number]])
+    return np.concatenate([SparseRows.of_matrix(rescale(numbers)[None]).entries, entries[~is_number]])

@@ -46,15 +46,17 @@ class Training:
         self._absent = np.full(problem.n_arms, self._unlisted_reward is None)
         self._absent[self._arms] = False
 
-        mine = _get_table(problem)
-        theirs = _get_table(world.problem)
+        policy_table = _get_table(problem)
+        other_table = _get_table(world.problem)
         self._convert: Callable[[FloatArray], FloatArray]
-        if isinstance(mine, PairPreparation) and isinstance(theirs, PairPreparation):
-            self._convert = _PairConverter(mine, theirs, world.problem, self._arms, problem.n_arms, label, warn)
-        elif mine and theirs and type(mine) is not type(theirs):
+        if isinstance(policy_table, PairPreparation) and isinstance(other_table, PairPreparation):
+            self._convert = _PairConverter(
+                policy_table, other_table, world.problem, self._arms, problem.n_arms, label, warn
+            )
+        elif policy_table and other_table and type(policy_table) is not type(other_table):
             raise BadParameter(f"only one of {label} and the policy's table has item_features: name the same columns")
         else:
-            self._convert = rescaler(mine, world.problem, label, warn)
+            self._convert = rescaler(policy_table, world.problem, label, warn)
 
     def observe(self, t: int) -> tuple[FloatArray | None, BoolArray]:
         """Return the context of round t, and which arms are absent, (K,)."""
@@ -75,25 +77,25 @@ class Training:
 
 
 class _PairConverter:
-    """Brings the users and the items in the contexts of a table of ratings to the policy's scales and ``arms``."""
+    """Converts the contexts of a ratings table to the policy's feature scales and arm numbers."""
 
     def __init__(
         self,
-        mine: PairPreparation,
-        theirs: PairPreparation,
+        policy_table: PairPreparation,
+        other_table: PairPreparation,
         other: Problem,
         arms: IntArray,
         n_arms: int,
         label: str,
         warn: Warn,
     ) -> None:
-        self._rescale_user = rescaler(mine, other, label, warn)
-        rescale_item = rescaler(mine.items, other.replace(preparation=theirs.items), label, warn)
-        items: list[Any] = [*map(rescale_item, theirs.catalogue)]
+        self._rescale_user = rescaler(policy_table, other, label, warn)
+        rescale_item = rescaler(policy_table.items, other.replace(preparation=other_table.items), label, warn)
+        items: list[Any] = [*map(rescale_item, other_table.catalogue)]
         self._arms = arms
-        self._n_item_features = len(theirs.items.sources) + 1
+        self._n_item_features = len(other_table.items.sources) + 1
         self._items: FloatArray | SparseRows
-        if isinstance(theirs.catalogue, SparseRows):
+        if isinstance(other_table.catalogue, SparseRows):
             rows = SparseRows(np.cumsum([0, *map(len, items)]), np.concatenate(items), MOST_FEATURES)
             self._items = add_item_names(rows, other.arm_names or ())
         else:
@@ -126,21 +128,32 @@ def match_arms(label: str, other: Problem, problem: Problem) -> IntArray | None:
     Raises:
         BadParameter: The environment has an arm that the policy lacks, or arms cannot be matched.
     """
-    mine = problem.arm_names or ()
-    theirs = other.arm_names or ()
-    number = {name: k for k, name in enumerate(mine)}
-    unknown = [name for name in theirs if name not in number]
-    moved = [name for k, name in enumerate(theirs) if name in number and mine[k : k + 1] != (name,)]
+    policy_names = problem.arm_names or ()
+    other_names = other.arm_names or ()
+    number = {name: k for k, name in enumerate(policy_names)}
+    unknown = [name for name in other_names if name not in number]
+    moved = [name for k, name in enumerate(other_names) if name in number and policy_names[k : k + 1] != (name,)]
     if other.n_arms == problem.n_arms and not moved:
-        renamed = [k for k, name in enumerate(theirs[: len(mine)]) if mine[k] not in (name, f"arm {k}")]
-        if renamed and len(unknown) < len(theirs):
+        renamed = [
+            k for k, name in enumerate(other_names[: len(policy_names)]) if policy_names[k] not in (name, f"arm {k}")
+        ]
+        if renamed and len(unknown) < len(other_names):
             k = renamed[0]
-            warnings.warn(f"'{theirs[k]}' of {label} is played as the policy's arm '{mine[k]}'", stacklevel=3)
+            warnings.warn(
+                f"'{other_names[k]}' of {label} is played as the policy's arm '{policy_names[k]}'", stacklevel=3
+            )
         return None
 
-    if theirs and not unknown and len({*theirs}) == len(theirs) and _can_reorder(other) and _can_reorder(problem):
-        return np.array([number[name] for name in theirs])
-    if 0 < len(unknown) < len(theirs):
+    if (
+        other_names
+        and not unknown
+        and len({*other_names}) == len(other_names)
+        and _can_reorder(other)
+        and _can_reorder(problem)
+    ):
+        return np.array([number[name] for name in other_names])
+
+    if 0 < len(unknown) < len(other_names):
         raise BadParameter(
             f"{label} has the arm '{unknown[0]}', which the policy lacks: leave it out, or declare the policy with a "
             "table that has all arms"
@@ -151,29 +164,29 @@ def match_arms(label: str, other: Problem, problem: Problem) -> IntArray | None:
             "environment with as many"
         )
     raise BadParameter(
-        f"'{moved[0]}' is arm {theirs.index(moved[0])} of {label}, and arm {number[moved[0]]} of the policy: train it "
+        f"'{moved[0]}' is arm {other_names.index(moved[0])} of {label}, and arm {number[moved[0]]} of the policy: train it "
         "on an environment with the same arms in the same order"
     )
 
 
 def _can_reorder(problem: Problem) -> bool:
-    """Whether nothing but a table's items depends on the order of the arms."""
+    """Return whether nothing but a table's items depends on the order of the arms."""
     has_items = isinstance(_get_table(problem), PairPreparation)
     has_arm_features = problem.context is not None and problem.context.per_arm
     return problem.why_unsupported(_MATCHED_BY_NAME) is None and has_arm_features == has_items
 
 
 def reads_whole_cells(problem: Problem, environment: Spec, other: Problem) -> bool:
-    """Whether a policy has learnt from the features that `LAST_WITH_WHOLE_CELLS` made of an environment's columns."""
-    mine = _get_table(problem)
-    theirs = _get_table(other)
-    if mine is None or theirs is None:
-        return isinstance(theirs, PairPreparation)
-    if isinstance(mine, PairPreparation) or mine.separators:
+    """Return whether a policy was trained on an environment's columns as `LAST_WITH_WHOLE_CELLS` encoded them."""
+    policy_table = _get_table(problem)
+    other_table = _get_table(other)
+    if policy_table is None or other_table is None:
+        return isinstance(other_table, PairPreparation)
+    if isinstance(policy_table, PairPreparation) or policy_table.separators:
         return False
-    numbers = {source.column for source in mine.sources if source.kind == "number"}
-    has_id_as_number = bool(environment.parameters.get("user") and numbers - theirs.fills.keys())
-    return has_id_as_number or bool(theirs.separators)
+    numbers = {source.column for source in policy_table.sources if source.kind == "number"}
+    has_id_as_number = bool(environment.parameters.get("user") and numbers - other_table.fills.keys())
+    return has_id_as_number or bool(other_table.separators)
 
 
 def _get_table(problem: Problem) -> Preparation | None:
@@ -192,11 +205,13 @@ def check_training(environment: Spec, world: Environment, problem: Problem) -> N
             f"{environment.label} replaces arms (mortal arms), which a policy does not support: use an environment "
             "with fixed arms"
         )
-    shows = world.problem.feedback_graph
+
+    graph = world.problem.feedback_graph
     expected = problem.feedback_graph
-    if shows is None or expected is None or shows.n_arms != expected.n_arms:  # `match_arms` reports the last
+    # `match_arms` reports different numbers of arms
+    if graph is None or expected is None or graph.n_arms != expected.n_arms:
         return
-    same_edges = np.array_equal(shows.start, expected.start) and np.array_equal(shows.seen, expected.seen)
+    same_edges = np.array_equal(graph.start, expected.start) and np.array_equal(graph.seen, expected.seen)
     if world.problem.why_graph_is_uncertain or not same_edges:
         raise BadParameter(
             f"{environment.label} has a different feedback graph from the policy's problem: train it on an "
