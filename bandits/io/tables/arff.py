@@ -1,4 +1,4 @@
-"""ARFF, the format of Weka and OpenML: declared attributes, and below them rows as in CSV, or sparse ones.
+"""ARFF, the format of Weka and OpenML: declared attributes, followed by CSV rows or sparse rows.
 
 pandas parses the dense columns. ``scipy.io.arff`` is not used, for it rejects string attributes, sparse rows, and
 quotes that the first row does not have, all of which are common on OpenML.
@@ -11,7 +11,7 @@ import math
 import re
 from collections import defaultdict
 from collections.abc import Sequence
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
@@ -20,6 +20,9 @@ from .layout import unique
 from .size import check_size
 from .sparse_columns import SparseColumn
 from .table import YES, Schema
+
+if TYPE_CHECKING:
+    import pandas as pd
 
 QUOTED = r"""'(?:[^'\\]|\\.)*+'|"(?:[^"\\]|\\.)*+\""""
 START = re.compile(rb"(?:\s*+%[^\n]*\n)*+\s*+@relation\s", re.IGNORECASE)
@@ -35,7 +38,7 @@ ESCAPES = {"n": "\n", "r": "\r", "t": "\t"}
 MISSING = "?"
 TRUTH = YES | {"0": 0.0, "1": 1.0}
 
-Cells = dict[int, str]  # of a column by row, as they are written
+Cells = dict[int, str]  # maps row numbers to the raw cells of one column
 
 
 class Attribute(NamedTuple):
@@ -47,12 +50,12 @@ class Attribute(NamedTuple):
 
     @property
     def is_numeric(self) -> bool:
-        """Whether it holds quantities."""
+        """Whether the attribute is numeric."""
         return self.type.startswith(("numeric", "real", "integer"))
 
     @property
     def is_indicator(self) -> bool:
-        """Whether its categories are 0 and 1, or no and yes, as those of a word or a label are."""
+        """Whether the categories are 0 and 1, or no and yes, as for the indicator of a word or a label."""
         return [TRUTH.get(category.lower()) for category in self.categories] == [0, 1]
 
     @property
@@ -64,12 +67,12 @@ class Attribute(NamedTuple):
 
 
 def is_arff(content: bytes) -> bool:
-    """Whether a file begins with ``@relation``, perhaps below comments."""
+    """Return whether a file begins with ``@relation``, perhaps below comments."""
     return START.match(content) is not None
 
 
-def read_arff(content: bytes, *, former: bool = False) -> tuple[Any, dict[str, SparseColumn], Schema]:
-    """Read a file in UTF-8, and return a frame of its dense columns, its sparse ones, and its declarations.
+def read_arff(content: bytes, *, former: bool = False) -> tuple[pd.DataFrame, dict[str, SparseColumn], Schema]:
+    """Read an ARFF file in UTF-8. Return a frame of the dense columns, the sparse columns, and the schema.
 
     ``former`` is explained in `revisions`.
 
@@ -80,24 +83,32 @@ def read_arff(content: bytes, *, former: bool = False) -> tuple[Any, dict[str, S
     attributes = _attributes_in(header)
     if not body or not attributes:
         raise ValueError("it begins as an ARFF file, but lacks the lines @attribute or @data: check that it is whole")
+
     lines = [line for line in map(str.strip, body[0].split("\n")) if line and not line.startswith("%")]
     lines = [*map(_only_sparse_cells if former else _without_comment, lines)]
+
     dense = attributes
     sparse: dict[str, SparseColumn] = {}
     if any(line.startswith("{") for line in lines):
         cells = _cells_by_attribute(lines, len(attributes))
-        for attribute, own in zip(attributes, cells, strict=True):
-            if not former and (column := _as_sparse(attribute, own, len(lines))) is not None:
+        for attribute, column_cells in zip(attributes, cells, strict=True):
+            column = None if former else _as_sparse(attribute, column_cells, len(lines))
+            if column is not None:
                 sparse[attribute.name] = column
         dense = [attribute for attribute in attributes if attribute.name not in sparse]
         check_size(len(content), len(lines) * len(dense))
-        kept = [(own, a.default) for own, a in zip(cells, attributes, strict=True) if a.name not in sparse]
-        lines = [",".join(own.get(row, default) for own, default in kept) for row in range(len(lines))]
+        kept = [
+            (column_cells, a.default) for column_cells, a in zip(cells, attributes, strict=True) if a.name not in sparse
+        ]
+        lines = [
+            ",".join(column_cells.get(row, default) for column_cells, default in kept) for row in range(len(lines))
+        ]
     else:
         check_size(len(content), len(lines) * len(dense))
         for number, line in enumerate(lines, start=1):
             _check_width(QUOTED_CELL.sub("", line).count(",") + 1, len(dense), number)
         lines = [QUOTED_CELL.sub(lambda cell: _in_quotes(_unquoted(cell[1])), line) for line in lines]
+
     schema = Schema(
         categories=tuple(attribute.name for attribute in attributes if attribute.categories),
         columns=tuple(attribute.name for attribute in attributes),
@@ -157,6 +168,7 @@ def _cells_in(line: str, n_attributes: int, number: int) -> list[tuple[int, str]
         cells = CELL.findall(f"{line},")
         _check_width(len(cells), n_attributes, number)
         return list(enumerate(cells))
+
     inside = f"{line[1:-1]},"
     if not line.endswith("}") or not SPARSE_ROW.fullmatch(inside):
         raise ValueError(
@@ -175,7 +187,7 @@ def _check_width(n_cells: int, n_attributes: int, number: int) -> None:
 
 
 def _as_sparse(attribute: Attribute, cells: Cells, n_rows: int) -> SparseColumn | None:
-    """Return a column that is mostly 0, or an indicator, by its non-zeros; None for any other, or one with gaps."""
+    """Return an indicator or a mostly zero column in sparse form; None for other columns, or if cells are missing."""
     words = [cell.strip('"') for cell in cells.values()]
     if attribute.is_indicator and set(words) <= set(attribute.categories):
         values = np.array([TRUTH[word.lower()] for word in words])
@@ -185,11 +197,12 @@ def _as_sparse(attribute: Attribute, cells: Cells, n_rows: int) -> SparseColumn 
             return None
     else:
         return None
+
     rows = np.array([*cells], dtype=np.int64)
     return SparseColumn(rows[values != 0], values[values != 0], attribute.categories)
 
 
-def _frame(lines: Sequence[str], attributes: Sequence[Attribute]) -> Any:
+def _frame(lines: Sequence[str], attributes: Sequence[Attribute]) -> pd.DataFrame:
     """Parse rows of CSV."""
     import pandas as pd
 
@@ -208,12 +221,13 @@ def _frame(lines: Sequence[str], attributes: Sequence[Attribute]) -> Any:
         )
     except pd.errors.ParserError:
         frame = None
+
     if frame is None or len(frame) != len(lines):
         raise ValueError("an ARFF row has a quotation mark that none closes: remove it, or put a backslash before it")
     return frame
 
 
-def _check_categories(attribute: Attribute, column: Any) -> None:
+def _check_categories(attribute: Attribute, column: pd.Series) -> None:
     declared = {"", MISSING, *map(str.strip, attribute.categories)}
     for cell in column.dropna().unique():
         if cell.strip() not in declared:

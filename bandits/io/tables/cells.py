@@ -1,7 +1,7 @@
 """Parsing of formatted numbers, such as 1.250,50 or 12 % or $980 or 1 250 or (37).
 
-A mark can stand before decimals or between thousands. Most cells show which. The cell 1,250 does not: it is a little
-more than one, or more than a thousand.
+A point or comma can be a decimal mark or a thousands separator. Most cells show which. The cell 1,250 is ambiguous: it
+means 1.25 or 1250.
 """
 
 from __future__ import annotations
@@ -9,11 +9,11 @@ from __future__ import annotations
 import re
 import unicodedata
 from collections.abc import Iterable
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from ...text.wording import visible
 
-# Words for a missing number. In a column of words they are words: an arm may be called None.
+# Spellings of a missing number. In a text column they are ordinary words: an arm may be called None.
 MISSING = {
     "", "-", "--", "–", "—", "?", "na", "n/a", "n.a.", "nan", "null", "none", "nil", "(null)", r"\n", "#n/a", "#na",
     "#value!", "#ref!", "#div/0!", "#num!", "#name?", "#null!",
@@ -43,8 +43,8 @@ class Number(NamedTuple):
         digits: The digits, with the marks between them.
         exponent: Such as e-3, or nothing.
         unit: A word behind the number, or "%"; money has none.
-        decimal: The decimal mark, as far as the cell shows it.
-        unclear: Whether its one mark may be either.
+        decimal: The decimal mark, if the cell determines it.
+        unclear: Whether the cell's only mark may be a decimal mark or a thousands separator.
     """
 
     sign: int
@@ -55,21 +55,21 @@ class Number(NamedTuple):
     unclear: bool = False
 
 
-def is_missing(cell: Any) -> bool:
-    """Whether a cell among numbers says that there is none."""
+def is_missing(cell: object) -> bool:
+    """Return whether a cell of a numeric column denotes a missing value."""
     return cell is None or cell != cell or (isinstance(cell, str) and cell.strip().lower() in MISSING)
 
 
-def quoted(cell: Any) -> str:
-    """Show a cell or a line of a file in a message: in quotes, and of a long one only the start."""
+def quoted(cell: object) -> str:
+    """Quote a cell or a line of a file for a message, and truncate long text."""
     text = visible(str(cell)[: LONGEST_SHOWN + 1])
     return f"'{text}'" if len(text) <= LONGEST_SHOWN else f"'{text[:LONGEST_SHOWN]}...'"
 
 
 def numbers_in(cells: Iterable[str]) -> dict[str, Number] | None:
-    """Numbers by the cells that hold them, missing ones left out.
+    """Parse the cells that are not missing, and return a dict from each cell to its number.
 
-    None if some cells hold others, or numbers have different units, currencies or decimal marks.
+    Return None if any cell is not a number, or if the numbers differ in unit, currency or decimal mark.
     """
     numbers = {}
     for cell in cells:
@@ -78,6 +78,7 @@ def numbers_in(cells: Iterable[str]) -> dict[str, Number] | None:
         if (number := _number(cell)) is None:
             return None
         numbers[cell] = number
+
     units = {number.unit for number in numbers.values()}
     marks = {number.decimal for number in numbers.values()}
     money = {SIGNS.get(sign, sign).rstrip(".") for cell in numbers for sign in re.findall(MONEY, cell)}
@@ -89,7 +90,7 @@ def numbers_in(cells: Iterable[str]) -> dict[str, Number] | None:
 
 
 def value_of(number: Number, decimal: str) -> float:
-    """The value; ``decimal`` is the mark where the cell does not show it."""
+    """Convert a parsed number to a float. ``decimal`` is the decimal mark to assume for an ambiguous cell."""
     mark = number.decimal or decimal
     digits = "".join(letter for letter in number.digits if letter == mark or letter.isdecimal()).replace(",", ".")
     value = number.sign * float(digits + number.exponent)
@@ -102,24 +103,26 @@ def _number(cell: str) -> Number | None:
     match = NUMBER.fullmatch(text) if len(text) <= LONGEST_NUMBER else None
     if match is None or (match["first"] == "(") != (match["last"] == ")"):
         return None
-    if match["digits"].isdecimal() and len(match["digits"]) > 15:  # an id, of which a float would lose the end
+    if match["digits"].isdecimal() and len(match["digits"]) > 15:  # an id, whose last digits a float would lose
         return None
+
     digits = match["digits"]
     signs = [match[name] for name in ("first", "sign", "last") if match[name] not in ("", ")")]
     if len(signs) > 1:
         return None
     sign = 1 if signs in ([], ["+"]) else -1
-    rest = match["exponent"] or "", match["percent"] or match["unit"] or ""
+    exponent_and_unit = match["exponent"] or "", match["percent"] or match["unit"] or ""
     if UNCLEAR.fullmatch(digits) and not match["exponent"]:
-        return Number(sign, digits, *rest, unclear=True)
+        return Number(sign, digits, *exponent_and_unit, unclear=True)
+
     marks = [letter for letter in digits if letter in ".,"]
     decimal = marks[-1] if marks and marks.count(marks[-1]) == 1 else None
-    whole, after = digits, ""
+    whole, fraction = digits, ""
     if decimal:
-        whole, _, after = digits.partition(decimal)
+        whole, _, fraction = digits.partition(decimal)
     grouped = GROUPED.fullmatch(whole)
-    if (whole and not whole.isdecimal() and not grouped) or (after and not after.isdecimal()):
+    if (whole and not whole.isdecimal() and not grouped) or (fraction and not fraction.isdecimal()):
         return None
     if grouped and not decimal and grouped["mark"] in ".,":
         decimal = "." if grouped["mark"] == "," else ","
-    return Number(sign, digits, *rest, decimal)
+    return Number(sign, digits, *exponent_and_unit, decimal)

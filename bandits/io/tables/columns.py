@@ -5,30 +5,33 @@ from __future__ import annotations
 import unicodedata
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
 from .cells import FACTORS, Number, is_missing, numbers_in, quoted, value_of
 
-MOST_CHOICES = 1000  # different words of a column, which are told apart
-PLAIN = r"[+-]?(?:[0-9]{1,15}|[0-9]{0,15}[.,][0-9]+)"  # most cells of a long column; one of each kind shows all
+if TYPE_CHECKING:
+    import pandas as pd
+
+MOST_CHOICES = 1000  # distinct values of a categorical column
+PLAIN = r"[+-]?(?:[0-9]{1,15}|[0-9]{0,15}[.,][0-9]+)"  # digits with at most one mark, as most cells are
 UNCLEAR = r"[+-]?[1-9][0-9]{0,2}%s[0-9]{3}"
-SPACES = "[\u00a0\u2000-\u200a\u202f]"  # that look like the usual one
+SPACES = "[\u00a0\u2000-\u200a\u202f]"  # Unicode spaces that look like an ASCII space
 KINDS = (r"[^.,]*", UNCLEAR % ",", UNCLEAR % r"\.", ".*,.*", ".*")
 
 
 @dataclass(frozen=True)
 class _Numbers:
-    """A column of numbers that has texts.
+    """A numeric column in which some cells are stored as text.
 
     `numbers_in` reads cell by cell, which is too slow for a long column. So pandas converts the plain cells at once.
 
     Attributes:
-        codes: Which of the different cells each row has, -1 for none.
-        cells: The different cells.
-        plain: Whether each of them is digits with one mark at most.
-        read: The numbers in all cells that are texts and not plain, and in examples of the plain ones.
+        codes: For each row, the index into ``cells``; -1 for a missing value.
+        cells: The distinct cells.
+        plain: Whether each distinct cell consists of digits with at most one mark.
+        read: The parsed numbers of all text cells that are not plain, and of one plain cell of each of the `KINDS`.
     """
 
     codes: Any
@@ -38,16 +41,16 @@ class _Numbers:
 
     @property
     def mark(self) -> str | None:
-        """The decimal mark that they show; None if they show none."""
+        """The decimal mark that the cells determine; None if they determine no mark."""
         return next((number.decimal for number in self.read.values() if number.decimal), None)
 
     @property
     def unclear(self) -> str | None:
-        """A cell such as 1,250, whose mark may be either; None if there is none."""
+        """An ambiguous cell such as 1,250; None if there is none."""
         return next((cell for cell, number in self.read.items() if number.unclear), None)
 
     def values(self, decimal: str) -> Any:
-        """The column as numbers, with this decimal mark."""
+        """Return the column as numbers, with this decimal mark."""
         import pandas as pd
 
         values = np.full(len(self.cells) + 1, np.nan)
@@ -55,10 +58,12 @@ class _Numbers:
         thousands = "." if decimal == "," else ","
         texts = texts.str.replace(thousands, "", regex=False).str.replace(",", ".", regex=False)
         values[:-1][self.plain] = pd.to_numeric(texts)
+
         for k in np.flatnonzero(~self.plain):
             cell = self.cells.iloc[k]
             if not is_missing(cell):
                 values[k] = value_of(self.read[cell], decimal) if isinstance(cell, str) else cell
+
         column = values[self.codes]
         whole = not any(number.decimal or number.exponent or number.unit == "%" for number in self.read.values())
         if whole and (column % 1 == 0).all():
@@ -67,96 +72,111 @@ class _Numbers:
 
 
 def cleaned(
-    frame: Any, decimal: str | None, separator: str, *, typed: bool = False
-) -> tuple[Any, dict[str, Any], list[str]]:
-    """Put numbers in place of texts in each column that has no others.
+    frame: pd.DataFrame, decimal: str | None, separator: str, *, typed: bool = False
+) -> tuple[pd.DataFrame, dict[str, Any], list[str]]:
+    """Convert to numbers each text column whose cells are all numbers.
 
-    What a mark stands for is taken from the column itself, then from ``decimal``, then from the rest of the table, then
-    from what is usual beside this separator of columns. A column for which nothing tells stays as it is.
+    The decimal mark is taken from the column itself, then from ``decimal``, then from the rest of the table, then from
+    the convention for this column separator. If none of these decides, the column stays text.
 
     Args:
         frame: The table.
-        decimal: The decimal mark where a number does not show it.
-        separator: What stood between the columns of a file of text.
-        typed: Whether numbers could have been numbers before: then texts of digits alone are codes, and stay.
+        decimal: The decimal mark to assume for ambiguous numbers.
+        separator: The column separator, if the table is from a text file.
+        typed: Whether the source has numeric types. Texts of digits alone are then codes, and stay text.
 
     Returns:
-        The frame, columns as they were written where a number has a unit, and remarks on what was assumed.
+        The frame, the original text of columns whose numbers have a unit, and remarks on what was assumed.
     """
     remarks: list[str] = []
     numeric: dict[str, _Numbers] = {}
     for name in [name for name in frame.columns if is_words(frame[name])]:
-        frame[name], numbers, pair = _read(frame[name])
+        frame[name], numbers, near_duplicates = _read(frame[name])
         if numbers is not None and not (typed and numbers.plain.all() and all(map(str.isdecimal, numbers.read))):
             numeric[name] = numbers
-        elif pair is not None:
-            remarks.append(f"column {quoted(name)} has {quoted(pair[0])} and {quoted(pair[1])}, which count as two")
+        elif near_duplicates is not None:
+            remarks.append(
+                f"column {quoted(name)} has {quoted(near_duplicates[0])} and {quoted(near_duplicates[1])}, which count as two"
+            )
+
     marks = {numbers.mark for numbers in numeric.values()} - {None}
-    elsewhere = marks.pop() if len(marks) == 1 else None
+    table_mark = marks.pop() if len(marks) == 1 else None
+
     written = {}
     for name, numbers in numeric.items():
         unclear = numbers.unclear
-        mark = numbers.mark or decimal or elsewhere or _usual_decimal(separator, numbers)
+        mark = numbers.mark or decimal or table_mark or _usual_decimal(separator, numbers)
         if mark is None:
             continue
+
         if unclear and decimal is None and (numbers.mark is None or separator == numbers.mark):
             remarks.append(f"read {unclear} as {value_of(numbers.read[unclear], mark):g}")
         scaled = next((cell for cell, number in numbers.read.items() if number.unit.lower() in {"%", *FACTORS}), None)
         if scaled is not None:
             remarks.append(f"read {scaled} as {value_of(numbers.read[scaled], mark):g}")
+
         if any(not cell[-1:].isdecimal() for cell in numbers.read):
             written[name] = frame[name]
         frame[name] = numbers.values(mark)
     return frame, written, remarks
 
 
-def is_number(column: Any) -> bool:
-    """Whether a column of a `Table` holds numbers, or true and false."""
+def is_number(column: pd.Series) -> bool:
+    """Return whether a column of a `Table` holds numbers, or true and false."""
     return column.dtype.kind in "biuf"
 
 
-def is_lists(column: Any) -> bool:
-    """Whether a column holds lists, such as an embedding."""
+def is_lists(column: pd.Series) -> bool:
+    """Return whether a column holds lists, such as an embedding."""
     filled = column.dropna()
     return len(filled) > 0 and isinstance(filled.iloc[0], list | tuple | np.ndarray)
 
 
-def is_words(column: Any) -> bool:
-    """Whether a column holds texts, perhaps among others."""
+def is_words(column: pd.Series) -> bool:
+    """Return whether a column holds texts, perhaps among other values."""
     import pandas as pd
 
     return pd.api.types.infer_dtype(column, skipna=True) in ("string", "mixed", "mixed-integer")
 
 
-def _read(column: Any) -> tuple[Any, _Numbers | None, tuple[str, str] | None]:
-    """A column without spaces around texts; the numbers that they are, if all are; else two words that are alike."""
+def _read(column: pd.Series) -> tuple[pd.Series, _Numbers | None, tuple[str, str] | None]:
+    """Strip the texts of a column, and try to parse them as numbers.
+
+    Returns:
+        The stripped column; its numbers, or None if some cells are not numbers; and for a column that is not numeric,
+        two words that are near duplicates, or None.
+    """
     import pandas as pd
 
     try:
         codes, cells = pd.factorize(column)
     except TypeError:  # lists, such as vectors
         return column, None, None
+
     words = pd.Series(cells)
-    texts = words.notna().to_numpy()
+    is_text = words.notna().to_numpy()
     if words.dtype == object:
-        texts = np.array([isinstance(cell, str) for cell in cells])
-    plain = texts.copy()
-    plain[texts] = words[texts].astype(str).str.fullmatch(PLAIN)
-    if len(others := words[texts & ~plain]):
+        is_text = np.array([isinstance(cell, str) for cell in cells])
+    plain = is_text.copy()
+    plain[is_text] = words[is_text].astype(str).str.fullmatch(PLAIN)
+
+    others = words[is_text & ~plain]
+    if len(others):
         tidy = others.astype(str).str.normalize("NFC").str.replace(SPACES, " ", regex=True).str.strip()
         if (tidy != others).any():
             words[others.index] = tidy.where(tidy != "", None)
             column = pd.Series(words.reindex([*range(len(words)), -1]).to_numpy()[codes], column.index, column.dtype)
-    typed = [word for word in words[~texts] if not is_missing(word)]
-    read = numbers_in([*words[texts & ~plain], *_examples(words[plain].astype(str))])
-    if read is None or not (read or typed) or any(not isinstance(cell, int | float) for cell in typed):
+
+    non_texts = [word for word in words[~is_text] if not is_missing(word)]
+    parsed = numbers_in([*words[is_text & ~plain], *_examples(words[plain].astype(str))])
+    if parsed is None or not (parsed or non_texts) or any(not isinstance(cell, int | float) for cell in non_texts):
         if len(words) > MOST_CHOICES:
             return column, None, None
-        return column, None, _near_duplicates(words[texts].dropna())
-    return column, _Numbers(codes, words, plain, read), None
+        return column, None, _near_duplicates(words[is_text].dropna())
+    return column, _Numbers(codes, words, plain, parsed), None
 
 
-def _examples(plain: Any) -> Iterator[str]:
+def _examples(plain: pd.Series) -> Iterator[str]:
     """Yield the first plain cell of each of the `KINDS`."""
     for kind in KINDS:
         if plain.empty:
@@ -167,7 +187,7 @@ def _examples(plain: Any) -> Iterator[str]:
 
 
 def _near_duplicates(words: Iterable[str]) -> tuple[str, str] | None:
-    """Two words that differ in nothing but letter case, width, spaces or a point at the end."""
+    """Find two words that differ only in letter case, character width, spaces or a final point."""
     seen: dict[str, str] = {}
     for word in words:
         other = seen.setdefault(" ".join(unicodedata.normalize("NFKC", word).casefold().rstrip(". ").split()), word)
@@ -177,7 +197,7 @@ def _near_duplicates(words: Iterable[str]) -> tuple[str, str] | None:
 
 
 def _usual_decimal(separator: str, numbers: _Numbers) -> str | None:
-    """Return the likely decimal mark of a number such as 1,250, by the separator of columns; None means ask."""
+    """Guess the decimal mark of a number such as 1,250 from the column separator; None if the user must say."""
     unclear = numbers.unclear
     if unclear is None or separator == ",":
         return "."
@@ -189,14 +209,14 @@ def _usual_decimal(separator: str, numbers: _Numbers) -> str | None:
     return "."
 
 
-def with_plain_types(frame: Any) -> Any:
+def with_plain_types(frame: pd.DataFrame) -> pd.DataFrame:
     """Convert categories, Arrow's and nullable types, decimals, dates and bytes to the types that NumPy has."""
     import pandas as pd
 
     return pd.DataFrame({name: _plain(frame[name]) for name in frame.columns}, index=frame.index)
 
 
-def _plain(column: Any) -> Any:
+def _plain(column: pd.Series) -> pd.Series:
     import pandas as pd
 
     if column.dtype.kind == "S":
@@ -205,6 +225,7 @@ def _plain(column: Any) -> Any:
         return column
     if isinstance(column.dtype, pd.CategoricalDtype):
         column = column.astype(object)
+
     kind = pd.api.types.infer_dtype(column, skipna=True)
     if kind in ("integer", "floating", "boolean", "decimal", "mixed-integer-float"):
         if kind == "decimal" or column.isna().any():

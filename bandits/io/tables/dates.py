@@ -44,14 +44,14 @@ NUMERIC = re.compile(r"(\d{1,4})(\. ?|[-/])(\d{1,2})\2(\d{1,4})\.?")
 
 
 def looks_like_date(cell: str) -> bool:
-    """Whether a cell has the form of a date that a version such as 1.2.10 has not."""
+    """Return whether a cell looks like a date, and cannot be a version such as 1.2.10."""
     return bool(re.search(r"\d{4}|[-/:]|[^\W\d]{3}", cell))
 
 
 def readings_of(cells: Any) -> list[Any]:
-    """The readings of different texts that leave the fewest unread: arrays of times, NaT where a text is none.
+    """Parse distinct texts in each of the `ORDERS`, and return the readings that leave the fewest texts unparsed.
 
-    Time zones are cut off: a time is what the local clock showed.
+    A reading is an array of times, with NaT for an unparsed text. Time zones are dropped, so times are local.
     """
     import pandas as pd
     import pyarrow as pa
@@ -61,25 +61,28 @@ def readings_of(cells: Any) -> list[Any]:
     parts = pc.extract_regex(pc.utf8_rtrim(texts, ":"), CLOCK)
     (before, starts), (after, ends) = (pd.factorize(parts.field(name).to_pandas()) for name in ("before", "after"))
     codes, pairs = pd.factorize(before * len(ends) + after)
+
     starts = list(starts)
     ends = [ZONE.sub("", end[:LONGEST]) for end in ends]
     dates = [_dates(f"{starts[pair // len(ends)]} {ends[pair % len(ends)]}") for pair in pairs]
-    days = {order: np.array([one.get(order) for one in dates], "datetime64[D]") for order in ORDERS}
+    days = {order: np.array([by_order.get(order) for by_order in dates], "datetime64[D]") for order in ORDERS}
+
     unread = {order: int(np.isnat(days[order]).sum()) for order in ORDERS}
     orders = [order for order in ORDERS if unread[order] == min(unread.values())]
     if "dmy" in orders and all("." in start for start in starts if re.search(r"\d", start)):
-        orders = [order for order in orders if order != "mdy"]  # those who write points put the day first
+        orders = [order for order in orders if order != "mdy"]  # dates with points have the day first
     if "ymd" in orders and len(orders) > 1:  # 26/05/01: the year is first only if that end changes less
         years = {order: len(np.unique(days[order].astype("datetime64[Y]"))) for order in orders}
         years_if_first = years.pop("ymd")
         orders = ["ymd"] if years_if_first < min(years.values()) else list(years)
-    different = {days[order].tobytes(): days[order] for order in orders}
+
+    distinct_readings = {days[order].tobytes(): days[order] for order in orders}
     time = _time_of_day(parts)
-    return [reading[codes] + time for reading in different.values()]
+    return [reading[codes] + time for reading in distinct_readings.values()]
 
 
 def _time_of_day(parts: Any) -> Any:
-    """Microseconds since midnight; NaT for a time that no clock shows."""
+    """Return the microseconds since midnight; NaT for an invalid time."""
     import pyarrow.compute as pc
 
     hour, minute, second = (
@@ -88,18 +91,19 @@ def _time_of_day(parts: Any) -> Any:
     )
     am, pm = (pc.equal(pc.utf8_lower(parts.field("half")), half).to_numpy(zero_copy_only=False) for half in "ap")
     seconds = 3600 * np.where(am | pm, hour % 12 + 12 * pm, hour) + 60 * minute + second
-    shown = (seconds <= 86_400) & (minute < 60) & (second < 61) & ~(am & (hour > 12))
-    return np.where(shown, np.round(1e6 * seconds), np.nan).astype("timedelta64[us]")
+    is_valid = (seconds <= 86_400) & (minute < 60) & (second < 61) & ~(am & (hour > 12))
+    return np.where(is_valid, np.round(1e6 * seconds), np.nan).astype("timedelta64[us]")
 
 
 def _dates(text: str) -> dict[str, date]:
-    """The date that a text is in each of the `ORDERS` in which it is one."""
+    """Parse a text in each of the `ORDERS`, and return the valid dates by order."""
     if len(text) > LONGEST:
         return {}
     plain = "".join(c for c in unicodedata.normalize("NFKD", text) if not unicodedata.combining(c))
     plain = WEEKDAY.sub("", " ".join(unicodedata.normalize("NFC", plain).lower().split()))
     if not plain:  # a time of day alone
         return dict.fromkeys(ORDERS, date(1970, 1, 1))
+
     dates = {}
     for order in ORDERS:
         with suppress(ValueError, OverflowError):
@@ -108,11 +112,12 @@ def _dates(text: str) -> dict[str, date]:
 
 
 def _date(text: str, order: str) -> date:
-    """Parse a date; ``order`` counts where the text does not show it. ValueError if it is none."""
+    """Parse a date, or raise ValueError. ``order`` applies unless the text itself determines the order."""
     if week := WEEK.fullmatch(text):
         return date.fromisocalendar(int(week[1]), int(week[2]), int(week[3] or 1))
     if compact := re.fullmatch(r"(19[789]\d|20\d\d)(?:(\d\d)(\d\d)|[-/](\d\d))", text):  # 20260501, 2026-05
         return date(int(compact[1]), int(compact[2] or compact[4]), int(compact[3] or 1))
+
     if numeric := NUMERIC.fullmatch(text):
         words = [numeric[1], numeric[3], numeric[4]]
     else:
@@ -128,6 +133,7 @@ def _date(text: str, order: str) -> date:
             words.insert(order.index("d") if named else 2, "1")
     if len(words) != 3:
         raise ValueError(text)
+
     if len(words[0]) == 4 and words[0].isdecimal():
         order = "ymd"
     part = dict(zip(order, words, strict=True))

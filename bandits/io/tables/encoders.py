@@ -1,6 +1,6 @@
 """Text encoders: a sentence-transformers model or a function turns texts into embeddings.
 
-An encoder is known by a name: that of a model on the Hugging Face hub, a folder, or one that `name_of` gives to a
+An encoder is identified by a name: a model on the Hugging Face hub, a folder, or the name that `name_of` gives to a
 function. A name is never imported, and no code of a model's folder is run.
 
 In single precision, the last bits of an embedding depend on the processor and on the other texts of its batch. So a
@@ -30,7 +30,8 @@ from .hashing import HASHING, hashed_texts
 
 Encode = Callable[[Sequence[str]], NDArray[Any]]
 
-# Their embeddings identify an encoder, with its weights, tokeniser and pooling. Saved policies hold them: never change.
+# The embeddings of these texts identify an encoder, with its weights, tokeniser and pooling. Saved policies hold the
+# embeddings, so never change the texts.
 PROBES = (
     "What is the best way to get from the old town to the station, and how much does it cost?",
     "I can't log in to my account: error 404 since 3 May 2021. Please help! Grüße, 你好",
@@ -45,7 +46,10 @@ _functions: dict[str, Encode] = {}
 
 
 def name_of(encoder: Any, mark: str | None = None) -> str:
-    """The name of an encoder. A function is known by it from now on, in this process; ``mark`` tells it from others."""
+    """Return an encoder's name, and register a function under that name in this process.
+
+    ``mark`` distinguishes functions with the same ``__name__``.
+    """
     if isinstance(encoder, str | Path):
         return str(encoder)
     name = f"{_FUNCTION}{getattr(encoder, '__name__', type(encoder).__name__)} {mark or f'{id(encoder):x}'}"
@@ -54,12 +58,13 @@ def name_of(encoder: Any, mark: str | None = None) -> str:
 
 
 def load(encoder: Any) -> Encode:
-    """The function from n texts to their embeddings (n, m), for a name, a folder or a function."""
+    """Return the function from n texts to their embeddings (n, m), for a name, a folder or a function."""
     if not isinstance(encoder, str | Path):
         function = getattr(encoder, "encode", encoder)
         if not callable(function):
             raise BadParameter(f"encoder must be a model's name, a folder or a function of texts, got {encoder!r:.80}")
         return partial(_checked, function)
+
     name = str(encoder)
     if name == HASHING:
         return hashed_texts
@@ -71,19 +76,19 @@ def load(encoder: Any) -> Encode:
 
 
 def sentence_transformer(name: str) -> Any:
-    """The sentence-transformers model behind a name, in double precision; None for another kind of encoder."""
+    """Return the sentence-transformers model behind a name, in double precision; None for another kind of encoder."""
     encode = load(name)
     return encode.model if isinstance(encode, _Model) else None
 
 
 def same_encoder(probe: ArrayLike, other: ArrayLike) -> bool:
-    """Whether two embeddings of the `PROBES` agree, within what rounding in single precision explains."""
+    """Return whether two embeddings of the `PROBES` agree, within what rounding in single precision explains."""
     a, b = np.ravel(probe), np.ravel(other)
     return a.shape == b.shape and bool(np.linalg.norm(a - b) <= 1e-3 * np.linalg.norm(a))
 
 
 def files_of(name: str) -> str | None:
-    """A text that changes with the files of a model, found without torch or the network; None unless all are here."""
+    """Return a fingerprint of a model's local files, without torch or the network; None if a file is missing."""
     if name.startswith(_FUNCTION):
         return None
     if (folder := Path(name).expanduser()).is_dir():
@@ -95,12 +100,12 @@ def files_of(name: str) -> str | None:
 
 
 def truncation_warning(encode: Encode, texts: Sequence[str]) -> str | None:
-    """Say how many texts are longer than a model reads; None if none is, or if the encoder is a user's function."""
+    """Return a warning if the model truncates some texts; else None, as always for a user's function."""
     return encode.truncation_warning(texts) if isinstance(encode, _Model) else None
 
 
 def _cached_files(repository: str) -> str | None:
-    """List the cached files that define a model of the hub, whose paths have its revision; None if one is missing.
+    """List the cached files that define a hub model; None if a file is missing. The paths include the revision.
 
     sentence-transformers takes a file that is not cached for one that does not exist, and builds another model, such
     as mean pooling. The cache knows the difference: it marks the files that the hub does not have.
@@ -114,23 +119,26 @@ def _cached_files(repository: str) -> str | None:
         for module in json.loads(Path(modules).read_bytes()):
             if file := _MODULE_CONFIGS.get(module["type"].rpartition(".")[2]):
                 needed.append(Path(module["path"], file).as_posix())
-    found = [modules, *(try_to_load_from_cache(repository, file) for file in needed)]
-    return None if None in found else str([path for path in found if isinstance(path, str)])
+
+    paths = [modules, *(try_to_load_from_cache(repository, file) for file in needed)]
+    return None if None in paths else str([path for path in paths if isinstance(path, str)])
 
 
 @lru_cache(maxsize=2)
 @weights_only()
 def _model(name: str, files: str | None) -> Encode:
-    """Load a model. The hub is asked only for one that has not been downloaded, so an update there changes nothing."""
+    """Load a model. A downloaded model is never fetched again, so an update on the hub changes nothing."""
     folder = Path(name).expanduser()
     if files is None and (folder.is_absolute() or name.startswith(".")):
         raise BadParameter(f"encoder '{name}' is no folder: give that of a sentence-transformers model, or its name")
+
     library = import_of_extra("sentence_transformers", "text")
     logging = import_of_extra("transformers", "text").logging
     source = str(folder) if folder.is_dir() else name
     build = partial(
         library.SentenceTransformer, source, device="cpu", trust_remote_code=False, model_kwargs=dict(_NO_HUB_KERNELS)
     )
+
     had_bars = logging.is_progress_bar_enabled()
     logging.disable_progress_bar()
     try:
@@ -153,6 +161,7 @@ def _model(name: str, files: str | None) -> Encode:
     finally:
         if had_bars:
             logging.enable_progress_bar()
+
     if files is None and _is_half_cached(name):  # the hub was asked, and did not answer
         raise BadParameter(
             f"encoder '{name}' is only partly downloaded, and the rest cannot be fetched: connect to the Hugging Face "
@@ -162,7 +171,7 @@ def _model(name: str, files: str | None) -> Encode:
 
 
 def _is_half_cached(name: str) -> bool:
-    """Whether the cache has the transformer of a model, but not the files that say how its output is pooled."""
+    """Return whether the cache has the transformer of a model, but not the files that say how its output is pooled."""
     with suppress(ImportError, ValueError):
         from huggingface_hub import try_to_load_from_cache
 
@@ -180,16 +189,18 @@ class _Model:
         self.model = model
 
     def __call__(self, texts: Sequence[str]) -> NDArray[np.float32]:
-        if tuple(texts) != PROBES and (warning := self.truncation_warning(texts)):
+        warning = None if tuple(texts) == PROBES else self.truncation_warning(texts)
+        if warning:
             warnings.warn(warning, stacklevel=2)
-        shown = len(texts) > 500 and sys.stderr.isatty()
+
+        show_progress = len(texts) > 500 and sys.stderr.isatty()
         vectors = self.model.encode(
-            list(texts), normalize_embeddings=True, convert_to_tensor=True, show_progress_bar=shown
+            list(texts), normalize_embeddings=True, convert_to_tensor=True, show_progress_bar=show_progress
         )
         return np.asarray(np.round(vectors.numpy() * _GRID) / _GRID + 0.0, dtype=np.float32)  # + 0.0: no negative zeros
 
     def truncation_warning(self, texts: Sequence[str]) -> str | None:
-        """Say how many texts have more tokens than the model reads; None if none has."""
+        """Return a warning that counts the texts with more tokens than the model reads; None if all texts fit."""
         limit = self.model.max_seq_length
         if limit is None or limit > _NO_LIMIT or not texts:
             return None

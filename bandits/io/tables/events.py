@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import lru_cache
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 
@@ -13,12 +13,15 @@ from ...numerics.streams import Streams
 from ...text.wording import count
 from .sparse_columns import SparseColumn
 
+if TYPE_CHECKING:
+    import pandas as pd
+
 RARE = 0.1  # share of the events below which a feature, such as a word, takes less memory as a sparse column
-DENSE_RARE = 50  # the first so many of these stay dense: default features are the first ten suitable columns
+DENSE_RARE = 50  # this many rare features stay dense, since the default features are the first ten suitable columns
 
 
 class Feature(NamedTuple):
-    """A feature. ``is_word`` if its value is a category, as in ``city=paris``, or it has none: then that is True."""
+    """A feature. ``is_word`` marks a category, as in ``city=paris``, or a bare word, whose ``value`` is True."""
 
     namespace: str
     name: str
@@ -38,9 +41,9 @@ class Event(NamedTuple):
 
     Attributes:
         context: Features of the round.
-        shown: Index of the arm that was shown among ``arms``, or its name where these are not listed.
-        outcome: Its cost or reward.
-        propensity: Its probability.
+        shown: Index of the shown arm in ``arms``, or the arm's name if the event lists no arms.
+        outcome: The cost or reward of the shown arm.
+        propensity: The probability of the shown arm.
         arms: The arms that could be shown.
         pdrop: Probability with which such an event was dropped from the log.
     """
@@ -57,9 +60,9 @@ class EventTable(NamedTuple):
     """The events of a log as a table.
 
     Attributes:
-        frame: The action, reward and propensity of each, and its dense features.
+        frame: The action, reward, propensity and dense features of each event.
         sparse: The other features.
-        columns: The names of both, in their order.
+        columns: The names of all dense and sparse columns, in order.
         remarks: What was left out.
     """
 
@@ -70,42 +73,50 @@ class EventTable(NamedTuple):
 
 
 def table_of_events(read: Callable[[], Iterator[Event | str]], costs: bool) -> EventTable:
-    """A row for each event that offered the most common set of arms, and remarks on all that was left out.
+    """Build a table of the events that offered the most common set of arms, with remarks on what was left out.
 
     Args:
-        read: Gives the events, and in place of each that cannot be used, the reason. It is called twice.
+        read: Yields the events, and a reason in place of each unusable event. It is called twice.
         costs: Whether outcomes are costs.
     """
     import pandas as pd
 
+    # First pass: count the sets of arms under each way of naming them.
     skipped = Counter[str]()
     offers = [Counter[tuple[str, ...]]() for _ in NAMINGS]
-    names_of = lru_cache(maxsize=1024)(_names)
+    name_arms = lru_cache(maxsize=1024)(_names)
     for event in read():
         if isinstance(event, str):
             skipped[event] += 1
             continue
-        for offer, names in zip(offers, names_of(event.arms), strict=True):
+        for offer, names in zip(offers, name_arms(event.arms), strict=True):
             if names is not None:
                 offer[tuple(sorted(names))] += 1
         skipped[""] += 1
     n_events = skipped.pop("", 0)
     if not n_events:
         raise ValueError("the log has no event with both an action and an outcome")
-    k = max(range(len(offers)), key=lambda k: max(offers[k].values(), default=0))
-    if not offers[k]:
+
+    naming = max(range(len(offers)), key=lambda naming: max(offers[naming].values(), default=0))
+    if not offers[naming]:
         raise ValueError("the arms of an event cannot be told apart: give each a tag, or a feature 'id'")
-    usual, n = offers[k].most_common(1)[0]
+    usual_arms, n = offers[naming].most_common(1)[0]
+
     remarks = [f"left out {count(times, 'event')} {why}" for why, times in skipped.items()]
-    if k:
-        remarks.append(f"told arms apart by {list(NAMINGS)[k]}, and left out their other features")
+    if naming:
+        remarks.append(f"told arms apart by {list(NAMINGS)[naming]}, and left out their other features")
     if n < n_events:
-        arms = f"the same {len(usual)} arms" if usual else "all arms"
+        arms = f"the same {len(usual_arms)} arms" if usual_arms else "all arms"
         remarks.append(f"took the {n:,} of {n_events:,} visitors who could see {arms}: others had another choice")
+
+    # Second pass: collect the events with the most common set.
     rows: list[tuple[str, float, float, float]] = []
     features = _Columns()
     for event in read():
-        if isinstance(event, str) or (names := names_of(event.arms)[k]) is None or tuple(sorted(names)) != usual:
+        if isinstance(event, str):
+            continue
+        names = name_arms(event.arms)[naming]
+        if names is None or tuple(sorted(names)) != usual_arms:
             continue
         features.add(len(rows), event.context)
         shown = event.shown if isinstance(event.shown, str) else names[event.shown]
@@ -113,8 +124,9 @@ def table_of_events(read: Callable[[], Iterator[Event | str]], costs: bool) -> E
     frame = pd.DataFrame(rows, columns=["action", "reward", "propensity", "pdrop"])
     pdrop = frame.pop("pdrop").to_numpy()
     frame["reward"] = rewards_of(frame["reward"], costs, remarks)
+
     columns = {  # a feature may be called "reward"
-        f"{name}_of_visitor" if name in frame else name: column for name, column in features.named().items()
+        f"{name}_of_visitor" if name in frame else name: column for name, column in features.build_columns().items()
     }
     order = (*frame.columns, *columns)
     rare = [
@@ -124,35 +136,39 @@ def table_of_events(read: Callable[[], Iterator[Event | str]], costs: bool) -> E
     frame = pd.DataFrame({**frame, **{name: column.dense(n) for name, column in columns.items()}})
     if sparse:
         remarks.append(f"left out {count(len(sparse), 'rare feature')}, unless named")
-    if not (kept := thinned(pdrop, frame["action"], remarks)).all():
+
+    kept = thinned(pdrop, frame["action"], remarks)
+    if not kept.all():
         frame = frame[kept].reset_index(drop=True)
         renumbered = kept.cumsum() - 1
         sparse = {name: column.of_rows(kept, renumbered) for name, column in sparse.items()}
     return EventTable(frame, sparse, order, remarks)
 
 
-def rewards_of(outcomes: Any, costs: bool, remarks: list[str]) -> Any:
-    """Convert a column of outcomes, which may be ``costs``, and add a remark if these count as clicks."""
+def rewards_of(outcomes: pd.Series, costs: bool, remarks: list[str]) -> pd.Series:
+    """Convert outcomes, which may be ``costs``, to rewards. Add a remark if costs of 0 and 1 are read as clicks."""
     if costs and set(outcomes) <= {0.0, 1.0}:
         remarks.append("a cost of 0 counts as a click, and one of 1 as none")
         return 1 - outcomes
     return 0.0 - outcomes if costs else outcomes
 
 
-def thinned(pdrop: Any, action: Any, remarks: list[str]) -> Any:
-    """Return a mask of the events to keep, so that each was as likely to remain as those with the largest ``pdrop``.
+def thinned(pdrop: Any, action: pd.Series, remarks: list[str]) -> Any:
+    """Return a mask that subsamples the events as if all had been dropped with the largest ``pdrop``.
 
     An event stands for 1 / (1 - pdrop) events. Repeating it so often would claim data that the log does not have. This
     is a systematic sample, in a seeded random order within each arm and pdrop.
     """
     if pdrop.min() == pdrop.max():
         return np.ones(len(pdrop), bool)
+
     arm = action.factorize()[0]
-    chance = (1 - pdrop.max()) / (1 - pdrop)
-    place, start = Streams(seed=0xD809, size=len(pdrop)).instance.uniforms(0, 2)
-    order = np.lexsort((place, arm, -pdrop))
+    keep_probability = (1 - pdrop.max()) / (1 - pdrop)
+    shuffle_key, start = Streams(seed=0xD809, size=len(pdrop)).instance.uniforms(0, 2)
+    order = np.lexsort((shuffle_key, arm, -pdrop))
     kept = np.empty(len(pdrop), bool)
-    kept[order] = np.diff(np.floor(start[0] + np.cumsum(chance[order])), prepend=0) > 0
+    kept[order] = np.diff(np.floor(start[0] + np.cumsum(keep_probability[order])), prepend=0) > 0
+
     remarks.append(
         f"kept a sample of {kept.sum():,} of {len(kept):,} events, as if all had the largest pdrop, {pdrop.max():g}"
     )
@@ -160,7 +176,7 @@ def thinned(pdrop: Any, action: Any, remarks: list[str]) -> Any:
 
 
 class _Columns:
-    """The features of events. A number that an event lacks is 0, and one that it repeats adds up."""
+    """The feature columns of events. A missing numeric feature is 0, and repeats within an event are summed."""
 
     def __init__(self) -> None:
         self.entries: dict[tuple[str, str], tuple[list[int], list[Any]]] = defaultdict(lambda: ([], []))
@@ -174,21 +190,23 @@ class _Columns:
             rows.append(row)
             values.append(value)
 
-    def named(self) -> dict[str, SparseColumn]:
-        """Columns by name, with the namespace in front where several have the name."""
+    def build_columns(self) -> dict[str, SparseColumn]:
+        """Return the columns by name. A name that several namespaces use is prefixed with the namespace."""
         columns: dict[str, SparseColumn] = {}
         uses = Counter(name for _, name in self.entries)
         for (namespace, name), (rows, values) in self.entries.items():
-            full = f"{namespace}.{name}" if namespace and uses[name] > 1 else name
+            full_name = f"{namespace}.{name}" if namespace and uses[name] > 1 else name
             if (namespace, name) in self.words:  # several categories in one event: a column for each
-                rows_of = defaultdict(list)
+                rows_by_word = defaultdict(list)
                 for row, value in zip(rows, values, strict=True):
-                    rows_of[f"{full}={value}"].append(row)
-                columns |= {word: _summed(own, [1.0] * len(own)) for word, own in rows_of.items()}
+                    rows_by_word[f"{full_name}={value}"].append(row)
+                columns |= {
+                    word: _summed(word_rows, [1.0] * len(word_rows)) for word, word_rows in rows_by_word.items()
+                }
             elif any(isinstance(value, str) for value in values):
-                columns[full] = _coded(rows, values)
+                columns[full_name] = _coded(rows, values)
             else:
-                columns[full] = _summed(rows, values)
+                columns[full_name] = _summed(rows, values)
         return columns
 
 
@@ -208,30 +226,31 @@ def _summed(rows: Sequence[int], values: Sequence[Any]) -> SparseColumn:
 
 
 def _name(features: Sequence[Feature]) -> str:
-    """Name an arm by its id, by its only feature, or by all of them."""
+    """Name an arm by its id, by its only feature, or by all its features."""
     for key in ("_tag", "id"):
         if values := [feature.value for feature in features if feature.name == key]:
             return " ".join(dict.fromkeys(map(str, values)))
-    telling = [feature for feature in features if feature.name != "constant"]
-    bare = [f.value is True or (f.value == 1 and not f.is_word) for f in telling]
+
+    informative = [feature for feature in features if feature.name != "constant"]
+    bare = [f.value is True or (f.value == 1 and not f.is_word) for f in informative]
     if bare == [False]:
-        return str(telling[0].value)
-    return " ".join(f.name if alone else f"{f.name}={f.value}" for f, alone in zip(telling, bare, strict=True))
+        return str(informative[0].value)
+    return " ".join(f.name if alone else f"{f.name}={f.value}" for f, alone in zip(informative, bare, strict=True))
 
 
-# Ways to name an arm, from it and the features that it does not share with all others of its event. Of those that find
-# the same arms in most events, the first is taken.
+# Ways to name an arm, given the arm and its features that not all arms of the event share. The naming that finds the
+# same set of arms in the most events is used; ties go to the first.
 NAMINGS: dict[str, Callable[[Arm, Sequence[Feature]], str]] = {
-    "all their features": lambda arm, own: _name(arm.features) or arm.tag,
-    "their tags": lambda arm, own: arm.tag,
-    "the features in which they differ": lambda arm, own: _name(own),
-    "their categorical features": lambda arm, own: _name([feature for feature in own if feature.is_word]),
+    "all their features": lambda arm, unshared: _name(arm.features) or arm.tag,
+    "their tags": lambda arm, unshared: arm.tag,
+    "the features in which they differ": lambda arm, unshared: _name(unshared),
+    "their categorical features": lambda arm, unshared: _name([feature for feature in unshared if feature.is_word]),
 }
 
 
 def _names(arms: tuple[Arm, ...]) -> list[list[str] | None]:
-    """The names of an event's arms by each of the `NAMINGS`; None where these do not tell them apart."""
+    """Name an event's arms by each of the `NAMINGS`; None for a naming that does not give distinct names."""
     common = set(arms[0].features).intersection(*(arm.features for arm in arms)) if arms else set()
-    own = [[f for f in arm.features if f not in common] for arm in arms]
-    named = [list(map(naming, arms, own)) for naming in NAMINGS.values()]
+    unshared = [[f for f in arm.features if f not in common] for arm in arms]
+    named = [list(map(naming, arms, unshared)) for naming in NAMINGS.values()]
     return [names if len(set(names) - {""}) == len(arms) else None for names in named]

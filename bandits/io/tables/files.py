@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from functools import cache, partial
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
@@ -27,14 +27,17 @@ from .revisions import MULTI_HOT, REVISED, is_former, revised_digest
 from .size import check_size, out_of_memory
 from .table import Table, as_text
 
+if TYPE_CHECKING:
+    import pandas as pd
 
-def is_file(data: Any) -> bool:
-    """Whether the name is that of a table, not of a built-in set."""
+
+def is_file(data: object) -> bool:
+    """Return whether ``data`` is a file name, and not the name of a built-in data set."""
     return isinstance(data, str) and any(mark in data for mark in "./\\")
 
 
 def with_path(parameters: Mapping[str, Any], built_in: Collection[str]) -> dict[str, Any]:
-    """Mark ``data`` as a file if one has that name, although it has no suffix, as LIBSVM's a9a."""
+    """Prefix ``data`` with "./" if it names an existing file without a suffix, such as LIBSVM's a9a."""
     data = parameters.get("data")
     if isinstance(data, str | Path) and str(data) not in built_in and not is_file(str(data)) and Path(data).is_file():
         return {**parameters, "data": f"./{data}"}
@@ -42,14 +45,15 @@ def with_path(parameters: Mapping[str, Any], built_in: Collection[str]) -> dict[
 
 
 def with_digest(parameters: Mapping[str, Any]) -> dict[str, Any]:
-    """Fill in the digest of a file where an environment is declared: the ``resolve`` of its class.
+    """Add the digest of the file ``data`` to an environment's parameters. Serves as the class's ``resolve``.
 
-    A data frame is kept in the cache, and declared by the name that it has there.
+    A data frame is written to the cache, and replaced by the name of the cached file.
     """
     data = parameters.get("data")
     if is_frame(data):
         name, digest = keep(data)
         return {**parameters, "data": name, "digest": digest}
+
     if "data" not in parameters:
         return dict(parameters)
     if isinstance(data, Path):
@@ -60,7 +64,7 @@ def with_digest(parameters: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def choose_digest(data: object, given: Iterable[object]) -> str | None:
-    """Return the digest under which a file has the columns that are among the ``given`` values; None for a frame."""
+    """Return the file's digest for the reading that has the columns named in ``given``; None for a data frame."""
     if is_frame(data):
         return None
     content = content_of(str(data))
@@ -69,14 +73,15 @@ def choose_digest(data: object, given: Iterable[object]) -> str | None:
 
 @read_on_driver
 def content_of(path: str) -> bytes:
-    """Read a file, or a frame that was kept under this name. On a cluster, it is that of the driver.
+    """Read a file, or a cached data frame of this name. On a cluster, the driver's file is read.
 
     Raises:
-        BadParameter: It cannot be read.
+        BadParameter: The file cannot be read.
     """
     file = Path(path).expanduser()
     if path_in_cache(path).is_file() and not file.exists():
         file = path_in_cache(path)
+
     try:
         check_size(file.stat().st_size)
         return file.read_bytes()
@@ -108,20 +113,21 @@ def read_table(data: Any, digest: str | None = None, decimal: str | None = None)
         decimal: The decimal mark, where a number such as 1,250 does not show it.
 
     Raises:
-        BadParameter: It cannot be read, has no rows, or its digest is another one.
+        BadParameter: The table cannot be read, has no rows, or has another digest.
     """
     table = read_sparse_table(data, digest, decimal)
     return table.with_columns(table.sparse)
 
 
 def read_log_table(data: Any, digest: str | None, decimal: str | None, named: Iterable[str] | None) -> Table:
-    """Like `read_table`, but rare features of events, such as words, stay sparse unless they are ``named``."""
+    """Read like `read_table`, but keep rare features of events, such as words, sparse unless they are ``named``."""
     table = read_sparse_table(data, digest, decimal)
-    return table.with_columns(named or () if table.schema.omits_zeros else table.sparse)
+    dense_columns = (named or ()) if table.schema.omits_zeros else table.sparse
+    return table.with_columns(dense_columns)
 
 
 def read_sparse_table(data: Any, digest: str | None = None, decimal: str | None = None) -> Table:
-    """Like `read_table`, but the zeros that ARFF files and logs omit are not written out: see `Table.sparse`."""
+    """Read like `read_table`, but do not fill in the zeros that ARFF files and logs omit: see `Table.sparse`."""
     if decimal not in (None, ",", "."):
         raise BadParameter(f"decimal must be ',' or '.', got {decimal!r}")
     if is_frame(data):
@@ -153,35 +159,39 @@ def _read(path: str, digest: str | None, decimal: str | None) -> Table:
 
 
 def clean_table(name: str, raw: Raw, decimal: str | None) -> Table:
-    """A clean table from the rows of a file."""
+    """Clean a raw table: name the columns, drop the footer and empty columns, and parse numbers."""
     frame, head = raw.frame, raw.head
     names = [str(column).strip() for column in frame.columns] if head is None else head.names
     columns = unique([*names, *[""] * (frame.shape[1] - len(names))])
-    rows, foot = rows_of_data(frame)
-    if raw.sparse:  # rows that look empty have their values there
-        rows, foot = np.ones(len(frame), dtype=np.bool_), []
+    rows, footer_remarks = rows_of_data(frame)
+    if raw.sparse:  # a row that looks empty may have values in the sparse columns
+        rows, footer_remarks = np.ones(len(frame), dtype=np.bool_), []
     frame = only_rows(frame.set_axis(columns, axis=1), rows)
+
     empty = frame.columns[frame.isna().all() & (len(frame) > 0)].tolist()
     if names[:1] == [""] and numbers_rows(frame.iloc[:, 0]):
         empty.append(frame.columns[0])
-    before = with_plain_types(frame.drop(columns=empty))
-    frame, written, assumed = cleaned(before.copy(deep=False), decimal, raw.separator, typed=head is None)
+    unparsed = with_plain_types(frame.drop(columns=empty))
+    frame, written, assumptions = cleaned(unparsed.copy(deep=False), decimal, raw.separator, typed=head is None)
+
     labels: dict[str, Callable[[], Any]] = {}
     for c, column in enumerate(columns):
         if column not in frame.columns or column in written or not is_number(frame[column]):
             continue
-        if raw.percent is not None and (percent := raw.percent[rows, c] & frame[column].notna()).any():
+        percent = None if raw.percent is None else raw.percent[rows, c] & frame[column].notna()
+        if percent is not None and percent.any():
             written[column] = _as_percentages(frame[column], percent)
             labels[column] = written[column].copy
-        elif is_words(before[column]):
-            labels[column] = cache(partial(labels_of, frame[column], before[column]))
+        elif is_words(unparsed[column]):
+            labels[column] = cache(partial(labels_of, frame[column], unparsed[column]))
         elif raw.texts is not None and frame[column].dtype != bool:
             labels[column] = cache(partial(_read_labels, name, frame[column], partial(raw.texts, c), rows))
+
     headings = set(names)
     return Table(
         name,
         frame,
-        remarks=(*raw.remarks, *(head.remarks if head else ()), *foot, *assumed),
+        remarks=(*raw.remarks, *(head.remarks if head else ()), *footer_remarks, *assumptions),
         written=written,
         empty=tuple(column for column in empty if column in headings),
         named=head is None or head.named,
@@ -191,12 +201,12 @@ def clean_table(name: str, raw: Raw, decimal: str | None) -> Table:
     )
 
 
-def _read_labels(name: str, numbers: Any, texts: Callable[[], Any], rows: Any) -> Any:
+def _read_labels(name: str, numbers: pd.Series, texts: Callable[[], Any], rows: Any) -> pd.Series:
     with reading(name):
         return labels_of(numbers, texts()[rows])
 
 
-def _as_percentages(shares: Any, percent: Any) -> Any:
-    """A column of a spreadsheet as texts, 4.2% for 0.042 where ``percent`` is true."""
+def _as_percentages(shares: pd.Series, percent: pd.Series) -> pd.Series:
+    """Return a column of a spreadsheet as texts, 4.2% for 0.042 where ``percent`` is true."""
     texts = shares.map(as_text, na_action="ignore")
     return texts.mask(percent, shares.map(lambda share: f"{100 * share:.13g}%"))

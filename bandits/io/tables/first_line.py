@@ -1,4 +1,4 @@
-"""A first line of whole numbers that is like the rows below it: data, as in MovieLens, or names, such as prices.
+"""Ambiguous first lines: whole numbers like the rows below may be data, as in MovieLens, or names, such as prices.
 
 The readers take such a line as data. The columns that a user names can show that it is the header.
 """
@@ -14,7 +14,7 @@ from .workbooks import is_workbook
 
 
 def find_doubtful_names(content: bytes) -> list[str]:
-    """Return the cells of such a first line; an empty list for any other file."""
+    """Return the cells of an ambiguous first line; an empty list for any other file."""
     with suppress(Exception):  # a file that cannot be read is reported when it is played
         content = unpacked(content)
         if not is_workbook(content):
@@ -26,13 +26,13 @@ def find_doubtful_names(content: bytes) -> list[str]:
 
 
 def names_first_line(content: bytes, given: Iterable[object]) -> bool:
-    """Whether the user calls columns by such a first line, and not by their positions.
+    """Return whether the user names columns by the cells of an ambiguous first line, and not by position.
 
     Args:
         content: The file.
         given: Values of parameters, among which are the names of columns, alone or in lists.
     """
-    values = [each for value in given for each in (value if isinstance(value, list | tuple) else [value])]
+    values = [entry for value in given for entry in (value if isinstance(value, list | tuple) else [value])]
     named = {value for value in values if isinstance(value, str) and value.isdecimal()}
     if not named:
         return False
@@ -41,7 +41,7 @@ def names_first_line(content: bytes, given: Iterable[object]) -> bool:
 
 
 def looks_like_prices(names: list[str]) -> bool:
-    """Whether the cells of such a first line are sorted or round, as prices and doses are. The user is then asked."""
+    """Return whether an ambiguous first line is sorted or round, like prices or doses. The user is then asked."""
     numbers = [*map(int, names)]
     is_sorted = len(numbers) > 2 and sorted(numbers) in (numbers, numbers[::-1])
     is_round = len(numbers) > 1 and all(number % 5 == 0 for number in numbers)

@@ -13,7 +13,7 @@ import re
 import zipfile
 from collections.abc import Callable, Mapping, Sequence
 from types import MappingProxyType
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 
@@ -30,21 +30,24 @@ from .text import layout_of, parse_text, rows_of_text
 from .text_encodings import in_utf8
 from .workbooks import ZIP, Sheet, is_workbook, sheets_of
 
+if TYPE_CHECKING:
+    import pandas as pd
+
 PACKED: dict[bytes, Any] = {rb"\x1f\x8b": gzip.open, rb"BZh[1-9](1AY&SY|\x17rE)": bz2.open, rb"\xfd7zXZ": lzma.open}
 NPY = b"\x93NUMPY"  # the first bytes of what numpy.save writes
 PART = 1 << 24  # bytes that are unpacked at once
 CELL = 4  # bytes that a cell takes in text
-SPREADSHEET = {"[Content_Types].xml", "mimetype"}  # files in the archive that a workbook is
+SPREADSHEET = {"[Content_Types].xml", "mimetype"}  # members that mark a zip archive as a workbook
 MARKUP = re.compile(rb"\s*<(!|\?xml|(html|head|body|meta|table|div|style)\b[^>]*>\s*(<|$))", re.IGNORECASE)
 JSON = re.compile(rb'\s*(\{\s*["}]|\[\s*([\[{]|\]\s*$)|\[[^\]]*\]\s*$)')  # but not a first column [id]
 
 
 class Raw(NamedTuple):
-    """A table as it stands in a file."""
+    """A table as parsed from a file, before cleaning."""
 
     frame: Any
-    head: Head | None = None  # what stands above its rows; None if the format names the columns itself
-    separator: str = ""  # of its columns, if it is text
+    head: Head | None = None  # the header; None if the format names the columns itself
+    separator: str = ""  # the column separator of a text file
     remarks: Sequence[str] = ()
     texts: Callable[[int], Any] | None = None  # reads the column of this number again, as texts
     percent: Any = None  # whether a spreadsheet shows each cell as a percentage
@@ -56,17 +59,18 @@ def unpacked(content: bytes) -> bytes:
     """Decompress a file; any other file is returned as it is.
 
     Raises:
-        ValueError: An archive holds several files, or one that does not fit into the memory.
+        ValueError: An archive holds several files, or a file that does not fit into the memory.
     """
     check_size(len(content))
-    for mark, opened in PACKED.items():
-        if re.match(mark, content):
-            whole = bytearray()
-            with opened(io.BytesIO(content)) as file:
+    for signature, open_compressed in PACKED.items():
+        if re.match(signature, content):
+            decompressed = bytearray()
+            with open_compressed(io.BytesIO(content)) as file:
                 while part := file.read(PART):
-                    whole += part
-                    check_size(len(whole))
-            return bytes(whole)
+                    decompressed += part
+                    check_size(len(decompressed))
+            return bytes(decompressed)
+
     if content.startswith(ZIP) and not is_arrays(content):
         archive = zipfile.ZipFile(io.BytesIO(content))
         names = [name for name in archive.namelist() if not name.endswith("/") and "__MACOSX" not in name]
@@ -79,22 +83,25 @@ def unpacked(content: bytes) -> bytes:
 
 
 def raw_table(content: bytes, decimal: str | None, *, former: bool = False) -> Raw:
-    """Read a file that is not packed; ``former`` is explained in `revisions`."""
-    if is_arrays(content) and len((archive := zipfile.ZipFile(io.BytesIO(content))).namelist()) == 1:
+    """Parse a decompressed file; ``former`` is explained in `revisions`."""
+    if is_arrays(content):
+        archive = zipfile.ZipFile(io.BytesIO(content))
+        if len(archive.namelist()) != 1:
+            return Raw(frame_of_arrays(content))
         check_size(archive.infolist()[0].file_size)
         return _saved_array(archive.read(archive.namelist()[0]))
-    if is_arrays(content):
-        return Raw(frame_of_arrays(content))
     if content.startswith(NPY):
         return _saved_array(content)
     if (frame := _columnar(content)) is not None:
         return Raw(pandas_frame(frame))
     if is_workbook(content):
         return _first_sheet(content, former)
+
     content, encoding = in_utf8(content)
     remarks = []
     if encoding is not None:
         remarks.append(f"read its letters as {encoding}")
+
     if is_arff(content):
         frame, sparse, schema = read_arff(content, former=former)
         return Raw(frame, remarks=remarks, schema=schema, sparse=sparse)
@@ -108,6 +115,7 @@ def raw_table(content: bytes, decimal: str | None, *, former: bool = False) -> R
     if JSON.match(content):
         frame, left_out = frame_of_json(content)
         return Raw(frame, remarks=[*remarks, *left_out])
+
     frame, head, separator, texts = parse_text(content, decimal, former=former)
     return Raw(frame, head, separator, remarks, texts)
 
@@ -122,7 +130,7 @@ def headers_in(content: bytes, *, former: bool) -> list[list[str]]:
 
 
 def rows_in(content: bytes) -> list[tuple[int, list[Any]]]:
-    """Cells of each row that is not blank, with its number.
+    """Return the row number and the cells of each row that is not blank.
 
     Unlike `raw_table` it looks for no names, titles or totals: in a matrix, every row is data.
     """
@@ -133,6 +141,7 @@ def rows_in(content: bytes) -> list[tuple[int, list[Any]]]:
         return rows_of_text(in_utf8(content)[0])
     if frame is None:
         return []
+
     rows = frame.astype(object).where(frame.notna(), None).to_numpy().tolist()
     return [(r, row) for r, row in enumerate(rows, start=1) if row]
 
@@ -153,8 +162,8 @@ def _saved_array(content: bytes) -> Raw:
     return Raw(pd.DataFrame(array), Head(names, first=0, named=False))
 
 
-def _columnar(content: bytes) -> Any:
-    """The frame in a file of Parquet or Feather; None for any other, such as text that begins with their letters."""
+def _columnar(content: bytes) -> pd.DataFrame | None:
+    """Read a Parquet or Feather file; None for other files, even text that begins with the same signature."""
     import pandas as pd
     import pyarrow as pa
     from pyarrow import parquet
@@ -163,13 +172,13 @@ def _columnar(content: bytes) -> Any:
         return None
     if not content.startswith(b"PAR1"):
         return pd.read_feather(pa.BufferReader(content))
-    facts = parquet.read_metadata(pa.BufferReader(content))
-    check_size(facts.num_rows * facts.num_columns * CELL)
+    metadata = parquet.read_metadata(pa.BufferReader(content))
+    check_size(metadata.num_rows * metadata.num_columns * CELL)
     return pd.read_parquet(pa.BufferReader(content))  # Arrow's own file, as in `RunFolder.cells`
 
 
 def raw_sheets(sheets: Mapping[str, Sheet], *, former: bool = False) -> dict[str, Raw]:
-    """The tables of the sheets that have one; a column of notes is none."""
+    """Return the table of each sheet that has a table. A single column of text counts as notes."""
     tables = {}
     for name, (cells, percent) in sheets.items():
         filled = [not all(map(is_empty, cells[c])) for c in cells.columns]
@@ -177,6 +186,7 @@ def raw_sheets(sheets: Mapping[str, Sheet], *, former: bool = False) -> dict[str
         head = head_of(cells.iloc[:100].to_numpy(dtype=object).tolist(), former=former)
         if head is None:
             continue
+
         frame = cells.iloc[head.first :].infer_objects().set_axis(range(cells.shape[1]), axis=1)
         if len(head.names) == 1 and all(isinstance(cell, str) for cell in frame[0].dropna()):
             continue
@@ -189,13 +199,14 @@ def raw_sheets(sheets: Mapping[str, Sheet], *, former: bool = False) -> dict[str
 
 
 def _first_sheet(content: bytes, former: bool) -> Raw:
-    """The first visible sheet with a table, of several columns if there is one. A remark names the others."""
+    """Read the first visible sheet with a table, preferably of several columns. A remark names the other sheets."""
     sheets, hidden = sheets_of(content)
     tables = raw_sheets(sheets, former=former)
     if not tables and hidden:
         raise ValueError(f"no sheet holds a table, unless the hidden '{hidden[0]}': unhide it")
     if not tables:
         raise ValueError("no sheet holds a table")
+
     first = min(tables, key=lambda name: tables[name].frame.shape[1] == 1)
     others = [f"'{name}'" for name in tables if name != first] + [f"the hidden '{name}'" for name in hidden]
     if not others:

@@ -1,34 +1,38 @@
-"""Data frames of pandas, polars and Arrow as input, and a cache for those that an experiment is declared with."""
+"""Data frames of pandas, polars and Arrow as input, and a cache for the frames in experiment declarations."""
 
 from __future__ import annotations
 
 import hashlib
 from numbers import Real
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
 from ..store.cache import cache_folder, write_whole
 
+if TYPE_CHECKING:
+    import pandas as pd
 
-def is_frame(data: Any) -> bool:
-    """Whether it is a data frame: those of pandas, polars and Arrow all export an Arrow stream."""
+
+def is_frame(data: object) -> bool:
+    """Return whether ``data`` is a data frame. Frames of pandas, polars and Arrow all export an Arrow stream."""
     return hasattr(data, "__arrow_c_stream__")
 
 
-def pandas_frame(data: Any) -> Any:
-    """The table in pandas, with an index that has a name among the columns."""
+def pandas_frame(data: Any) -> pd.DataFrame:
+    """Convert a data frame to pandas. A named index becomes a column, and any other index is dropped."""
     import pandas as pd
     import pyarrow as pa
 
     if not isinstance(data, pd.DataFrame):
         return pa.table(data).to_pandas()
-    return data.reset_index() if any(name is not None for name in data.index.names) else data.reset_index(drop=True)
+    has_named_index = any(name is not None for name in data.index.names)
+    return data.reset_index(drop=not has_named_index)
 
 
 def _as_arrow(data: Any) -> bytes:
-    """The table as a file of Arrow's, the same bytes for the same table."""
+    """Serialise a data frame as an Arrow file. Equal tables give equal bytes."""
     import pandas as pd
     import pyarrow as pa
 
@@ -38,6 +42,7 @@ def _as_arrow(data: Any) -> bytes:
         mixed = pd.api.types.infer_dtype(frame[name]).startswith("mixed")  # as after reading a spreadsheet
         if mixed and not frame[name].map(_is_vector).all():
             frame[name] = frame[name].map(str, na_action="ignore")
+
     table = pa.Table.from_pandas(frame, preserve_index=False).replace_schema_metadata().combine_chunks()
     sink = pa.BufferOutputStream()
     with pa.ipc.new_file(sink, table.schema) as file:
@@ -46,18 +51,18 @@ def _as_arrow(data: Any) -> bytes:
     return content
 
 
-def _is_vector(cell: Any) -> bool:
-    """Whether a cell holds a list of numbers, such as an embedding."""
+def _is_vector(cell: object) -> bool:
+    """Return whether a cell holds a list of numbers, such as an embedding."""
     return isinstance(cell, list | tuple | np.ndarray) and all(isinstance(entry, Real) for entry in cell)
 
 
 def digest_of(content: bytes) -> str:
-    """Hash of a file's content, 16 hexadecimal digits."""
+    """Return the hash of a file's content, as 16 hexadecimal digits."""
     return hashlib.sha256(content).hexdigest()[:16]
 
 
 def keep(data: Any) -> tuple[str, str]:
-    """Put a table into the cache: the name by which it is read again, and the digest of its content."""
+    """Write a data frame to the cache. Return the name of the cached file, and the digest of its content."""
     content = _as_arrow(data)
     digest = digest_of(content)
     path = path_in_cache(f"frame-{digest}.arrow")
@@ -68,5 +73,5 @@ def keep(data: Any) -> tuple[str, str]:
 
 
 def path_in_cache(name: str) -> Path:
-    """Return the path of a kept table."""
+    """Return the path of a cached table."""
     return cache_folder() / "tables" / name

@@ -21,7 +21,7 @@ from ...numerics.arrays import FloatArray
 from ...numerics.sparse_rows import MOST_FEATURES, SparseRows
 
 HASHING = "hashing"  # the encoder that needs no model
-BUCKETS = 256  # of a column in dense contexts; linear agents take time that grows with the square
+BUCKETS = 256  # per column in dense contexts; the time of linear agents grows with the square of this number
 
 Cell = str | Sequence[str]  # a word or a text, or the different labels of a multi-label column
 
@@ -31,24 +31,24 @@ _WORD = re.compile(rf"[^\W{_IDEOGRAPHS}]+|\S")
 
 
 def bucket_of(word: str, n_buckets: int) -> int:
-    """The bucket of a category, from 0 to ``n_buckets - 1``: the same on any machine."""
+    """Return the bucket of a category, from 0 to ``n_buckets - 1``: the same on any machine."""
     digest = blake2b(word.encode(errors="surrogatepass"), digest_size=8).digest()
     return int.from_bytes(digest, "little") % n_buckets
 
 
 @lru_cache(maxsize=2**16)
 def index_of_name(name: str) -> int:
-    """The index of a named feature in a sparse context."""
+    """Return the index of a named feature in a sparse context."""
     return bucket_of(name, MOST_FEATURES)
 
 
 def words_in(text: str) -> Iterable[str]:
-    """The different words of a text, in lower case."""
+    """Return the distinct words of a text, in lower case."""
     return dict.fromkeys(_WORD.findall(text.lower()))
 
 
 def hashed_texts(texts: Sequence[str]) -> FloatArray:
-    """The encoder "hashing" for dense contexts: bags of words at length 1, (n, `BUCKETS`)."""
+    """Encode texts as hashed bags of words of norm 1, (n, `BUCKETS`): the encoder "hashing" for dense contexts."""
     vectors = np.zeros((len(texts), BUCKETS))
     for row, text in enumerate(texts):
         vectors[row, [index_of_name(word) % BUCKETS for word in words_in(text)]] = 1.0
@@ -58,12 +58,12 @@ def hashed_texts(texts: Sequence[str]) -> FloatArray:
 def hashed_table(
     numbers: FloatArray | SparseRows, cells: Mapping[str, Sequence[Cell]], kinds: Mapping[str, str]
 ) -> SparseRows:
-    """The sparse contexts of n rows of a table, or of n requests.
+    """Return the sparse contexts of n rows of a table, or of n requests.
 
     Args:
         numbers: The scaled numbers, (n, d), whose indices are 0..d-1.
         cells: The n cells of each column that is hashed.
-        kinds: For each of these, "category" if a cell or label is one feature, or "text" if each word is.
+        kinds: For each hashed column, "category" if a cell or label is one feature, or "text" if each word is.
     """
     rows = []
     indices = []
@@ -75,10 +75,11 @@ def hashed_table(
             for word in words:
                 rows.append(row)
                 indices.append(index_of_name(f"{column}={word}"))
-    listed = numbers if isinstance(numbers, SparseRows) else SparseRows.of_matrix(numbers)
+
+    numeric = numbers if isinstance(numbers, SparseRows) else SparseRows.of_matrix(numbers)
     return SparseRows.of_entries(
         (len(numbers), MOST_FEATURES),
-        np.append(listed.row, rows),
-        np.append(listed.entries["index"], indices),
-        np.append(listed.entries["value"], np.ones(len(rows))),
+        np.append(numeric.row, rows),
+        np.append(numeric.entries["index"], indices),
+        np.append(numeric.entries["value"], np.ones(len(rows))),
     )

@@ -1,14 +1,14 @@
-"""Row numbers and identifiers, which are no features: in a table sorted by class they give the label away.
+"""Detection of row numbers and identifiers. As features they would leak the label in a table sorted by class.
 
-A column is left out only if its name and its values agree. If only one of them suggests an identifier, as for a year
-or a dose that counts the rows, it stays a feature, and a note says so.
+A column is left out only if both its name and its values suggest an identifier. If only the name or only the values do,
+as for a year or a dose that counts the rows, the column stays a feature, and a note says so.
 """
 
 from __future__ import annotations
 
 import re
 from collections.abc import Collection, Mapping, Sequence
-from typing import Any
+from typing import TYPE_CHECKING
 
 import numpy as np
 
@@ -19,8 +19,11 @@ from .columns import is_lists, is_words
 from .layout import numbers_rows, phrase
 from .table import Table
 
-FEW_ROWS = 20  # in which measurements may well be all different
-LEAST_SORTED = 8  # rows, which are in ascending order by chance once in 40,320
+if TYPE_CHECKING:
+    import pandas as pd
+
+FEW_ROWS = 20  # in so few rows, real measurements may all be distinct
+LEAST_SORTED = 8  # this many rows are in ascending order by chance once in 40,320
 
 # These match the `phrase` of a name.
 ID_NAME = re.compile(
@@ -40,12 +43,12 @@ def without_identifiers(
 
     Args:
         table: The table.
-        names: Its columns without another role.
+        names: The columns without another role.
         keep: Columns that the user gave a meaning, such as categories.
-        words: Also leave out identifiers that are words, such as A-1027. Not where they could be embedded as text.
+        words: Also leave out text identifiers, such as A-1027. Pass False if they could be embedded as text.
 
     Returns:
-        The columns that are no identifiers, and a note on those that were left out or are in doubt, or None.
+        The columns that are not identifiers, and a note on dropped and doubtful columns, or None.
 
     Raises:
         BadParameter: All columns are identifiers.
@@ -58,6 +61,7 @@ def without_identifiers(
             f"{table.name} has no feature but the identifier '{identifiers[0]}': add a column of features, or name it "
             "in features if it is a measurement"
         )
+
     doubtful = [name for name in candidates if name not in identifiers and _may_be_identifier(table, name)]
     notes = []
     if identifiers:
@@ -76,7 +80,7 @@ def numeric_ids(table: Table, names: Sequence[str]) -> list[str]:
 
 
 def may_be_codes(columns: Mapping[str, FloatArray]) -> list[str]:
-    """Return the columns of whole numbers that repeat, as codes do. Those that are called one, or large, come first."""
+    """Return the integer columns whose values repeat like codes. Code-like names, then large values, come first."""
     codes = [
         name
         for name, column in columns.items()
@@ -85,12 +89,12 @@ def may_be_codes(columns: Mapping[str, FloatArray]) -> list[str]:
     return sorted(codes, key=lambda name: (not CODE_NAME.search(phrase(name)), -columns[name].min()))
 
 
-def counts_up(column: Any) -> bool:
-    """Whether a long column rises by 1 in every row, from any start."""
+def counts_up(column: pd.Series) -> bool:
+    """Return whether a long column rises by 1 in every row, from any start."""
     return len(column) > FEW_ROWS and _holds_whole_numbers(column) and bool((np.diff(column.to_numpy()) == 1).all())
 
 
-def _holds_whole_numbers(column: Any) -> bool:
+def _holds_whole_numbers(column: pd.Series) -> bool:
     if column.dtype.kind == "f":
         values = column.dropna().to_numpy()
         return bool((values == values.round()).all())
@@ -98,10 +102,11 @@ def _holds_whole_numbers(column: Any) -> bool:
 
 
 def is_identifier(table: Table, name: str) -> bool:
-    """Whether both the name and the values of a column are those of a numeric identifier or a row number."""
+    """Return whether both the name and the values of a column suggest a numeric identifier or a row number."""
     column = table.frame[name]
     if not _holds_whole_numbers(column):
         return False
+
     words = phrase(name)
     if ID_NAME.fullmatch(words):
         return bool(column.nunique() > max(len(column) / 2, 2))  # some customers come twice
@@ -111,16 +116,18 @@ def is_identifier(table: Table, name: str) -> bool:
 
 
 def is_key(table: Table, name: str) -> bool:
-    """Whether a column of whole numbers says whose row it is, like the index of a pivot table, and is no sample.
+    """Return whether an integer column is a row key, like the index of a pivot table, and holds no samples.
 
-    It is called an id, a user or the like; or it is the first, the only sorted one, and differs in every row.
+    A key has a name such as "id" or "user", or is the first column, has distinct values, and alone is sorted.
     """
     column = table.frame[name]
     if not _holds_whole_numbers(column):
         return False
+
     words = phrase(name)
     if KEY_NAME.fullmatch(words) or (ID_NAME.fullmatch(words) and not words[-1].isdecimal()):  # "id 7" names an arm
         return bool(column.nunique() > 2)  # an arm with rewards of 0 and 1 may have any name
+
     is_sorted = len(column) >= LEAST_SORTED and column.is_unique and column.is_monotonic_increasing
     if not _is_first(table, name) or not is_sorted:
         return False
@@ -128,7 +135,7 @@ def is_key(table: Table, name: str) -> bool:
 
 
 def _names_rows(table: Table, name: str) -> bool:
-    """Whether a column of words is called an id or a name, and most rows have a word of their own."""
+    """Return whether a column of words is called an id or a name, and most rows have a word of their own."""
     column = table.frame[name]
     called = phrase(name)
     if not (ID_NAME.fullmatch(called) or called.split()[-1:] == ["name"]) or is_lists(column) or not is_words(column):

@@ -1,22 +1,25 @@
-"""Tables in JSON: records, alone or in a list or a line each, or columns."""
+"""Tables in JSON: a list of records, one record on each line, or a dict of columns."""
 
 from __future__ import annotations
 
 import json
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from .cells import quoted
+
+if TYPE_CHECKING:
+    import pandas as pd
 
 
 class _SeveralValues(ValueError):
     """A text goes on after its first value, as JSON lines do."""
 
 
-def frame_of_json(content: bytes) -> tuple[Any, list[str]]:
-    """The table, and a remark if the file holds others.
+def frame_of_json(content: bytes) -> tuple[pd.DataFrame, list[str]]:
+    """Read the table in a JSON file. Return the frame, and a remark if the file has further tables.
 
     Raises:
-        ValueError: It is no JSON, or holds no table.
+        ValueError: The file is not valid JSON, or holds no table.
     """
     import pandas as pd
     from pyarrow import ArrowInvalid
@@ -26,15 +29,17 @@ def frame_of_json(content: bytes) -> tuple[Any, list[str]]:
     except _SeveralValues:
         try:
             return _lines(content), []
-        except ArrowInvalid:  # with words among numbers
+        except ArrowInvalid:  # a column mixes words and numbers
             data = [_parsed(line, number) for number, line in enumerate(content.splitlines(), start=1) if line.strip()]
+
     remarks = []
-    if isinstance(data, dict):  # the table may stand beside facts about it
+    if isinstance(data, dict):  # the table may be one entry beside metadata
         tables = [name for name, part in data.items() if isinstance(part, list) and part and isinstance(part[0], dict)]
         if len(tables) > 1:
             remarks.append(f"read the list {quoted(tables[0])}, and left out {', '.join(map(quoted, tables[1:]))}")
         if tables:
             data = data[tables[0]]
+
     if not isinstance(data, list):
         try:
             return pd.DataFrame(data), remarks
@@ -58,8 +63,8 @@ def _parsed(text: bytes, first_line: int) -> Any:
         ) from None
 
 
-def _lines(content: bytes) -> Any:
-    """A record in each line. Times stay texts: Arrow would move them to UTC."""
+def _lines(content: bytes) -> pd.DataFrame:
+    """Read JSON lines. Times stay text, because Arrow would convert them to UTC."""
     import pyarrow as pa
     from pyarrow.json import ParseOptions, read_json
 
@@ -72,6 +77,7 @@ def _lines(content: bytes) -> Any:
         return pa.string() if pa.types.is_timestamp(kind) else kind
 
     table = read_json(pa.BufferReader(content))
-    if (schema := pa.schema(as_texts(table.schema))) != table.schema:
+    schema = pa.schema(as_texts(table.schema))
+    if schema != table.schema:
         table = read_json(pa.BufferReader(content), parse_options=ParseOptions(explicit_schema=schema))
     return table.flatten().to_pandas()

@@ -10,14 +10,14 @@ from .cells import DECIMAL
 from .columns import is_lists, is_words
 from .table import Table, as_text
 
-SEPARATORS = "|;,"  # between the labels in a cell: the first that the column has
+SEPARATORS = "|;,"  # between the labels in a cell; the first of these that occurs in the column is used
 IN_BRACKETS = re.compile(r"[\[({].*[\])}]|set\(\)", re.DOTALL)  # a list as Python or JSON writes it
 
 _IN_QUOTES = re.compile(r"""'([^']*+)'|"([^"]*+)\"""")
 _LIST_OF_WORDS = re.compile(rf"[\[({{](?:\s*+(?:{_IN_QUOTES.pattern}),?)*+\s*+[\])}}]|set\(\)")
 _NUMBER = re.compile(DECIMAL)
-_SENTENCE = 5  # words in the average part of free text
-_RARE = 0.1  # share of a column's different cells, below which a bar is a stray character
+_SENTENCE = 5  # parts with this many words on average are free text, not labels
+_RARE = 0.1  # a separator in at most this share of the distinct cells is a stray character
 
 
 def read_labels(table: Table, name: str) -> list[list[str]]:
@@ -46,8 +46,8 @@ def find_separator(table: Table, name: str) -> str | None:
     """Return the separator of a column that plainly holds sets of labels, or "|" for lists of words; else None."""
     column = table.column(name).dropna()
     if is_lists(column):
-        of_words = (cell for cell in column if isinstance(cell, Collection) and isinstance(next(iter(cell), 0), str))
-        has_words = any(not _NUMBER.fullmatch(str(label)) for cell in of_words for label in cell)
+        word_lists = (cell for cell in column if isinstance(cell, Collection) and isinstance(next(iter(cell), 0), str))
+        has_words = any(not _NUMBER.fullmatch(str(label)) for cell in word_lists for label in cell)
         return SEPARATORS[0] if has_words else None
     if not is_words(column):
         return None
@@ -60,13 +60,15 @@ def find_separator(table: Table, name: str) -> str | None:
 
 
 def _are_sets(cells: Collection[str], separator: str) -> bool:
-    """Whether different cells combine common labels, unlike free text, "Graz, Austria", "(0, 5]" and "1,5"."""
+    """Return whether cells combine recurring labels, unlike free text, "Graz, Austria", "(0, 5]" and "1,5"."""
     if sum(separator in cell for cell in cells) <= _RARE * len(cells):
         return False
+
     sets = [_split_at(cell, separator) for cell in cells]
     uses = Counter(label for labels in sets for label in {*labels})
     if max(uses.values(), default=0) < 2 or sum(len(label.split()) for label in uses) >= _SENTENCE * len(uses):
         return False
+
     if separator == "|":
         return True
     if separator == "," and all(map(_NUMBER.fullmatch, uses)):

@@ -9,17 +9,20 @@ import re
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
 from ...text.wording import count, shortened, some
 from .cells import is_missing, numbers_in, quoted, value_of
 
+if TYPE_CHECKING:
+    import pandas as pd
+
 Row = Sequence[Any]
 
 MORE_CELLS = "rows have more cells than the table has columns: put cells with a comma, such as 1,250, in quotes"
-FIRST_YEAR = 1900  # that names a column
+FIRST_YEAR = 1900  # consecutive numbers from here on may be years that name columns
 TOTALS = {
     "total", "totals", "grand total", "sum", "summe", "gesamt", "insgesamt", "gesamtsumme", "totale", "somme", "suma",
     "totaal", "totalt", "razem", "итого", "всего", "合計", "合计", "总计", "總計", "합계",
@@ -33,7 +36,7 @@ class Head:
     Attributes:
         names: Names of the columns; empty where a column has none.
         first: Number of the first row of data.
-        named: Whether a row has the names; else they are the numbers of the columns.
+        named: Whether a row has the names; otherwise the names are the column numbers.
         remarks: Which rows were left out.
     """
 
@@ -43,8 +46,8 @@ class Head:
     remarks: tuple[str, ...] = ()
 
 
-def is_empty(cell: Any) -> bool:
-    """Whether a spreadsheet shows nothing."""
+def is_empty(cell: object) -> bool:
+    """Return whether a cell would look blank in a spreadsheet."""
     if hasattr(cell, "__len__"):  # a word, or a list such as a vector
         return isinstance(cell, str) and not cell.strip()
     return cell is None or bool(cell != cell)
@@ -59,45 +62,50 @@ def head_of(rows: Sequence[Row], *, former: bool = False) -> Head | None:
     filled = [r for r, row in enumerate(rows) if row]
     if not filled:
         return None
+
     widths = [len(rows[r]) for r in filled]
     width = max(widths, key=lambda cells: (widths.count(cells), cells))
     top = next((r for r in filled if _spans(rows[r], width)), filled[0])
     above = filled.index(top)
     below = [rows[r] for r in filled[above + 1 :]]
+
     if above and len(rows[filled[above - 1]]) == width - 1 and _is_data(rows[top], below):
         if all(re.fullmatch(r"\d{3}", str(row[-1])) for row in (rows[top], *below)):
             raise ValueError(MORE_CELLS)
         above = above - 1
         below = [rows[top], *below]
         top = filled[above]
-        rows[top] = ["", *rows[top]]  # as R writes the names of rows
+        rows[top] = ["", *rows[top]]  # R writes no heading above row names
+
     remarks = [f"left out {count(above, 'line')} above the table"] if above else []
     is_data = _is_data(rows[top], below)
-    if not is_data and (numbers := _uncounted_numbers(rows[top])):
+    numbers = [] if is_data else _uncounted_numbers(rows[top])
+    if numbers:
         is_data = not former and _are_like_rows(numbers, below)
         role = "data, not as names" if is_data else "the names of the columns"
         remarks.append(f"read the first line, {_shown(rows[top])}, as {role}")
     if is_data:
         return Head([str(c + 1) for c in range(width)], top, False, tuple(remarks))
+
     first = top + 1
     if len(below) > 1 and (_are_units(below[0], below[1:]) or all(map(is_missing, below[0]))):
         remarks.append(f"left out the line of units, {_shown(below[0])}")
         first = filled[above + 1] + 1
     names = ["" if is_empty(cell) else " ".join(str(cell).split()) for cell in rows[top]]
-    names[0] = names[0].removeprefix("# ")  # as NumPy writes them
+    names[0] = names[0].removeprefix("# ")  # NumPy writes the header as a comment
     return Head(names, first, remarks=tuple(remarks))
 
 
 def unique(names: Sequence[str]) -> list[str]:
-    """Names for all columns, each a different one: a, a.1, Unnamed: 2."""
+    """Return a distinct name for every column, as pandas does: a, a.1, Unnamed: 2."""
     taken: dict[str, None] = {}
-    again = Counter[str]()
+    repeats = Counter[str]()
     for c, name in enumerate(names):
         name = name or f"Unnamed: {c}"
         candidate = name
         while candidate in taken:
-            again[name] += 1
-            candidate = f"{name}.{again[name]}"
+            repeats[name] += 1
+            candidate = f"{name}.{repeats[name]}"
         taken[candidate] = None
     return list(taken)
 
@@ -112,14 +120,14 @@ def phrase(name: object) -> str:
     return " ".join(words_of(str(name))).casefold()
 
 
-def without_foot(frame: Any) -> tuple[Any, list[str]]:
-    """A frame without empty rows, and without the totals and notes below it, which the remarks name."""
+def without_foot(frame: pd.DataFrame) -> tuple[pd.DataFrame, list[str]]:
+    """Drop empty rows, and the totals and notes below the data. Return the frame, and remarks on the footer."""
     rows, remarks = rows_of_data(frame)
     return only_rows(frame, rows), remarks
 
 
-def rows_of_data(frame: Any) -> tuple[Any, list[str]]:
-    """Whether each row holds data, and remarks that name the totals and notes below these."""
+def rows_of_data(frame: pd.DataFrame) -> tuple[Any, list[str]]:
+    """Return a mask of the rows that hold data, and remarks on the totals and notes below the data."""
     filled = frame.notna()
     rows = filled.any(axis=1).to_numpy().copy()
     remarks: list[str] = []
@@ -135,26 +143,27 @@ def rows_of_data(frame: Any) -> tuple[Any, list[str]]:
     return rows, remarks[::-1]
 
 
-def only_rows(frame: Any, rows: Any) -> Any:
-    """A frame with the rows where ``rows`` is true."""
+def only_rows(frame: pd.DataFrame, rows: Any) -> pd.DataFrame:
+    """Return a frame with the rows where ``rows`` is true."""
     if rows.all():
         return frame.reset_index(drop=True)
     frame = frame[rows].reset_index(drop=True)
-    for name in frame.columns[frame.dtypes == "float64"]:  # whole numbers, but for the rows that were left out
+    # the dropped rows may have turned an integer column into floats
+    for name in frame.columns[frame.dtypes == "float64"]:
         if (frame[name].abs() <= 2**53).all() and (frame[name] % 1 == 0).all():
             frame[name] = frame[name].astype(np.int64)
     return frame
 
 
-def numbers_rows(column: Any) -> bool:
-    """Whether a column counts the rows from 0 or 1, as pandas and R write it."""
+def numbers_rows(column: pd.Series) -> bool:
+    """Return whether a column counts the rows from 0 or 1, as pandas and R write it."""
     if column.dtype.kind not in "iu" or not len(column):
         return False
     return bool(column.iloc[0] in (0, 1) and (column.to_numpy() == np.arange(len(column)) + column.iloc[0]).all())
 
 
 def _trimmed(row: Row) -> Row:
-    """A row without the empty cells at its end."""
+    """Return a row without the empty cells at its end."""
     end = len(row)
     while end and is_empty(row[end - 1]):
         end -= 1
@@ -162,7 +171,7 @@ def _trimmed(row: Row) -> Row:
 
 
 def _spans(row: Row, width: int) -> bool:
-    """Whether a row may hold the names of a table: a title has one cell, and names of groups leave gaps.
+    """Return whether a row is full enough to be the header: a title has one cell, and group names leave gaps.
 
     The first name is often missing, where rows are numbered.
     """
@@ -171,36 +180,38 @@ def _spans(row: Row, width: int) -> bool:
 
 
 def _numeric(rows: Sequence[Row]) -> list[int]:
-    """Columns that hold numbers."""
+    """Return the positions of the columns that hold mostly numbers."""
     width = max(map(len, rows), default=0)
     cells = [[row[c] for row in rows if c < len(row) and not is_missing(row[c])] for c in range(width)]
     return [c for c in range(width) if cells[c] and sum(map(_is_number, cells[c])) > 0.8 * len(cells[c])]
 
 
-def _is_number(cell: Any) -> bool:
+def _is_number(cell: object) -> bool:
     return not isinstance(cell, str) or numbers_in([cell]) is not None
 
 
 def _is_data(row: Row, below: Sequence[Row]) -> bool:
-    """Whether a row is one of data, not of names. Names may be numbers, too, such as years, each a different one."""
+    """Return whether a row holds data, and not column names. Names may also be distinct numbers, such as years."""
     numeric = _numeric(below)
     words = [(c, cell) for c, cell in enumerate(row) if c not in numeric and not is_missing(cell)]
     cells = [str(row[c]).strip() for c in numeric if c < len(row) and not is_missing(row[c])]
     if any(not _is_number(cell) for cell in cells):
         return False
+
     if any(cell == other[c] for c, cell in words for other in below if c < len(other)):
         return True
     if not cells:
         return False
     if len(set(cells)) < len(cells) or not all(map(str.isdecimal, cells)):
         return True
+
     first, *rest = map(int, cells)
     counted = rest == [first + c for c in range(1, len(cells))]
     return bool(words) and not (counted and (rest or first == 0 or first >= FIRST_YEAR))
 
 
 def _uncounted_numbers(row: Row) -> list[int]:
-    """Return a row of whole numbers, unless they count columns or years, as names do; else an empty list."""
+    """Parse a row of whole numbers. Return an empty list for other rows, and if the numbers count columns or years."""
     cells = [str(cell).strip() for cell in row]
     if not all(cell.isdecimal() and _is_number(cell) for cell in cells):
         return []
@@ -213,10 +224,10 @@ def _uncounted_numbers(row: Row) -> list[int]:
 
 
 def _are_like_rows(numbers: Sequence[int], below: Sequence[Row]) -> bool:
-    """Whether different whole numbers are a row like those below, and not names, such as doses or numbers of items.
+    """Return whether distinct whole numbers resemble the rows below, and are not names such as doses or item ids.
 
-    Names are most often sorted, so sorted numbers must all fit their columns, and not rise in equal steps. Small ones
-    may: as names, they would be mistaken for the positions of other columns.
+    Names are usually sorted, so sorted numbers must all fit their columns, and must not rise in equal steps. Small
+    numbers may rise in equal steps: as names, they would be mistaken for the positions of other columns.
     """
     fits = [_fits(number, [row[c] for row in below if c < len(row)]) for c, number in enumerate(numbers)]
     steps = set(np.diff(numbers).tolist())
@@ -227,7 +238,7 @@ def _are_like_rows(numbers: Sequence[int], below: Sequence[Row]) -> bool:
 
 
 def _fits(number: int, cells: Sequence[Any]) -> bool:
-    """Whether a column has whole numbers, and a range from which this one is no farther than the range is wide."""
+    """Return whether a column has whole numbers, and ``number`` is within one range width of the column's range."""
     read = numbers_in(map(str, cells)) or {}
     values = [value_of(parsed, ".") for parsed in read.values()]
     if not any(value.is_integer() for value in values):
@@ -237,14 +248,14 @@ def _fits(number: int, cells: Sequence[Any]) -> bool:
 
 
 def _are_units(row: Row, below: Sequence[Row]) -> bool:
-    """Whether a row says in which units numbers are: nothing else stands in it."""
+    """Return whether a row holds only the units of the columns."""
     numeric = _numeric(below)
     units = [row[c] for c in numeric if c < len(row) and not is_missing(row[c])]
     others = [cell for c, cell in enumerate(row) if c not in numeric and not is_missing(cell)]
     return bool(units) and not any(map(_is_number, units)) and all(map(_in_brackets, others))
 
 
-def _in_brackets(cell: Any) -> bool:
+def _in_brackets(cell: object) -> bool:
     return isinstance(cell, str) and cell.strip()[:1] in "([" and cell.strip()[-1:] in ")]"
 
 

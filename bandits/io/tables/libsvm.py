@@ -1,6 +1,6 @@
 """LIBSVM (svmlight) files: each line is a label, then ``index:value`` for the features that are not 0.
 
-Tests compare with scikit-learn's reader. That one is not used, for it takes no index of 2**31 or more.
+Tests compare with scikit-learn's reader, which is not used here because it rejects indices of 2**31 or more.
 """
 
 from __future__ import annotations
@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from array import array
 from itertools import pairwise
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 
@@ -17,10 +17,13 @@ from ...numerics.sparse_rows import MOST_FEATURES, SparseRows
 from .cells import DECIMAL, quoted
 from .size import check_size
 
+if TYPE_CHECKING:
+    import pandas as pd
+
 LABEL = "label"  # name of the column of labels; feature 7 is called x7
 SEVERAL_LABELS = "its rows have several labels: play it with the environment 'scored', and name no columns"
-SAMPLE = 1 << 16  # bytes that show the format
-SAMPLE_LINES = 20  # which do so, too: a broken line after them is reported as one
+SAMPLE = 1 << 16  # bytes used to detect the format
+SAMPLE_LINES = 20  # after this many valid lines, a broken line is reported as an error in a LIBSVM file
 LABELS = rf"{DECIMAL}(?:,{DECIMAL})*+"
 LINE = re.compile(rf"(?:{LABELS}(?!\S))?(?:\s*+qid:\d++)?(?P<features>(?:\s*+(?<!\S)(?:0|[1-9]\d*+):{DECIMAL})*+)")
 TIME_OF_DAY = re.compile(r"\s*\d\d?:\d\d")
@@ -30,8 +33,8 @@ class Libsvm(NamedTuple):
     """The n rows of a file.
 
     Attributes:
-        rows: Their features, whose indices are the file's.
-        labels: Their labels (n,); or a list of lists, unless each row has one.
+        rows: The features, with the file's indices.
+        labels: The labels (n,) if each row has exactly one label; else a list of lists.
         indices: The indices that occur, in ascending order.
     """
 
@@ -41,14 +44,15 @@ class Libsvm(NamedTuple):
 
 
 def is_libsvm(content: bytes, *, expected: bool = False) -> bool:
-    """Whether the first lines have this format, and one of them several features: ``5 12:30`` may hold a time.
+    """Return whether the first lines are LIBSVM. Some line must have several features: ``5 12:30`` may hold a time.
 
-    Where a file is ``expected`` to declare its labels, one feature that is no time will do.
+    If the file is ``expected`` to declare its labels, one feature that does not look like a time is enough.
     """
     sample = content[:SAMPLE].decode(errors="replace")
     if len(content) > SAMPLE:
         sample = sample.rpartition(" ")[0]  # its last word may be cut
     lines = [line.partition("#")[0].strip() for line in sample.splitlines()]
+
     is_certain = False
     has_labels = False
     for number, line in enumerate(filter(None, lines)):
@@ -61,7 +65,7 @@ def is_libsvm(content: bytes, *, expected: bool = False) -> bool:
 
 
 def read_libsvm(content: bytes) -> Libsvm:
-    """Read a file, in time and memory that follow its non-zeros.
+    """Read a file, in time and memory proportional to its non-zeros.
 
     Raises:
         ValueError: A line is broken.
@@ -71,19 +75,21 @@ def read_libsvm(content: bytes) -> Libsvm:
     indices = array("q")
     values = array("d")
     for number, line in enumerate(content.splitlines(), start=1):
-        if not (words := line.partition(b"#")[0].split()):
+        words = line.partition(b"#")[0].split()
+        if not words:
             continue
         try:
-            own_labels, own_indices, own_values = _parse_line(words)
+            line_labels, line_indices, line_values = _parse_line(words)
         except ValueError:
             raise ValueError(
                 f"line {number} of this LIBSVM file is {quoted(line.decode(errors='replace'))}, expected a label and "
                 "index:value with rising indices below 2**32: correct it, or remove it"
             ) from None
-        labels.append(own_labels)
-        lengths.append(len(own_indices))
-        indices.extend(own_indices)
-        values.extend(own_values)
+        labels.append(line_labels)
+        lengths.append(len(line_indices))
+        indices.extend(line_indices)
+        values.extend(line_values)
+
     used = np.unique(indices)
     shape = (len(labels), int(used.max(initial=0)) + 1)
     rows = SparseRows.of_entries(shape, np.repeat(np.arange(len(labels)), lengths), indices, values)
@@ -95,6 +101,7 @@ def _parse_line(words: list[bytes]) -> tuple[list[float], list[int], list[float]
     labels = [] if b":" in words[0] else [*map(float, words.pop(0).split(b","))]
     if words and words[0].startswith(b"qid:"):
         del words[0]
+
     indices = []
     values = []
     for word in words:
@@ -107,7 +114,7 @@ def _parse_line(words: list[bytes]) -> tuple[list[float], list[int], list[float]
 
 
 def _typed(labels: list[list[float]]) -> Any:
-    """Return the labels of all rows as integers if all are whole, and as an array if each row has one."""
+    """Return the labels, as integers if all are whole numbers, and as an array if each row has exactly one label."""
     flat = np.array([label for row in labels for label in row])
     are_classes = bool((np.abs(flat) < 2**53).all() and (flat % 1 == 0).all())
     if all(len(row) == 1 for row in labels):
@@ -115,11 +122,11 @@ def _typed(labels: list[list[float]]) -> Any:
     return [[*map(int, row)] for row in labels] if are_classes else labels
 
 
-def frame_of_libsvm(content: bytes) -> Any:
+def frame_of_libsvm(content: bytes) -> pd.DataFrame:
     """Return a dense table: the `LABEL`, and a column for each feature that occurs.
 
     Raises:
-        ValueError: It cannot be read, or the table does not fit into the memory.
+        ValueError: The file cannot be read, or the table does not fit into the memory.
     """
     import pandas as pd
 

@@ -4,7 +4,7 @@
 - Yahoo's front page logs R6A and R6B [3], in which every article of the pool was equally likely
 - the arrays of the package ``obp`` [4], saved with ``numpy.savez(name, **bandit_feedback)``
 
-If different visitors could see different arms, the log keeps those of the most common choice, and says so.
+If different visitors could see different arms, only visitors with the most common set are kept, and a remark says so.
 
 References:
     [1] https://github.com/VowpalWabbit/vowpal_wabbit/wiki/Logged-Contextual-Bandit-Example
@@ -21,7 +21,7 @@ import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
@@ -30,17 +30,20 @@ from .size import LOG_TIMES, check_size
 from .table import Schema, Table
 from .wabbit import features_in, is_wabbit, lines_of, read_dsjson, read_wabbit
 
+if TYPE_CHECKING:
+    import pandas as pd
+
 YAHOO = re.compile(r"\d++ \S++ [01] \|user ")
 SAMPLE = 1 << 16
 
 
 def is_arrays(content: bytes) -> bool:
-    """Whether a file is what ``numpy.savez`` writes."""
+    """Return whether a file is what ``numpy.savez`` writes."""
     return content.startswith(b"PK\x03\x04") and b".npy" in content[30:200]  # in the name of the first file
 
 
-def frame_of_log(content: bytes) -> tuple[Any, list[str]] | None:
-    """A dense table and remarks from a log of another program; None if it is a table, or something else."""
+def frame_of_log(content: bytes) -> tuple[pd.DataFrame, list[str]] | None:
+    """Read another program's log as a dense table with remarks; None for any other file."""
     if is_arrays(content):
         return frame_of_arrays(content), []
     if (log := table_of_log(content)) is None:
@@ -50,18 +53,18 @@ def frame_of_log(content: bytes) -> tuple[Any, list[str]] | None:
 
 
 def table_of_log(content: bytes, *, former: bool = False) -> EventTable | None:
-    """The table of a log of Vowpal Wabbit or Yahoo; None for any other file."""
+    """Return the table of a log of Vowpal Wabbit or Yahoo; None for any other file."""
     log = events_of(content, former=former)
     return None if log is None else table_of_events(*log)
 
 
 def is_log(content: bytes) -> bool:
-    """Whether a file is a log of Vowpal Wabbit or Yahoo."""
+    """Return whether a file is a log of Vowpal Wabbit or Yahoo."""
     return _reader_of(content, False) is not None
 
 
 def events_of(content: bytes, *, former: bool = False) -> tuple[Callable[[], Iterator[Event | str]], bool] | None:
-    """A function that reads the events of a log, and whether their outcomes are costs; None for any other file.
+    """Return a function that reads a log's events, and whether the outcomes are costs; None for any other file.
 
     ``former`` is explained in `revisions`.
     """
@@ -83,21 +86,21 @@ def _reader_of(content: bytes, former: bool) -> Callable[[Sequence[str]], Iterat
 
 
 def _yahoo(lines: Sequence[str]) -> Iterator[Event | str]:
-    """``time arm click |user feature:value ... |arm ... |arm ...``, where R6B has features without values."""
+    """Parse ``time arm click |user feature:value ... |arm ... |arm ...``. R6B has features without values."""
     for line in filter(str.strip, lines):
         head, _, rest = line.partition("|user")
         user, *pool = rest.split("|")
         arms = tuple(Arm(tag=words[0]) for article in pool if (words := article.split()))
         time_arm_click = head.split()
         if time_arm_click[2:] not in (["0"], ["1"]) or Arm(tag=time_arm_click[1]) not in arms:
-            yield "whose line is broken"  # as some of R6A are
+            yield "whose line is broken"  # R6A has some broken lines
             continue
         features = [f._replace(name=f"feature {f.name}") for f in features_in(user) if f.name != "1"]  # always 1
         yield Event(features, time_arm_click[1], float(time_arm_click[2]), 1 / len(arms), arms)
 
 
-def frame_of_arrays(content: bytes) -> Any:
-    """Arrays of ``numpy.savez``; those that are objects, such as None, are not opened."""
+def frame_of_arrays(content: bytes) -> pd.DataFrame:
+    """Read ``bandit_feedback`` from a file of ``numpy.savez``. Object arrays, such as None, are skipped."""
     arrays = {}
     with np.load(io.BytesIO(content), allow_pickle=False) as archive:
         for name in archive.files:
@@ -106,11 +109,11 @@ def frame_of_arrays(content: bytes) -> Any:
     return frame_of_feedback(arrays)
 
 
-def frame_of_feedback(feedback: Mapping[str, Any]) -> Any:
-    """A table from what ``obp`` calls ``bandit_feedback``.
+def frame_of_feedback(feedback: Mapping[str, Any]) -> pd.DataFrame:
+    """Return a table from what ``obp`` calls ``bandit_feedback``.
 
     Raises:
-        ValueError: It lacks the actions, the rewards or their probabilities, or has several for each visitor.
+        ValueError: The actions, rewards or propensities are missing, or a visitor has several.
     """
     import pandas as pd
 
@@ -120,12 +123,14 @@ def frame_of_feedback(feedback: Mapping[str, Any]) -> Any:
     action, reward, propensity = (np.asarray(feedback[name]) for name in ("action", "reward", "pscore"))
     if action.ndim != 1:
         raise ValueError(f"expected one action for each visitor, got an array of shape {action.shape}")
+
     columns: dict[str, Any] = {"action": action, "reward": reward, "propensity": propensity}
     if feedback.get("position") is not None and len(np.unique(feedback["position"])) > 1:
         columns["position"] = np.asarray(feedback["position"])
     if feedback.get("context") is not None:
         context = np.atleast_2d(np.asarray(feedback["context"]).T)
         columns |= {f"context {i}": column for i, column in enumerate(context)}
+
     for name, column in columns.items():
         if column.shape != action.shape:
             raise ValueError(

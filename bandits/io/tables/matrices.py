@@ -9,7 +9,7 @@ from __future__ import annotations
 import io
 import os
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 
@@ -21,13 +21,16 @@ from .frames import is_frame, pandas_frame
 from .number_files import ENDINGS, number_in
 from .workbooks import is_workbook
 
+if TYPE_CHECKING:
+    import pandas as pd
+
 Line = tuple[int, list[Any]]  # the number of a row, for messages, and its cells
 
 _NUMPY = b"\x93NUMPY"
 
 
 class Matrix(NamedTuple):
-    """Rows of numbers with None for an empty cell, which may differ in length, and the names of the columns, if any."""
+    """Rows of numbers, and the column names, if any. Rows may differ in length, and an empty cell is None."""
 
     rows: list[list[float | None]]
     header: list[str] | None = None
@@ -37,13 +40,13 @@ class Cells(NamedTuple):
     """A table whose cells are not converted yet.
 
     Attributes:
-        name: Its file or parameter, for messages.
-        lines: Its rows.
-        row_labels: Its index; None if it has none.
-        header: Labels of the columns; None if it has none.
-        in_file: Whether it is from text or a spreadsheet, where labels stand among the rows until `with_labels`.
-        named_axes: Whether it says what its rows and its columns stand for, as ``pandas.crosstab`` does.
-        comments: The lines of comment in its file.
+        name: The file or parameter name, for messages.
+        lines: The rows.
+        row_labels: The index, or None.
+        header: The column labels, or None.
+        in_file: Whether the source is text or a spreadsheet, whose labels are in ``lines`` until `with_labels` runs.
+        named_axes: Whether the row axis and the column axis have names, as from ``pandas.crosstab``.
+        comments: The comment lines of the file.
     """
 
     name: str
@@ -56,7 +59,7 @@ class Cells(NamedTuple):
 
     @property
     def is_square(self) -> bool:
-        """Whether it has as many cells in each row as it has rows."""
+        """Whether each row has as many cells as there are rows."""
         return all(len(row) == len(self.lines) for _, row in self.lines)
 
     @property
@@ -77,15 +80,15 @@ class Cells(NamedTuple):
 
     @property
     def is_crosstab(self) -> bool:
-        """Whether rows and columns are nodes, but not the same ones."""
+        """Whether rows and columns are labelled with different sets of nodes."""
         if not self.labels_nodes or set(self.row_labels or ()) == set(self.header or ()):
             return False
         shared = set(self.row_labels or ()) & set(self.header or ())
         return bool(shared) or not self.is_square
 
 
-def names_file(value: Any) -> bool:
-    """Return whether it is a path, or a word that ends like the name of a file with numbers."""
+def names_file(value: object) -> bool:
+    """Return whether a value is a path, or a string with the suffix of a numeric file."""
     return isinstance(value, os.PathLike) or (isinstance(value, str) and value.lower().endswith((*ENDINGS, ".npy")))
 
 
@@ -94,8 +97,8 @@ def read_matrix(source: Any, name: str, size: int | None = None) -> Matrix:
 
     Args:
         source: The matrix, or the path of its file.
-        name: Its name in messages, unless it is a file.
-        size: The number of columns that is expected, if known. It tells a header of numbers from a row.
+        name: The name of the matrix in messages, unless the source is a file.
+        size: The expected number of columns, if known, which distinguishes a numeric header from a row of data.
 
     Raises:
         ValueError: The file cannot be read, a cell is not a number, or the labels are in doubt.
@@ -148,7 +151,7 @@ def file_cells(content: bytes, file: str, *, skip_comments: bool = True) -> Cell
 
 
 def with_labels(table: Cells, size: int | None) -> Cells:
-    """Take the index and the header, if it has them, from the rows of a file with about ``size`` columns."""
+    """Separate the index and the header, if present, from the rows of a file with about ``size`` columns."""
     lines = _without_margins(table.lines, size)
     if not lines:
         raise ValueError(f"{table.name} holds no numbers")
@@ -156,23 +159,26 @@ def with_labels(table: Cells, size: int | None) -> Cells:
     top = [_label(cell) for cell in lines[0][1]]
     if len(lines) == 1 or any(len(row) != len(top) for _, row in lines):
         return table
+
     side = [_label(row[0]) for _, row in lines]
-    named = all(map(is_word, top[1:] or top))
-    distinct = len(side) > 2 and len(set(side[1:])) == len(side) - 1
-    same = distinct and sorted(top[1:]) == sorted(side[1:])
-    overlap = distinct and bool(set(top[1:]) & set(side[1:]))
+    has_names = all(map(is_word, top[1:] or top))
+    is_side_unique = len(side) > 2 and len(set(side[1:])) == len(side) - 1
+    same_labels = is_side_unique and sorted(top[1:]) == sorted(side[1:])
+    overlap = is_side_unique and bool(set(top[1:]) & set(side[1:]))
+
     if top[0] == "":
-        indexed = named or (_counts(top[1:]) and _counts(side[1:]) and len(side) > 2)
-        if same and not indexed and size is None:
+        has_index = has_names or (_counts(top[1:]) and _counts(side[1:]) and len(side) > 2)
+        if same_labels and not has_index and size is None:
             raise ValueError(
                 f"{table.name}: the first row and column may be labels or entries. Label them from 0, or write inf or "
                 "0 into the first cell."
             )
-        if indexed or (same and size == len(top) - 1):
+        if has_index or (same_labels and size == len(top) - 1):
             return table._replace(lines=_without_index(lines[1:]), row_labels=side[1:], header=top[1:])
+
     if is_word(top[0]) and overlap:  # the index has a name
         return table._replace(lines=_without_index(lines[1:]), row_labels=side[1:], header=top[1:], named_axes=True)
-    if named and is_word(top[0]):
+    if has_names and is_word(top[0]):
         return table._replace(lines=lines[1:], header=top)
     if len(top) == len(lines) - 1 and (len(top) > 3 or len(top) == size) and _counts(top) and size != len(lines):
         return table._replace(lines=lines[1:], header=top)
@@ -182,7 +188,7 @@ def with_labels(table: Cells, size: int | None) -> Cells:
 
 
 def square_matrix(table: Cells) -> Matrix:
-    """Return the numbers of a table whose rows and columns are nodes; a crosstab gets those that either side lacks."""
+    """Return the numbers of a table whose rows and columns are nodes. A crosstab is padded to all nodes."""
     if not table.is_crosstab:
         return _aligned(table)
     index = table.row_labels or []
@@ -203,11 +209,11 @@ def is_word(label: str) -> bool:
     return False
 
 
-def _cells_in(row: Any) -> list[Any]:
+def _cells_in(row: object) -> list[Any]:
     return list(row) if isinstance(row, Iterable) and not isinstance(row, str) else [row]
 
 
-def _of_frame(frame: Any, name: str) -> Cells:
+def _of_frame(frame: pd.DataFrame, name: str) -> Cells:
     if frame.shape[1] and frame.columns[0] in ("", "Unnamed: 0"):  # an index that was read as a column
         frame = frame.set_index(frame.columns[0])
     cells = frame.astype(object).where(frame.notna(), None).to_numpy().tolist()
@@ -224,6 +230,7 @@ def _without_margins(lines: list[Line], size: int | None) -> list[Line]:
     """Drop the empty rows and columns at the end, which spreadsheets write, unless a square matrix needs them."""
     if not lines or any(map(_label, lines[-1][1][-1:])):
         return lines
+
     filled = [[c for c, cell in enumerate(row, start=1) if _label(cell)] for _, row in lines]
     height = max((r for r, columns in enumerate(filled, start=1) if columns), default=0)
     width = max((columns[-1] for columns in filled if columns), default=0)
@@ -233,6 +240,7 @@ def _without_margins(lines: list[Line], size: int | None) -> list[Line]:
     full_height = len(lines) - header_rows
     if len(lines) == 1 or (full_height == full_width and size in (None, full_width)):
         return lines
+
     side = max(height - header_rows, width, size or 0)
     if side <= min(full_height, full_width):
         height = side + header_rows
@@ -245,12 +253,13 @@ def _without_index(lines: list[Line]) -> list[Line]:
 
 
 def _aligned(table: Cells) -> Matrix:
-    """The numbers, with rows and columns in one order if they have the same labels."""
+    """Return the numbers, with rows and columns in one order if they have the same labels."""
     rows = _numbers(table)
     header = table.header
     index = table.row_labels or header
     if not index or not header or not len(rows) == len(header) == len(set(header)) or set(index) != set(header):
         return Matrix(rows, header)
+
     order = _sorted(index)
     row_of = dict(zip(index, rows, strict=True))
     column_of = {label: c for c, label in enumerate(header)}
@@ -262,12 +271,12 @@ def _sorted(labels: list[str]) -> list[str]:
     return sorted(labels, key=float) if all(map(str.isdecimal, labels)) else labels
 
 
-def _label(cell: Any) -> str:
+def _label(cell: object) -> str:
     return "" if cell is None else str(cell).strip().removesuffix(".0")
 
 
 def _counts(labels: list[str]) -> bool:
-    """Whether the labels are 0..n-1, in any order."""
+    """Return whether the labels are 0..n-1, in any order."""
     return sorted(labels) == sorted(map(str, range(len(labels))))
 
 

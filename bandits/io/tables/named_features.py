@@ -72,7 +72,7 @@ def named_in_request(text: str, per_arm: bool) -> tuple[Named, list[Named]]:
 
 
 def named_in_pool(arms: Iterable[Arm]) -> list[Named]:
-    """Return the features of each arm. One that has none is known by its tag, or else by its position."""
+    """Return each arm's features. An arm without features is identified by its tag, or else by its position."""
     pool: list[Named] = []
     for position, arm in enumerate(arms):
         features = [(name, value) for name, value in named_in_wabbit(arm.features) if value != 0]
@@ -96,16 +96,16 @@ class RowBuilder:
         self._values = array("d")
 
     def add(self, shared: Named, arms: Iterable[Named] = ()) -> None:
-        """Add a row with the features of the round, and those of each arm of its pool."""
+        """Add a row with the round's shared features, and the features of each arm in the pool."""
         for arm, features in enumerate((shared, *arms), start=SHARED):
             for key, value in features:
-                self._indices.append(self._index(key))
+                self._indices.append(self._find_index(key))
                 self._values.append(value)
                 self._arms.append(arm)
                 self._rows.append(self._n_rows)
         self._n_rows += 1
 
-    def _index(self, key: Any) -> int:
+    def _find_index(self, key: Any) -> int:
         if isinstance(key, str) and self._n_features == MOST_FEATURES:
             return index_of_name(key)
         if isinstance(key, int | np.integer) and 0 <= key < self._n_features:

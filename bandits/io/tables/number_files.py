@@ -10,18 +10,18 @@ from .cells import numbers_in, quoted, value_of
 from .files import content_of
 from .formats import rows_in
 
-# by which the command line knows a file's name from numbers
+# The command line tells a file name from a list of numbers by these suffixes.
 ENDINGS = (".csv", ".tsv", ".txt", ".xlsx", ".xls", ".ods", ".parquet", ".feather", ".arrow", ".gz", ".zip")
 
 
 def read_numbers(file: str | os.PathLike[str]) -> list[list[float | None]]:
-    """Rows of numbers, None for an empty cell.
+    """Read rows of numbers, with None for an empty cell.
 
     Names of columns in Parquet and Feather, and an index that pandas stored, are left out; text and spreadsheets have
     no header. Rows may differ in length; blank lines are skipped.
 
     Raises:
-        ValueError: The file cannot be read, holds no cells, or a cell is not a number: one line that says which.
+        ValueError: The file cannot be read, holds no cells, or a cell is not a number.
     """
     content = content_of(os.fspath(file))
     try:
@@ -30,6 +30,7 @@ def read_numbers(file: str | os.PathLike[str]) -> list[list[float | None]]:
         raise ValueError(f"cannot read {file}: {in_one_line(error)}") from error
     if not rows:
         raise ValueError(f"{file} holds no numbers")
+
     rule = "a file holds numbers alone, with ',' or ';' between them and without a header"
     return [[number_in(cell, f"{file}: row {r}, column {c}", rule) for c, cell in enumerate(row, 1)] for r, row in rows]
 
@@ -39,12 +40,14 @@ def number_in(cell: Any, where: str, rule: str) -> float | None:
     cell = cell.strip() if isinstance(cell, str) else cell
     if cell is None or cell == "":
         return None
+
     try:
         return float(cell)
     except (TypeError, ValueError, OverflowError):
         numbers = numbers_in([cell]) if isinstance(cell, str) else None
     if not numbers:
         raise ValueError(f"{where}: {quoted(cell)} is not a number; {rule}")
+
     number = numbers[cell]
     if number.unclear:
         raise ValueError(

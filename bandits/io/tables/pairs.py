@@ -17,7 +17,7 @@ from .hashing import index_of_name
 
 @dataclass(frozen=True, eq=False, kw_only=True)
 class PairPreparation(Preparation):
-    """The preprocessing of ratings with features of items. The inherited fields are those of the users' columns.
+    """The preprocessing of ratings with features of items. The inherited fields describe the users' columns.
 
     Attributes:
         items: The preprocessing of the items' columns.
@@ -33,7 +33,7 @@ class PairPreparation(Preparation):
     def of(
         cls, users: Preparation | None, items: Preparation, item_column: str, catalogue: FloatArray | SparseRows
     ) -> PairPreparation:
-        """Combine two preparations. Users without features have only the constant, if the items have one."""
+        """Combine two preparations. Users without features get only an intercept, if the items have an intercept."""
         empty = np.empty(0)
         users = users or Preparation((), empty, empty, empty, empty, items.intercept, {})
         inherited = {field.name: getattr(users, field.name) for field in fields(Preparation)}

@@ -1,4 +1,4 @@
-"""Revisions of the readers: a file that is read otherwise than in an earlier release gets another key.
+"""Revisions of the readers: a file that is read differently from an earlier release gets another key.
 
 A cell's key holds the digest of its file, not what was read from it. So the digest of a file whose reading may have
 been corrected ends in `REVISED`. An older declaration has the bare digest, and the readers then get ``former=True``:
@@ -12,7 +12,7 @@ Tables whose identifiers are left out of the features, or are refused as arms, a
 readings are the same, and their cells keep their keys. A file whose columns the user calls by a first row of whole
 numbers has the bare digest: see `first_line`.
 
-`MULTI_HOT` follows, in the same way, for a table with a column such as "comedy|drama", whose labels become features.
+In the same way, `MULTI_HOT` is appended for a table with a column such as "comedy|drama", whose labels become features.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from .workbooks import is_workbook
 REVISED = "-2"
 MULTI_HOT = "-m"
 
-_LONG_NUMBER = r"(?<![\w.])\d\d++(?![\w.])"  # which text and numbers sort otherwise
+_LONG_NUMBER = r"(?<![\w.])\d\d++(?![\w.])"  # such numbers sort differently as text
 _IN_ARFF = re.compile(rf"^[ \t]*+(?:\{{|[^%\n][^\n]*%|@attribute[^{{\n]*+\{{.*{_LONG_NUMBER})".encode(), re.I | re.M)
 _IN_WABBIT = re.compile(rf"{_LONG_NUMBER}|[ \t]:|[^\S \t\r\n]")
 
@@ -39,13 +39,13 @@ def revised_digest(content: bytes) -> str:
     """Return the digest with which a file is declared today."""
     try:
         is_revised = _may_be_revised(unpacked(content))
-    except Exception:  # it cannot be read, which is reported when it is played
+    except Exception:  # an unreadable file is reported later, when the environment is built
         is_revised = True
     return digest_of(content) + REVISED * is_revised
 
 
 def is_former(digest: str | None) -> bool:
-    """Whether a declaration with this digest is read as it was up to release 0.4.0."""
+    """Return whether a declaration with this digest is read as it was up to release 0.4.0."""
     return digest is not None and not digest.removesuffix(MULTI_HOT).endswith(REVISED)
 
 
@@ -57,7 +57,7 @@ def _may_be_revised(content: bytes) -> bool:
         if is_arff(content):
             if _IN_ARFF.search(content):
                 return True
-            read_arff(content)  # it refuses undeclared values
+            read_arff(content)  # raises for undeclared values
             return False
         if (is_log(content) or is_labelled(content)) and _IN_WABBIT.search(content.decode()):
             return True

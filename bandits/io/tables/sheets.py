@@ -13,7 +13,7 @@ from .workbooks import is_workbook, sheets_of
 
 
 def read_sheets(path: Any, decimal: str | None = None) -> dict[str, Table]:
-    """Read the visible sheets that hold a table, by name and in their order; none if the file is no workbook.
+    """Read the visible sheets that hold a table, by name and in order. Other files than workbooks give no sheets.
 
     Raises:
         BadParameter: The file cannot be read.

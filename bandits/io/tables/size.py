@@ -5,16 +5,16 @@ from __future__ import annotations
 from ...numerics.memory import memory
 
 # Measured by benchmarks/speed/table_memory.py
-MOST_TIMES = 6  # memory that a usual table takes while it is read, in sizes of the unpacked file
-PER_CELL = 36  # bytes, which count where cells are short
-LOG_TIMES = 3  # a log of another program takes so many times as much as a table of its size
+MOST_TIMES = 6  # peak memory while reading a typical table, as a multiple of the unpacked file's size
+PER_CELL = 36  # bytes for each cell, which dominate if cells are short
+LOG_TIMES = 3  # memory for another program's log, as a multiple of that for a table of the same size
 
 
 def check_size(size: int, cells: int = 0) -> None:
-    """Refuse a file of so many bytes, unpacked, and so many cells, that would not fit.
+    """Check that a file of ``size`` unpacked bytes and ``cells`` cells can be read in the available memory.
 
     Raises:
-        ValueError: It says how much memory is needed, and how much there is.
+        ValueError: The file would not fit. The message gives the needed and the available memory.
     """
     needed = max(MOST_TIMES * size, PER_CELL * cells)
     available = memory()

@@ -1,4 +1,4 @@
-"""Sparse columns: those of a table that are 0 in most rows, such as words, kept as their non-zeros."""
+"""Sparse columns, which are 0 in most rows, such as word counts. Only the non-zeros are stored."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ class SparseColumn(NamedTuple):
     """The non-zeros of a column.
 
     Attributes:
-        rows: Their rows, in ascending order.
-        values: Their values, which are finite.
+        rows: The rows of the non-zeros, in ascending order.
+        values: The non-zero values, which are finite.
         words: The categories that 0, 1 and so on stand for, such as "no" and "yes"; empty for quantities.
     """
 
@@ -25,11 +25,11 @@ class SparseColumn(NamedTuple):
 
     @property
     def holds_codes(self) -> bool:
-        """Whether its values are neither quantities nor indicators: 0 stands for an empty cell."""
+        """Whether the values are category codes, with 0 for an empty cell, and not quantities or indicators."""
         return "" in self.words[:1]
 
     def cell(self, value: float) -> float | str:
-        """Return what a value stands for."""
+        """Return the category that a value encodes, or the value itself in a numeric column."""
         return self.words[int(value)] if self.words else value
 
     def dense(self, n_rows: int) -> Any:

@@ -6,7 +6,7 @@ import codecs
 import io
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 
@@ -25,6 +25,9 @@ from .revisions import is_former
 from .table import Schema, Table, in_numeric_order
 from .wabbit_labels import is_labelled, read_labelled_lines
 
+if TYPE_CHECKING:
+    import pandas as pd
+
 _KEPT = b"\x93SPARSE ROWS 1\n"  # the first bytes of a matrix in the cache; arrays in NumPy's format follow
 
 
@@ -32,10 +35,10 @@ class SparseFile(NamedTuple):
     """A file with sparse features.
 
     Attributes:
-        table: Its other columns: the action, reward and propensity, or the label. That may be a list of classes, or a
-            dict of their costs.
+        table: The other columns: the action, reward and propensity, or the label. A label may be a list of classes, or
+            a dict with the cost of each class.
         rows: The features of each row.
-        is_libsvm: Whether `read_table` can also read it, as a dense table.
+        is_libsvm: Whether `read_table` can also read the file, as a dense table.
         is_shuffled: Whether the arms of each pool are in another order than in the file.
     """
 
@@ -46,12 +49,13 @@ class SparseFile(NamedTuple):
 
 
 def keep_rows(rows: SparseRows, labels: Any) -> tuple[str, str]:
-    """Put rows and their labels (n,) into the cache; return the name by which they are read again, and their digest."""
+    """Write rows and their labels (n,) to the cache. Return the name and the digest of the cached file."""
     file = io.BytesIO()
     file.write(_KEPT)
     plain_labels = labels if labels.dtype.kind in "biuf" else labels.astype(str)
     for part in (rows.starts, rows.entries, np.int64(rows.n_features), plain_labels):
         np.save(file, part, allow_pickle=False)
+
     digest = digest_of(file.getvalue())
     path = path_in_cache(f"frame-{digest}.sparse")
     if not path.is_file():
@@ -61,9 +65,10 @@ def keep_rows(rows: SparseRows, labels: Any) -> tuple[str, str]:
 
 
 def read_labelled(path: str, digest: str | None, label: str | None) -> SparseFile | None:
-    """Read a kept matrix, a LIBSVM file or one of Vowpal Wabbit's supervised formats; None for any other file.
+    """Read a cached matrix, a LIBSVM file or one of Vowpal Wabbit's supervised formats; None for any other file.
 
-    A table without a header whose separator is a bar looks like the last. It is known by its ``label``, a column.
+    A headerless table separated by bars looks like Vowpal Wabbit's format. It counts as a table if ``label`` is given
+    and is not "label".
     """
     content = checked_content(path, digest)
     with reading(path):
@@ -94,7 +99,7 @@ def _label_table(path: str, labels: Any, *, numbered: bool = False) -> Table:
 
 
 def has_events(path: str) -> bool:
-    """Whether `read_events` can read a file."""
+    """Return whether `read_events` can read a file."""
     content = checked_content(path, None)
     with reading(path):
         return is_log(unpacked(content))
@@ -103,7 +108,7 @@ def has_events(path: str) -> bool:
 def read_events(path: str, digest: str | None = None) -> SparseFile | None:
     """Read a log of Vowpal Wabbit or Yahoo with all its events and features; None for any other file.
 
-    If events list their arms, these are a pool with features, and the action is a position in it.
+    If events list their arms, each event has a pool of arms with features, and the action is a position in the pool.
     """
     import pandas as pd
 
@@ -113,6 +118,7 @@ def read_events(path: str, digest: str | None = None) -> SparseFile | None:
         if (log := events_of(unpacked(content), former=former)) is None:
             return None
         read, costs = log
+
         skipped = Counter[str]()
         builder = RowBuilder()
         outcomes = []
@@ -122,12 +128,14 @@ def read_events(path: str, digest: str | None = None) -> SparseFile | None:
             outcomes.append((event.shown, event.outcome, event.propensity, event.pdrop))
         if not outcomes:
             raise ValueError("the log has no event with both an action and an outcome")
+
         frame = pd.DataFrame(outcomes, columns=["action", "reward", "propensity", "pdrop"])
         remarks = [f"left out {count(times, 'event')} {why}" for why, times in skipped.items()]
         frame["reward"] = rewards_of(frame["reward"], costs, remarks)
         kept = thinned(frame.pop("pdrop").to_numpy(), frame["action"], remarks)
         frame = frame[kept].reset_index(drop=True)
         rows = builder.rows()[kept]
+
         is_shuffled = _lists_shown_arm_first(frame, rows)
         if is_shuffled:
             rows, frame["action"] = _rotate_pools(rows)
@@ -136,8 +144,8 @@ def read_events(path: str, digest: str | None = None) -> SparseFile | None:
         return SparseFile(table, rows, is_shuffled=is_shuffled)
 
 
-def _lists_shown_arm_first(frame: Any, rows: SparseRows) -> bool:
-    """Whether the position in a pool gives away the arm that was drawn, as in Criteo's log."""
+def _lists_shown_arm_first(frame: pd.DataFrame, rows: SparseRows) -> bool:
+    """Return whether the position in a pool gives away the arm that was drawn, as in Criteo's log."""
     has_choice = (rows.pool_sizes() > 1) & (frame["propensity"] < 1)
     return bool(has_choice.any() and (frame["action"] == 0).all())
 
@@ -154,7 +162,10 @@ def _rotate_pools(rows: SparseRows) -> tuple[SparseRows, Any]:
 
 
 def _with_pools(read: Callable[[], Iterator[Event | str]], skipped: Counter[str], former: bool) -> Iterator[Event]:
-    """Yield the usable events, and count the others. If any has a pool, all get one, and show a position in it."""
+    """Yield the usable events, and count the other events in ``skipped``.
+
+    If any event has a pool, every event gets a pool, and ``shown`` becomes a position in the pool.
+    """
     names: set[str] = set()
     has_pools = False
     for event in read():
@@ -163,6 +174,7 @@ def _with_pools(read: Callable[[], Iterator[Event | str]], skipped: Counter[str]
         elif isinstance(event.shown, str):
             names.update((event.shown, *(arm.tag for arm in event.arms)))
         has_pools |= not isinstance(event, str) and bool(event.arms)
+
     ordered = sorted(names) if former else in_numeric_order(sorted(names))
     all_arms: Sequence[Arm] = [Arm(tag=name) for name in ordered]
     for event in read():

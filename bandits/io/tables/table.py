@@ -7,7 +7,7 @@ import unicodedata
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 
@@ -18,6 +18,9 @@ from .columns import MOST_CHOICES, cleaned, is_lists, is_words
 from .size import check_size
 from .sparse_columns import SparseColumn
 from .times import time_readings, times_in
+
+if TYPE_CHECKING:
+    import pandas as pd
 
 REMEDIES = {"features": ": encode it, or leave the column out", "rewards": ", such as 1 for a click and 0 for none"}
 YES = {"yes": 1.0, "y": 1.0, "true": 1.0, "t": 1.0, "no": 0.0, "n": 0.0, "false": 0.0, "f": 0.0}
@@ -52,7 +55,7 @@ class Table:
         written: Columns of numbers with a unit, as they were written.
         empty: Names of columns without a value; the frame does not have them.
         named: Whether the file names its columns. Else they are called 1, 2, 3 and so on.
-        labels: For columns of numbers that were texts, a function that gives them `as_written`. Few are needed.
+        labels: For numeric columns parsed from text, a function that recovers the text for `as_written` on demand.
         schema: Roles of columns that the file declares.
         sparse: Further columns, which are 0 in most rows. `with_columns` puts them into the frame.
     """
@@ -85,7 +88,7 @@ class Table:
         return [name for name in dict.fromkeys([*self.schema.columns, *dense, *self.sparse]) if name in known]
 
     def with_columns(self, names: Iterable[str]) -> Table:
-        """Return the table with those of these columns that are sparse in its frame."""
+        """Return the table with the named sparse columns made dense and moved into the frame."""
         import pandas as pd
 
         if not self.sparse:
@@ -95,24 +98,25 @@ class Table:
             check_size(0, len(self) * len(moved))
         except ValueError as error:
             raise BadParameter(f"cannot write out the zeros of {self.name}: {error}") from error
+
         added = pd.DataFrame({name: self.sparse[name].dense(len(self)) for name in moved}, self.frame.index)
         sparse = {name: column for name, column in self.sparse.items() if name not in moved}
         frame = pd.concat([self.frame, added], axis=1)[[name for name in self.columns if name not in sparse]]
         return replace(self, frame=frame, sparse=sparse)
 
     def others(self, *names: str | None) -> list[str]:
-        """Names of all columns of the frame but these."""
+        """Return the names of the frame's columns, except ``names``."""
         columns = self.frame.columns
         left_out = {name for name in names if name in columns}
         alike = {match_key(name) for name in names if name is not None and name not in left_out}
         return [name for name in columns if name not in left_out and match_key(name) not in alike]
 
     def is_empty(self, name: str) -> bool:
-        """Whether the file has this column, but no value in it."""
+        """Return whether the file has this column, but no value in it."""
         return name not in self.frame.columns and match_key(name) in map(match_key, self.empty)
 
     def find(self, name: str) -> str:
-        """The name of a column as the frame has it; letter case, spaces and underscores may differ."""
+        """Return the name of a column as the frame has it; letter case, spaces and underscores may differ."""
         if name in self.frame.columns or name in self.sparse:
             return name
         columns = self.columns
@@ -120,6 +124,7 @@ class Table:
         matches = [column for column in columns if match_key(column) == key]
         if len(matches) == 1 and not self.is_empty(name):
             return matches[0]
+
         names = ", ".join(quoted(column)[1:-1] for column in columns[:10])
         if len(columns) > 10:
             names += ", ..."
@@ -133,7 +138,7 @@ class Table:
         raise BadParameter(f"{self.name} has no column {quoted(name)}: it has {names}")
 
     def label_column(self, name: str | None, what: str) -> str:
-        """Return the name that the user gave, or else the one that the format declares; it holds ``what``."""
+        """Return the label column: ``name``, or else the format's own. ``what`` describes the labels in messages."""
         name = self.schema.label if name is None else name
         if name is None:
             raise BadParameter(
@@ -142,13 +147,13 @@ class Table:
             )
         return name
 
-    def column(self, name: str) -> Any:
-        """A column as it is."""
+    def column(self, name: str) -> pd.Series:
+        """Return a column, dense or sparse, as a pandas Series."""
         name = self.find(name)
         return self.with_columns([name]).frame[name] if name in self.sparse else self.frame[name]
 
-    def as_written(self, name: str) -> Any:
-        """A column whose cells are labels: 10 %, 007 and 2.10 stay texts."""
+    def as_written(self, name: str) -> pd.Series:
+        """Return a column as labels: 10 %, 007 and 2.10 stay text."""
         name = self.find(name)
         if name in self.written:
             return self.written[name]
@@ -157,39 +162,41 @@ class Table:
         return self.column(name)
 
     def rows(self, wanted: Any) -> Table:
-        """The table with only the rows where ``wanted`` is true."""
+        """Return the table with only the rows where ``wanted`` is true."""
         wanted = np.asarray(wanted, dtype=bool)
         renumbered = wanted.cumsum() - 1
 
-        def kept(whole: Any) -> Any:
+        def select(whole: Any) -> Any:
             return whole[wanted].reset_index(drop=True)
 
         return replace(
             self,
-            frame=kept(self.frame),
-            written={name: kept(column) for name, column in self.written.items()},
-            labels={name: partial(lambda read: kept(read()), read) for name, read in self.labels.items()},
+            frame=select(self.frame),
+            written={name: select(column) for name, column in self.written.items()},
+            labels={name: partial(lambda read: select(read()), read) for name, read in self.labels.items()},
             sparse={name: column.of_rows(wanted, renumbered) for name, column in self.sparse.items()},
         )
 
     def numbers(
         self, name: str, what: str = "features", *, whole: bool = False, empty: float | None = None
     ) -> FloatArray:
-        """A column as finite numbers, 1 for yes and 0 for no.
+        """Return a column as finite numbers, 1 for yes and 0 for no.
 
         Args:
             name: Name of the column.
             what: What the numbers are, for messages.
-            whole: Whether they count something: then 1,250 can only be 1250.
-            empty: What an empty cell stands for, such as 0 or NaN. None refuses it.
+            whole: Whether the numbers are counts: then 1,250 can only be 1250.
+            empty: The value of an empty cell, such as 0 or NaN. With None, an empty cell is an error.
         """
         if empty is not None and self.is_empty(name):
             return np.full(len(self), empty)
+
         column = self.column(name)
         where = f"{self.name}: column {quoted(name)}"
         if is_words(column):
             decimal = None
-            if whole and (unclear := _unclear(column)):  # its mark stands between thousands
+            unclear = _unclear(column) if whole else None
+            if unclear:  # in a count, the mark is a thousands separator
                 decimal = "." if "," in unclear else ","
             column = cleaned(column.to_frame("x"), decimal, "")[0]["x"]
         if is_words(column):
@@ -197,10 +204,12 @@ class Table:
             if not words.isin(YES).all():
                 raise BadParameter(f"{where} {_what_is_wrong(column, what)}")
             column = column.astype(str).str.lower().map(YES)
+
         try:
             values: FloatArray = column.to_numpy(dtype=np.float64, na_value=np.nan)
         except (TypeError, ValueError, OverflowError) as error:
             raise BadParameter(f"{where} is not made of numbers; {what} are numbers{REMEDIES.get(what, '')}") from error
+
         if empty is None:
             bad = np.flatnonzero(~np.isfinite(values))
         else:
@@ -215,8 +224,9 @@ class Table:
         return values
 
     def vectors(self, name: str) -> FloatArray:
-        """A column of lists of numbers, such as an embedding, (n, d); or of `numbers`, (n, 1)."""
-        if not is_lists(column := self.column(name)):
+        """Return a column of lists of numbers, such as an embedding, (n, d); or of `numbers`, (n, 1)."""
+        column = self.column(name)
+        if not is_lists(column):
             return self.numbers(name)[:, None]
         try:
             vectors = np.array(column.tolist(), dtype=np.float64)
@@ -230,11 +240,11 @@ class Table:
         return vectors
 
     def matrix(self, names: Sequence[str], what: str = "features") -> FloatArray:
-        """Several columns as `numbers`, side by side: (n, len(names))."""
+        """Return several columns as `numbers`, side by side: (n, len(names))."""
         return np.stack([self.numbers(name, what) for name in names], axis=1)
 
     def features(self, names: Sequence[str]) -> FloatArray:
-        """Several columns as `vectors`, side by side and `standardised`."""
+        """Return several columns as `vectors`, side by side and standardised."""
         if not names:
             raise BadParameter(
                 f"{self.name} has no column of numbers to use as features: add one, such as an embedding"
@@ -242,21 +252,21 @@ class Table:
         return standardised(np.concatenate([self.vectors(name) for name in names], axis=1), self.name)
 
     def times(self, name: str) -> Any:
-        """A column as times of pandas; None if it holds none. `times.clock` makes features of them."""
+        """Return a column as pandas times; None if the column holds no times."""
         try:
             return times_in(self.column(name))
         except ValueError as error:
             raise BadParameter(f"{self.name}: {error}") from error
 
-    def time_readings(self, name: str, *, dated: bool = False) -> list[Any]:
-        """Every reading of a column as `times`: two for 5/1/2026, which put the same rows on one day."""
+    def time_readings(self, name: str, *, dated: bool = False) -> list[pd.Series]:
+        """Return every reading of a column as `times`. 5/1/2026 has two, which group the rows into the same days."""
         try:
             return time_readings(self.column(name), dated=dated)
         except ValueError as error:
             raise BadParameter(f"{self.name}: {error}") from error
 
     def choices(self, name: str, what: str, most: float = MOST_CHOICES) -> tuple[list[Any], IntArray]:
-        """The different values of a column in order, and the index of each row's; ``what`` says what they are."""
+        """Return a column's sorted distinct values, and each row's index into them. ``what`` is for messages."""
         column = self.as_written(name)
         where = f"{self.name}: column {quoted(name)}"
         expected = f"an {what}" if what[0] in "aeiou" else f"a {what}"
@@ -268,27 +278,29 @@ class Table:
                 f"{where} holds lists, expected {expected} in each row. Rows with several labels play in the "
                 f"environment 'scored', with labels=[{quoted(name)}]"
             )
-        codes, different = column.factorize()
-        if len(different) > most:
+
+        codes, distinct = column.factorize()
+        if len(distinct) > most:
             raise BadParameter(
-                f"{where} holds {len(different)} different values, too many for {expected} (at most {most}): "
+                f"{where} holds {len(distinct)} different values, too many for {expected} (at most {most}): "
                 "check that it is the right column"
             )
-        values = sorted(different.tolist(), key=lambda value: (isinstance(value, str), value))
+
+        values = sorted(distinct.tolist(), key=lambda value: (isinstance(value, str), value))
         if self.schema.numbered:
             values = in_numeric_order(values)
         if self.find(name) in self.labels:  # 9 before 010
-            size = dict(zip(different.tolist(), self.column(name).groupby(codes).first(), strict=True))
-            values.sort(key=size.__getitem__)
+            numeric_value = dict(zip(distinct.tolist(), self.column(name).groupby(codes).first(), strict=True))
+            values.sort(key=numeric_value.__getitem__)
         number = {value: k for k, value in enumerate(values)}
-        return values, np.array([number[value] for value in different.tolist()], dtype=np.int64)[codes]
+        return values, np.array([number[value] for value in distinct.tolist()], dtype=np.int64)[codes]
 
 
 def standardised(features: FloatArray, name: str) -> FloatArray:
-    """Columns that vary, with mean 0 and standard deviation 1; sums are exact, so the same on any machine.
+    """Scale the varying columns to mean 0 and standard deviation 1. Exact sums give the same bits on any machine.
 
     Raises:
-        BadParameter: None varies; ``name`` says what they are from.
+        BadParameter: No column varies. The message calls the table ``name``.
     """
     columns = []
     for column in features.T.tolist():
@@ -308,24 +320,24 @@ def in_numeric_order(labels: list[Any]) -> list[Any]:
     return sorted(labels, key=float)
 
 
-def as_text(cell: Any) -> str:
-    """A cell as a name: 3, not 3.0, which pandas makes of it beside an empty cell."""
+def as_text(cell: object) -> str:
+    """Convert a cell to text: 3 and not 3.0, which pandas stores in a column with an empty cell."""
     return str(cell).removesuffix(".0") if isinstance(cell, float) else str(cell)
 
 
-def match_key(name: Any) -> str:
+def match_key(name: object) -> str:
     """Normalise a name for matching: letter case, spaces and punctuation are ignored."""
     text = unicodedata.normalize("NFKC", str(name)).casefold()
     return "".join(letter for letter in text if letter.isalnum()) or text
 
 
-def _unclear(column: Any) -> str | None:
-    """A cell such as 1,250 in a column of numbers."""
+def _unclear(column: pd.Series) -> str | None:
+    """Find an ambiguous cell such as 1,250 in a column of numbers."""
     numbers = numbers_in(cell for cell in column.unique() if isinstance(cell, str))
     return next((cell for cell, number in (numbers or {}).items() if number.unclear), None)
 
 
-def _what_is_wrong(column: Any, what: str) -> str:
+def _what_is_wrong(column: pd.Series, what: str) -> str:
     """Explain why a column of texts cannot be read as numbers."""
     if unclear := _unclear(column):
         mark = "comma" if "," in unclear else "point"
@@ -333,6 +345,7 @@ def _what_is_wrong(column: Any, what: str) -> str:
             f"holds {unclear}, whose {mark} may be a decimal mark or a thousands "
             "separator. Add --decimal , or --decimal . (in Python decimal=)"
         )
+
     cells = [cell for cell in column.unique() if not is_missing(cell)]
     words = [cell for cell in cells if isinstance(cell, str) and numbers_in([cell]) is None]
     if not words:

@@ -8,33 +8,36 @@ import re
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from .layout import MORE_CELLS, Head, head_of
 from .size import check_size
 
-SAMPLE = 1 << 16  # characters that show how a file is written
-MOST_ROWS = 100  # of this sample
-SEPARATORS = ("\t", ";", "|", ",", "\x01", "^", "~", ":", " ")  # of equals, the first
-IN_WORDS = "^~: "  # separators that also stand in texts: they must cut every line
+if TYPE_CHECKING:
+    import pandas as pd
+
+SAMPLE = 1 << 16  # characters used to detect the layout
+MOST_ROWS = 100  # rows of the sample that are used
+SEPARATORS = ("\t", ";", "|", ",", "\x01", "^", "~", ":", " ")  # ties go to the first
+IN_WORDS = "^~: "  # these also occur inside texts, so they count as separators only if they split every line
 CHUNK = 1 << 21  # cells that are read at once
 OPEN_QUOTE = "a quotation mark opens a cell, and none closes it: remove it, or write it twice inside quotes"
 NO_DECIMAL = "\x02"  # as the decimal mark it tells pandas to leave 1.250 as it is
 
 
-def frame_of_text(content: bytes, decimal: str | None) -> tuple[Any, Head, str]:
-    """Read a table in UTF-8: a frame whose columns have numbers for names, what stands above it, and the separator."""
+def frame_of_text(content: bytes, decimal: str | None) -> tuple[pd.DataFrame, Head, str]:
+    """Read a table in UTF-8. Return a frame with numbered columns, the header, and the separator."""
     return parse_text(content, decimal)[:3]
 
 
 class Layout(NamedTuple):
-    """How a table is written.
+    """The layout of a delimited text file.
 
     Attributes:
         content: The text from the table's first line on, with single separators.
-        lines: Its first lines.
-        rows, ends: Their cells by row, and the number of lines up to the end of each row.
-        head: What stands above the data.
+        lines: The first lines of the text.
+        rows, ends: The cells of these lines by row, and the number of lines up to the end of each row.
+        head: The header.
         separator, quote: The marks between cells, and around them.
     """
 
@@ -51,42 +54,62 @@ def layout_of(content: bytes, *, former: bool = False) -> Layout:
     """Detect the separator and the header of a table in UTF-8; ``former`` is explained in `revisions`.
 
     Raises:
-        ValueError: There is nothing in it.
+        ValueError: The file is empty.
     """
     hint = re.match(rb"sep=([ -~\t])\s*?\r?\n", content)  # a first line for Excel
     if hint:
         content = content[hint.end() :]
-    if notes := re.match(rb"(#.*\r?\n){2,}\s*", content):  # of Google Analytics: more lines than many a table has
+    # Google Analytics writes comments that may outnumber the rows of the table.
+    if notes := re.match(rb"(#.*\r?\n){2,}\s*", content):
         below = layout_of(content[notes.end() :], former=former)
         remark = f"left out {len(re.findall(rb'^#', notes[0], re.M))} lines above the table"
         return below._replace(head=replace(below.head, remarks=(remark, *below.head.remarks)))
+
     sample = content[:SAMPLE].decode(errors="ignore")
     lines = list(io.StringIO(sample, newline=""))
     if len(content) > SAMPLE and len(lines) > 1:
-        lines.pop()  # the sample ends inside it
+        lines.pop()  # the sample cuts the last line
     lines = lines[:MOST_ROWS]
     if not former and _has_double_colons(lines):
         return layout_of(b"sep=\t\n" + content.replace(b"::", b"\t"))
+
     quote = "'" if sample.lstrip().startswith("'") and '"' not in sample else '"'
     separator = hint[1].decode() if hint else _separator(lines, quote)
     rows, ends = _rows(lines, separator, quote)
-    if _are_quoted(rows) and (unquoted := _without_quotes(content)) != content:
-        return layout_of(unquoted, former=former)
+    if _are_quoted(rows):
+        unquoted = _without_quotes(content)
+        if unquoted != content:
+            return layout_of(unquoted, former=former)
+
     head = head_of(rows, former=former)
     if head is None:
         raise ValueError("it is empty")
     return Layout(content, lines, rows, ends, head, separator, quote)
 
 
-def parse_text(
-    content: bytes, decimal: str | None, *, former: bool = False
-) -> tuple[Any, Head, str, Callable[[int], Any] | None]:
-    """Return the result of `frame_of_text`, and a function that reads a column again as texts, by its number.
+class ParsedText(NamedTuple):
+    """A parsed text file.
 
-    Cells are numbers where they can be nothing else. Beside commas, a point is a decimal point.
+    Attributes:
+        frame: The data, with numbered columns.
+        head: The header.
+        separator: The column separator.
+        read_as_text: Reads the column of a given number again, as text; None if the file has no data.
+    """
+
+    frame: pd.DataFrame
+    head: Head
+    separator: str
+    read_as_text: Callable[[int], pd.Series] | None
+
+
+def parse_text(content: bytes, decimal: str | None, *, former: bool = False) -> ParsedText:
+    """Parse a delimited table in UTF-8.
+
+    Only unambiguous cells are parsed as numbers. In a comma-separated file, a point is a decimal point.
 
     Raises:
-        ValueError: There is nothing in it, or a row has more cells than there are columns.
+        ValueError: The file is empty, or a row has more cells than there are columns.
     """
     import pandas as pd
 
@@ -95,8 +118,9 @@ def parse_text(
     begin = len("".join(lines[:lines_above]).encode())
     width = max(len(head.names), *(len(row) for row in rows[head.first :]), 0) + 1
     if not re.compile(rb"\S").search(content, begin):
-        return pd.DataFrame(columns=range(len(head.names))), head, separator, None
+        return ParsedText(pd.DataFrame(columns=range(len(head.names))), head, separator, None)
     check_size(len(content), content.count(b"\n") * (width - 1))
+
     read = partial(_read_csv, content, begin, separator, quote, width)
     mark = "." if separator == "," and decimal != "," else NO_DECIMAL
     try:
@@ -110,11 +134,11 @@ def parse_text(
     if frame.iloc[:, len(head.names) :].select_dtypes("number").notna().any(axis=None):
         raise ValueError(MORE_CELLS)
 
-    def texts(c: int) -> Any:
+    def read_as_text(c: int) -> Any:
         with read(dtype={c: str}, chunksize=CHUNK // width + 1, low_memory=False) as parts:
             return pd.concat([part[c] for part in parts], ignore_index=True)
 
-    return frame, head, separator, texts
+    return ParsedText(frame, head, separator, read_as_text)
 
 
 def _read_csv(content: bytes, begin: int, separator: str, quote: str, width: int, **options: Any) -> Any:
@@ -137,30 +161,31 @@ def _read_csv(content: bytes, begin: int, separator: str, quote: str, width: int
 
 
 def rows_of_text(content: bytes) -> list[tuple[int, list[str]]]:
-    """Cells of each line that is not blank, with the line's number."""
+    """Return the line number and the cells of each line that is not blank."""
     lines = list(io.StringIO(content.decode(), newline=""))
     rows, ends = _rows(lines, _separator(lines[:MOST_ROWS], '"'), '"')
     return [(end, row) for end, row in zip(ends, rows, strict=True) if len(row) > 1 or any(map(str.strip, row))]
 
 
 def _separator(lines: Sequence[str], quote: str) -> str:
-    """Detect the separator: the one that cuts most lines into the same number of cells."""
+    """Detect the separator, which splits the most lines into the same number of cells."""
 
-    def share(separator: str) -> float:
+    def measure_agreement(separator: str) -> float:
         widths = [len(row) for row in _rows(lines, separator, quote)[0] if any(row)]
         if separator in IN_WORDS and 1 in widths:
             return 0.0
         return max((widths.count(width) / len(widths) for width in set(widths) - {1}), default=0.0)
 
-    best = max(SEPARATORS, key=share)
-    return best if share(best) else ","
+    best = max(SEPARATORS, key=measure_agreement)
+    return best if measure_agreement(best) else ","
 
 
 def _rows(lines: Iterable[str], separator: str, quote: str) -> tuple[list[list[str]], list[int]]:
-    """Cells of each row, and the number of lines that were read after it."""
+    """Return the cells of each row, and the number of lines up to the end of each row."""
     if separator == " ":
         lines = (line.strip(" ") for line in lines)
     reader = csv.reader(lines, delimiter=separator, quotechar=quote, skipinitialspace=True)
+
     rows = []
     ends = []
     try:
@@ -176,20 +201,20 @@ def _rows(lines: Iterable[str], separator: str, quote: str) -> tuple[list[list[s
 
 
 def _has_double_colons(lines: Sequence[str]) -> bool:
-    """Whether "::" cuts every line into three or more cells, always as many, as in the files of MovieLens."""
+    """Return whether "::" cuts every line into three or more cells, always as many, as in the files of MovieLens."""
     filled = [line for line in lines if line.strip()]
     counts = {line.count("::") for line in filled}
     return len(counts) == 1 and min(counts) > 1 and all(re.match(r"\w+::", line) for line in filled)
 
 
 def _are_quoted(rows: Sequence[Sequence[str]]) -> bool:
-    """Whether most rows are one cell, in which a table stands."""
+    """Return whether most rows are a single quoted cell that holds a whole delimited row."""
     cells = [row[0] for row in rows if len(row) == 1]
     separator = _separator(cells, '"')
     return len(cells) > len(rows) / 2 and all(separator in cell for cell in cells)
 
 
 def _without_quotes(content: bytes) -> bytes:
-    """Lines of which each was put in quotes as a whole, without these."""
+    """Remove the quotes around lines that were each quoted as a whole."""
     rows = csv.reader(io.StringIO(content.decode(), newline=""))
     return "\n".join(",".join(row) for row in rows).encode()

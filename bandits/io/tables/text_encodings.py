@@ -19,11 +19,12 @@ def in_utf8(content: bytes) -> tuple[bytes, str | None]:
     """Recode a text to UTF-8 without a byte order mark; also return its encoding, if that was a guess.
 
     Raises:
-        ValueError: It is no text, or not all of it.
+        ValueError: The file, or a part of the file, is not text.
     """
     text, guess = _recoded(content)
     text = text.rstrip(b"\0\x1a")  # padding, and the end of a file in DOS
-    if (zero := text.find(b"\0")) >= 0:  # at which pandas would end the cell
+    zero = text.find(b"\0")
+    if zero >= 0:  # pandas would silently end the cell there
         raise ValueError(f"line {_line(text, zero)} has a zero byte, so the file is damaged: export it again")
     return text, guess
 
@@ -37,17 +38,21 @@ def _recoded(content: bytes) -> tuple[bytes, str | None]:
         return _decoded(content, _guess(content))
     if content.isascii() or _is_utf8(content):
         return content, None
+
     lines = dict.fromkeys(match[0] for match in TELLING.finditer(content))
-    modern = [line for line in lines if _is_utf8(line)]
-    old = [line for line in lines if not _is_utf8(line)]
-    if len(modern) < len(old):
-        sample = content if len(content) <= SAMPLE and not modern else _sample_of(old)
+    utf8_lines = [line for line in lines if _is_utf8(line)]
+    legacy_lines = [line for line in lines if not _is_utf8(line)]
+    if len(utf8_lines) < len(legacy_lines):
+        sample = content if len(content) <= SAMPLE and not utf8_lines else _sample_of(legacy_lines)
         encoding = _guess(sample)
-        words = set(WORD.findall(_sample_of(old).decode(encoding, errors="replace")))
-        if words.isdisjoint(WORD.findall(_sample_of(modern).decode())):  # else UTF-8 is no accident
+        words = set(WORD.findall(_sample_of(legacy_lines).decode(encoding, errors="replace")))
+        # A word that occurs in both encodings shows that the file really mixes them.
+        if words.isdisjoint(WORD.findall(_sample_of(utf8_lines).decode())):
             return _decoded(content, encoding)
     else:
-        encoding = _guess(_sample_of(old))
+        encoding = _guess(_sample_of(legacy_lines))
+
+    # The file mixes encodings, so recode it line by line.
     if codecs.lookup(encoding).name == "utf-8":
         encoding = "Windows-1252"
     recoded = []
@@ -55,8 +60,8 @@ def _recoded(content: bytes) -> tuple[bytes, str | None]:
         if not _is_utf8(line):
             line = line.decode(encoding, "replace").encode()
         recoded.append(line)
-    first_old = _line(content, content.find(old[0]))
-    return b"".join(recoded), f"UTF-8, and as {encoding} in line {first_old} and others like it"
+    first_legacy = _line(content, content.find(legacy_lines[0]))
+    return b"".join(recoded), f"UTF-8, and as {encoding} in line {first_legacy} and others like it"
 
 
 def _is_utf8(content: bytes) -> bool:
@@ -70,7 +75,7 @@ def _is_utf8(content: bytes) -> bool:
 
 
 def _sample_of(lines: list[bytes]) -> bytes:
-    """A sample of lines from the first to the last."""
+    """Return an evenly spaced sample of the lines."""
     return b"\n".join(lines[:: sum(map(len, lines)) // SAMPLE + 1]) + b"\n"
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import calendar
 import re
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
@@ -12,12 +12,15 @@ from ...protocol import FloatArray
 from .cells import is_missing, quoted
 from .dates import looks_like_date, readings_of
 
-SAMPLE = 200  # different cells that show whether a column holds dates
-FEWEST_DIGITS = 3  # of a date or a time, as in 9:30; to count them is much quicker than to parse
+if TYPE_CHECKING:
+    import pandas as pd
+
+SAMPLE = 200  # distinct cells used to detect a column of dates
+FEWEST_DIGITS = 3  # in a date or a time, as in 9:30; counting digits is much faster than parsing
 WEEKDAYS = tuple(calendar.day_name)
 MONTHS = tuple(calendar.month_name)[1:]
-SECONDS = 9.5e8, 4.1e9  # from 2000 to 2100, since 1970
-SERIAL = 36_526, 54_789  # from 2000 to 2050, in the days of spreadsheets
+SECONDS = 9.5e8, 4.1e9  # the years 2000 to 2100, in Unix time
+SERIAL = 36_526, 54_789  # the years 2000 to 2050, in the serial days of spreadsheets
 NAMED = re.compile(r"time|date|stamp|epoch|_at$|^ts$", re.IGNORECASE)
 DATED = re.compile(
     r"(^|(?<!per) )(date|datetime|day|week|month|time|timestamp|at|datum|tag|fecha|d[ií]a|data|jour)$|^date "
@@ -28,7 +31,7 @@ class UnreadableTimes(ValueError):
     """A column holds times, but they cannot all be read.
 
     Attributes:
-        column: Its name.
+        column: The name of the column.
         reason: The cell, what is wrong with it, and the remedy.
     """
 
@@ -41,11 +44,11 @@ class UnreadableTimes(ValueError):
         return f"column {quoted(self.column)} holds {self.reason}"
 
 
-def times_in(column: Any) -> Any:
-    """The times that a column holds, by the local clock; None if it holds others.
+def times_in(column: pd.Series) -> Any:
+    """Parse a column as local times; None if the column holds no times.
 
     Raises:
-        UnreadableTimes: Nothing tells whether the day or the month comes first, or a cell among dates is none.
+        UnreadableTimes: The order of day and month is ambiguous, or a cell among dates is not a date.
     """
     readings = time_readings(column)
     if len(readings) > 1:
@@ -54,10 +57,10 @@ def times_in(column: Any) -> Any:
     return readings[0] if readings else None
 
 
-def time_readings(column: Any, *, dated: bool = False) -> list[Any]:
-    """Every reading of a column as times, the one with the shortest span first; none if it holds others.
+def time_readings(column: pd.Series, *, dated: bool = False) -> list[pd.Series]:
+    """Return every reading of a column as times, shortest time span first; empty if the column holds no times.
 
-    ``dated`` says that the column holds times whatever its name, as where the user said so.
+    ``dated`` says that the column holds times whatever its name, for example because the user said so.
 
     Raises:
         UnreadableTimes: Most cells are dates, but one is not.
@@ -68,9 +71,9 @@ def time_readings(column: Any, *, dated: bool = False) -> list[Any]:
     if column.dtype.kind == "M":
         return [column.dt.tz_localize(None)]
     if column.dtype.kind in "iuf":
-        if column.notna().any() and (times := _times_of_numbers(column, dated)) is not None:
-            return [times]
-        return []
+        times = _times_of_numbers(column, dated) if column.notna().any() else None
+        return [] if times is None else [times]
+
     try:
         codes, cells = pd.factorize(column)
     except TypeError:  # lists
@@ -81,53 +84,58 @@ def time_readings(column: Any, *, dated: bool = False) -> list[Any]:
         return []
     if np.isnat(readings_of(sample)[0]).mean() > 0.5:
         return []
+
     readings = readings_of(texts)
     blank = texts.str.fullmatch(r"\W*").to_numpy(bool)
     unread = (k for k in np.flatnonzero(np.isnat(readings[0])) if not is_missing(texts[k]))
-    if (k := next(unread, None)) is not None:
+    k = next(unread, None)
+    if k is not None:
         if not all(map(looks_like_date, sample)) and not dated:
             return []
         row = np.argmax(codes == k) + 1
         raise UnreadableTimes(column.name, f"{quoted(texts[k])} in row {row}, which is no date like the others.")
-    never = np.datetime64("NaT", "us")
-    rows = [np.append(np.where(blank, never, times), never)[codes] for times in readings]
+
+    not_a_time = np.datetime64("NaT", "us")
+    rows = [np.append(np.where(blank, not_a_time, times), not_a_time)[codes] for times in readings]
     return sorted((pd.Series(times, column.index, name=column.name) for times in rows), key=lambda t: t.max() - t.min())
 
 
-def _times_of_numbers(column: Any, dated: bool) -> Any:
-    """Times from 20260501, and, below a name that says so, from Unix times and the serial numbers of spreadsheets."""
+def _times_of_numbers(column: pd.Series, dated: bool) -> pd.Series | None:
+    """Parse numbers like 20260501; if the column's name suggests times, also Unix times and spreadsheet serials."""
     import pandas as pd
 
     low, high = float(column.min()), float(column.max())
-    named = dated or NAMED.search(str(column.name))
-    for form, more in {"%Y%m%d": 1, "%Y%m%d%H": 1e2, "%Y%m%d%H%M": 1e4, "%Y%m%d%H%M%S": 1e6}.items():
-        if 1970e4 * more < low <= high < 2100e4 * more and (named or more == 1) and not (column % 1).any():
+    has_time_name = dated or NAMED.search(str(column.name))
+    for form, scale in {"%Y%m%d": 1, "%Y%m%d%H": 1e2, "%Y%m%d%H%M": 1e4, "%Y%m%d%H%M%S": 1e6}.items():
+        if 1970e4 * scale < low <= high < 2100e4 * scale and (has_time_name or scale == 1) and not (column % 1).any():
             times = pd.to_datetime(column.dropna().astype(np.int64).astype(str), format=form, errors="coerce")
             if times.notna().all():
                 return times.reindex(column.index)
+
     for unit, factor in {"s": 1, "ms": 1e3, "us": 1e6, "ns": 1e9}.items():
-        if named and SECONDS[0] * factor <= low <= high <= SECONDS[1] * factor:
+        if has_time_name and SECONDS[0] * factor <= low <= high <= SECONDS[1] * factor:
             return pd.to_datetime(column, unit=unit)
     if dated and SERIAL[0] <= low <= high <= SERIAL[1]:
         return pd.to_datetime(column, unit="D", origin="1899-12-30").dt.round("s")
     return None
 
 
-def _words(name: Any) -> str:
-    """A name in lower case, with spaces between its words and without what follows in brackets."""
+def _words(name: object) -> str:
+    """Return a name in lower case, with spaces between its words and without what follows in brackets."""
     return " ".join(re.findall(r"[^\W_]+", re.sub(r"(?<=[a-z])(?=[A-Z])|\(.*", " ", str(name)))).lower()
 
 
-def clock(times: Any) -> dict[str, list[FloatArray]]:
-    """Features of times: two for each of the hour, the weekday and the month, if it varies.
+def clock(times: pd.Series) -> dict[str, list[FloatArray]]:
+    """Return cyclic features of times: a sine and a cosine for each of hour, weekday and month that varies.
 
-    They are the position on a round dial, so that midnight is near to both 11 pm and 1 am.
+    The two features are a position on a circle, so that midnight is near to both 11 pm and 1 am.
     """
     parts = {
         "hour": (times.dt.hour + times.dt.minute / 60) / 24,
         "weekday": times.dt.day_of_week / 7,
         "month": (times.dt.month - 1) / 12,
     }
+
     features = {}
     for name, turn in parts.items():
         if turn.nunique() > 1:

@@ -39,6 +39,7 @@ def token_ids(name: str, texts: Sequence[str]) -> FloatArray:
     model = transformer_encoder(name)
     length = min(model.max_seq_length or MOST_TOKENS, MOST_TOKENS)
     prompt = model.prompts.get(model.default_prompt_name)
+
     tokens = np.full((len(texts), length), float(PADDING))
     for first in range(0, len(texts), _AT_ONCE):
         batch = model.preprocess(list(texts[first : first + _AT_ONCE]), prompt=prompt)

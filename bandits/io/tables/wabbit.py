@@ -20,24 +20,24 @@ HEAD = re.compile(rf"\s*+((shared|{LABEL.pattern})\s++)*([^\s|]*+|'\S*+\s++)\|")
 WORD = re.compile(r"[^ \t\r]+")  # other spaces of Unicode are letters to Vowpal Wabbit
 UNLABELLED = "without a label"
 
-Line = tuple[int, str]  # with its number
+Line = tuple[int, str]  # the line number and the text
 
 
 def lines_of(content: bytes) -> list[str]:
-    """Split a file into lines. Vowpal Wabbit hashes bytes, so those that are no UTF-8 stay different."""
+    """Split a file into lines. Vowpal Wabbit hashes bytes, so invalid UTF-8 is escaped to stay distinct."""
     return [line.decode(errors="backslashreplace") for line in content.removeprefix(codecs.BOM_UTF8).splitlines()]
 
 
 def is_wabbit(lines: Sequence[str]) -> bool:
-    """Whether a file that begins with these lines is in the text format."""
+    """Return whether a file that begins with these lines is in the text format."""
     return bool(HEAD.match(lines[0])) and any(SHOWN.search(line.partition("|")[0]) for line in lines if "|" in line)
 
 
 def read_wabbit(lines: Sequence[str], *, former: bool = False) -> Iterator[Event | str]:
-    """Single lines ``arm:cost:probability | features``, or a line for each arm, with an empty one between events."""
-    several = _has_line_for_each_arm(lines)
+    """Yield the events: single lines ``arm:cost:probability | features``, or blocks with a line for each arm."""
+    is_multiline = _has_line_for_each_arm(lines)
     for block in _blocks(lines):
-        if several:
+        if is_multiline:
             yield _event_of_block(block, former)
         else:
             yield from (_event_of_line(line, former) for line in block)
@@ -49,7 +49,7 @@ def _blocks(lines: Sequence[str]) -> Iterator[list[Line]]:
 
 
 def _has_line_for_each_arm(lines: Sequence[str]) -> bool:
-    """Whether there are shared lines, or most blocks with a label have one among several lines."""
+    """Return whether there are shared lines, or most labelled blocks have several lines but only one label."""
     votes = 0
     for block in _blocks(lines):
         if any(_is_shared(text) for _, text in block):
@@ -73,7 +73,7 @@ def labels_and_tag(line: str) -> tuple[list[str], str]:
 
 
 def _head(line: Line) -> tuple[list[str], list[tuple[str, float, float]], str]:
-    """Parse the part before the features: the arms listed, (arm, cost, probability) of those shown, and the tag."""
+    """Parse the part before the features: the listed arms, (arm, cost, probability) of the shown arms, and the tag."""
     words, tag = labels_and_tag(line[1])
     listed = []
     shown = []
@@ -137,9 +137,9 @@ def _event_of_block(block: Sequence[Line], former: bool) -> Event | str:
 
 
 def features_in(text: str, *, former: bool = False) -> list[Feature]:
-    """Features after the first bar: ``age:33``, ``city=paris``, or a word alone. ``|user:2`` doubles its values.
+    """Parse the features after the first bar: ``age:33``, ``city=paris`` or a bare word. ``|user:2`` doubles values.
 
-    Those without a name, as in ``|e :0.9 :0.1``, are called 0, 1 and so on. ``former`` is explained in `revisions`.
+    Unnamed features, as in ``|e :0.9 :0.1``, are called 0, 1 and so on. ``former`` is explained in `revisions`.
 
     Raises:
         ValueError: The factor of a namespace is no number.
@@ -155,6 +155,7 @@ def features_in(text: str, *, former: bool = False) -> list[Feature]:
                 f"the namespace {quoted(f'{namespace}:{factor}')} has no number behind its colon: remove it"
             )
         scale = float(factor or 1)
+
         position = count()
         for word in words:
             name, colon, value = word.partition(":")
@@ -173,7 +174,7 @@ def features_in(text: str, *, former: bool = False) -> list[Feature]:
 
 
 def _word(namespace: str, word: str) -> Feature:
-    """A feature without a value, or with a category in its name: ``city=paris``."""
+    """Return a feature without a value, or with a category in its name: ``city=paris``."""
     name, equals, value = word.partition("=")
     if not equals:
         return Feature(namespace, name, True, True)
@@ -183,7 +184,7 @@ def _word(namespace: str, word: str) -> Feature:
 
 
 def read_dsjson(lines: Sequence[str]) -> Iterator[Event | str]:
-    """A JSON object for each event. ``ActionTaken`` among its outcomes marks an activation, and changes nothing."""
+    """Yield an event for each JSON line. ``ActionTaken`` among the outcomes marks an activation, and is ignored."""
     for number, line in enumerate(lines, start=1):
         try:
             if line.strip():
@@ -208,10 +209,12 @@ def _event_of_json(event: dict[str, Any]) -> Event | str:
         raise ValueError(f"pdrop is {pdrop:g}, expected a probability")
     if event.get("_skipLearn") or pdrop == 1:
         return "marked _skipLearn, or with a pdrop of 1"
+
     context = event["c"]
     features = list(_flat(context))
     if "Timestamp" in event:
         features.append(Feature("", "Timestamp", event["Timestamp"], True))
+
     cost = float(event["_label_cost"])
     probability = float(event["_label_probability"])
     if "_multi" not in context:
@@ -231,7 +234,7 @@ def _arm_of_json(arm: dict[str, Any]) -> Arm:
 
 
 def _flat(data: Any, namespace: str = "", name: str = "") -> Iterator[Feature]:
-    """Features in objects and lists, however deep. An object is a namespace; keys that begin with _ are no features."""
+    """Yield the features in nested objects and lists. An object is a namespace; keys starting with _ are skipped."""
     if isinstance(data, dict):
         for key, value in data.items():
             if key == "_text":

@@ -12,7 +12,7 @@ from .cells import DECIMAL, quoted
 from .named_features import RowBuilder, named_in_wabbit
 from .wabbit import features_in, labels_and_tag, lines_of
 
-SAMPLE = 1 << 16  # bytes that show the format
+SAMPLE = 1 << 16  # bytes used to detect the format
 SAMPLE_LINES = 20
 CLASS = r"[-+]?[^\s:,|]++"
 NUMBERED = re.compile(r"[-+]?\d++")
@@ -24,7 +24,7 @@ class LabelledLines(NamedTuple):
     """The n rows of a file.
 
     Attributes:
-        rows: Their features.
+        rows: The features.
         labels: For each row a class; or a list of classes; or a dict with the cost of each class that it allows.
     """
 
@@ -33,18 +33,20 @@ class LabelledLines(NamedTuple):
 
 
 def is_labelled(content: bytes) -> bool:
-    """Whether the first lines are labels and features, as in ``3 | free prize``.
+    """Return whether the first lines are labels and features, as in ``3 | free prize``.
 
-    The first line of a table with bars has the names of columns: a word there must come again to be a class.
+    A table separated by bars begins with column names, so a word in the first line counts as a class only if it recurs.
     """
     lines = [line for line in content[:SAMPLE].decode(errors="replace").splitlines()[:SAMPLE_LINES] if line.strip()]
     lines = lines[:-1] or lines  # the last one may be cut
     if not lines or not all("|" in line for line in lines):
         return False
+
     heads = [" ".join(labels_and_tag(line)[0]) for line in lines]
     filled = [head for head in heads if head]
     if 2 * len(filled) <= len(heads) or not all(CLASSES.fullmatch(head) or COSTS.fullmatch(head) for head in filled):
         return False
+
     first = re.split("[ :,]", filled[0])[0]
     if re.fullmatch(DECIMAL, first):
         return True
@@ -70,8 +72,10 @@ def read_labelled_lines(content: bytes, *, former: bool = False) -> LabelledLine
             )
         heads[number] = " ".join(labels_and_tag(line)[0])
         builder.add(named_in_wabbit(features_in(line.partition("|")[2], former=former)))
+
     if any(":" in head for head in heads.values()):
         return LabelledLines(builder.rows(), [_costs(head, number, former) for number, head in heads.items()])
+
     labels = [*_classes(heads, former)]
     if all(len(row) <= 1 for row in labels):
         if [] in labels:
@@ -82,7 +86,7 @@ def read_labelled_lines(content: bytes, *, former: bool = False) -> LabelledLine
 
 
 def _classes(heads: dict[int, str], former: bool) -> Iterator[list[str]]:
-    """Yield the classes of each line, by whose number ``heads`` has what stands before its features."""
+    """Yield the classes of each line. ``heads`` maps line numbers to the text before the features."""
     weights = set()
     for number, head in heads.items():
         if not head:
@@ -92,6 +96,7 @@ def _classes(heads: dict[int, str], former: bool) -> Iterator[list[str]]:
             raise ValueError(
                 f"line {number} has the label {quoted(head)}, expected a class of Vowpal Wabbit, as in '3 | a b:2'"
             )
+
         weight = float(match["weight"] or 1)
         weights.add(weight)
         if len(weights) > 1 or weight <= 0:
@@ -115,7 +120,7 @@ def _costs(head: str, number: int, former: bool) -> dict[str, float]:
 
 
 def _class(name: str, number: int, former: bool) -> str:
-    """Return the name of a class: 01 is 1, and 0.5 is none."""
+    """Normalise the name of a class: 01 becomes 1, and a fraction such as 0.5 is refused."""
     if NUMBERED.fullmatch(name):
         return name if former else re.sub(r"^\+?0*(?=\d)", "", name)
     if re.fullmatch(DECIMAL, name):

@@ -18,7 +18,7 @@ from .size import check_size
 
 ZIP, XLS = b"PK\x03\x04", b"\xd0\xcf\x11\xe0"
 BUILT_IN_PERCENT = {"9", "10"}  # numbers of the formats 0% and 0.00%
-LITERAL = re.compile(r'"[^"]*"|[\\_*].')  # in a format: a sign of percent in here does not multiply by 100
+LITERAL = re.compile(r'"[^"]*"|[\\_*].')  # literal text in a number format, where % does not multiply by 100
 XML_PER_TEXT = 3  # a sheet's XML needs at most as much memory as a third of its size in text
 Cells = Iterator[tuple[str, slice, slice]]  # name of the sheet, rows and columns
 
@@ -27,8 +27,8 @@ class Sheet(NamedTuple):
     """A sheet of a workbook.
 
     Attributes:
-        cells: A frame of all its cells, from A1.
-        percent: Whether each is shown as a percentage; None if the kind of file does not tell.
+        cells: A frame of all cells, from A1.
+        percent: Whether each cell is shown as a percentage; None if the file format does not tell.
     """
 
     cells: Any
@@ -36,12 +36,12 @@ class Sheet(NamedTuple):
 
 
 def is_workbook(content: bytes) -> bool:
-    """Whether a file that was unpacked is one of xlsx, xlsb, ods or xls."""
+    """Return whether a file that was unpacked is one of xlsx, xlsb, ods or xls."""
     return content.startswith((ZIP, XLS))
 
 
 def sheets_of(content: bytes) -> tuple[dict[str, Sheet], list[str]]:
-    """The visible sheets by name, and the names of the hidden ones."""
+    """Return the visible sheets by name, and the names of the hidden sheets."""
     import pandas as pd
     from python_calamine import SheetTypeEnum, SheetVisibleEnum
 
@@ -53,6 +53,7 @@ def sheets_of(content: bytes) -> tuple[dict[str, Sheet], list[str]]:
             percent = _percent_in_xlsx(archive)
         elif "content.xml" in archive.namelist():
             percent = _percent_in_ods(archive)
+
     with pd.ExcelFile(io.BytesIO(content), engine="calamine") as file:
         listed = [sheet for sheet in file.book.sheets_metadata if sheet.typ == SheetTypeEnum.WorkSheet]
         visible = [sheet.name for sheet in listed if sheet.visible == SheetVisibleEnum.Visible]
@@ -61,6 +62,7 @@ def sheets_of(content: bytes) -> tuple[dict[str, Sheet], list[str]]:
             for name in visible
         }
     hidden = [sheet.name for sheet in listed if sheet.name not in visible]
+
     if percent is None:
         return {name: Sheet(frame, None) for name, frame in frames.items()}, hidden
     sheets = {name: Sheet(frame, np.zeros(frame.shape, bool)) for name, frame in frames.items()}
@@ -77,11 +79,15 @@ def _percent_in_xlsx(archive: zipfile.ZipFile) -> Cells:
         ElementTree.fromstring(archive.read(f"xl/{name}"))
         for name in ("styles.xml", "workbook.xml", "_rels/workbook.xml.rels")
     )
-    own = styles.iterfind("{*}numFmts/{*}numFmt")
-    formats = BUILT_IN_PERCENT | {f.get("numFmtId") for f in own if "%" in LITERAL.sub("", f.get("formatCode", ""))}
+
+    custom_formats = styles.iterfind("{*}numFmts/{*}numFmt")
+    formats = BUILT_IN_PERCENT | {
+        f.get("numFmtId") for f in custom_formats if "%" in LITERAL.sub("", f.get("formatCode", ""))
+    }
     percent = {str(k) for k, xf in enumerate(styles.iterfind("{*}cellXfs/{*}xf")) if xf.get("numFmtId") in formats}
     if not percent:
         return
+
     paths = {link.get("Id"): link.get("Target", "") for link in links}
     for sheet in book.iterfind("{*}sheets/{*}sheet"):
         path = paths[_attribute(sheet, "id")]
@@ -110,7 +116,7 @@ def _percent_in_ods(archive: zipfile.ZipFile) -> Cells:
 
 
 def _elements(archive: zipfile.ZipFile, path: str, tag: str) -> Iterator[ElementTree.Element]:
-    """The elements with a tag, one at a time."""
+    """Yield the XML elements with a tag, and free each element after use."""
     with archive.open(path) as file:
         for _, element in ElementTree.iterparse(file):
             if element.tag.endswith("}" + tag):
@@ -119,5 +125,5 @@ def _elements(archive: zipfile.ZipFile, path: str, tag: str) -> Iterator[Element
 
 
 def _attribute(element: ElementTree.Element, name: str) -> str:
-    """An attribute in any namespace; empty if there is none."""
+    """Return an attribute in any namespace; empty if there is none."""
     return next((value for key, value in element.items() if key.endswith("}" + name)), "")
