@@ -17,30 +17,31 @@ __all__ = ["columns_with_identifiers", "has_default_features", "with_identifier_
 
 
 def has_default_features(parameters: Mapping[str, Any]) -> bool:
-    """Whether a table is played without named features: only then do releases differ."""
+    """Return whether a table is played without named features: only then do releases differ."""
     return is_file(parameters["data"]) and not parameters.get("features")
 
 
 def with_identifier_digest(parameters: Mapping[str, Any]) -> dict[str, Any]:
-    """`with_digest`, marked as revised if the table has identifiers that will be left out of its features."""
-    given = with_digest(parameters)
-    digest = given.get("digest")
-    if parameters.get("digest") is not None or not is_former(digest) or given.get("features"):
-        return given
-    with suppress(BadParameter):  # it is reported when the table is played
-        if read_labelled(given["data"], digest, given.get("label")) is None:
-            table = read_sparse_table(given["data"], digest, given.get("decimal"))
+    """Add the table's digest, marked as revised if identifiers will be left out of the features."""
+    resolved = with_digest(parameters)
+    digest = resolved.get("digest")
+    if parameters.get("digest") is not None or not is_former(digest) or resolved.get("features"):
+        return resolved
+
+    with suppress(BadParameter):  # a bad table is reported later, when the environment is built
+        if read_labelled(resolved["data"], digest, resolved.get("label")) is None:
+            table = read_sparse_table(resolved["data"], digest, resolved.get("decimal"))
             if any(is_identifier(table, name) for name in table.frame.columns):
-                return given | {"digest": f"{digest}{REVISED}"}
-    return given
+                return resolved | {"digest": f"{digest}{REVISED}"}
+    return resolved
 
 
 def columns_with_identifiers(
     data: str, digest: str | None, decimal: str | None, *roles: str | None, words: bool = True
 ) -> tuple[str, ...] | None:
-    """Return the default features of release 0.3.0: all columns but the ``roles``, or all that are no ``words``.
+    """Return the default features of release 0.3.0: all columns but the ``roles``; text columns only if ``words``.
 
-    None if ``data`` is built in.
+    Return None if ``data`` is built in.
     """
     if not is_file(data):
         return None

@@ -27,19 +27,19 @@ def with_reward_table(parameters: Mapping[str, Any]) -> dict[str, Any]:
     data: Any = parameters.get("data")
     if hasattr(data, "iloc") and data.ndim == 2 and not parameters.get("columns"):
         parameters = {**parameters, "data": data.reset_index(drop=True)}
-    given = with_digest(parameters)
-    digest = given.get("digest")
-    if digest is None or parameters.get("digest") is not None or given.get("columns"):
-        return given
+    resolved = with_digest(parameters)
+    digest = resolved.get("digest")
+    if digest is None or parameters.get("digest") is not None or resolved.get("columns"):
+        return resolved
 
     if not is_former(digest):
-        _ask_about_first_line(given["data"])
-        return given
-    with suppress(BadParameter):  # it is reported when the table is played
-        table = read_table(given["data"], digest, given.get("decimal"))
+        _ask_about_first_line(resolved["data"])
+        return resolved
+    with suppress(BadParameter):  # a bad table is reported later, when the environment is built
+        table = read_table(resolved["data"], digest, resolved.get("decimal"))
         if len(table) > 2 and any(is_key(table, name) for name in table.frame.columns):
-            given["digest"] = f"{digest}{REVISED}"  # stored runs, which have played such a column, keep the bare one
-    return given
+            resolved["digest"] = f"{digest}{REVISED}"  # stored runs that played such a column keep the bare digest
+    return resolved
 
 
 def _ask_about_first_line(path: str) -> None:
@@ -56,18 +56,20 @@ def _ask_about_first_line(path: str) -> None:
 def reward_columns(
     data: str, columns: tuple[str, ...], digest: str | None, decimal: str | None, empty: float | None = None
 ) -> tuple[FloatArray, str]:
-    """The named columns of a table, or all, (n, K), and a note that names the arms; ``empty`` fills empty cells."""
+    """Read the named columns, or all, as rewards (n, K), with a note on the arms. ``empty`` fills empty cells."""
     table = read_table(data, digest, decimal)
     names = [*map(table.find, columns)] or list(table.frame.columns)
-    if (
-        not columns
-        and len(table) > 2
-        and (counters := [name for name in names if _may_number_rows(table, name, digest)])
-    ):
-        raise ValueError(f"column '{counters[0]}' may number the rows: name the columns of the arms with columns=[...]")
+    if not columns and len(table) > 2:
+        counters = [name for name in names if _may_number_rows(table, name, digest)]
+        if counters:
+            raise ValueError(
+                f"column '{counters[0]}' may number the rows: name the columns of the arms with columns=[...]"
+            )
+
     values = np.stack([table.numbers(name, "rewards", empty=empty) for name in names], axis=1)
     if (blank := np.flatnonzero(np.isnan(values).all(axis=0))).size:
         raise ValueError(f"column '{names[blank[0]]}' is empty: leave it out of columns")
+
     shown = names if len(names) <= 10 else [*names[:3], "...", names[-1]]
     return values, " ".join(filter(None, (table.note, f"The arms are the columns {', '.join(shown)}.")))
 
@@ -80,19 +82,20 @@ def _may_number_rows(table: Table, name: str, digest: str | None) -> bool:
 
 
 def checked_interval(interval: Sequence[float]) -> tuple[float, float]:
-    """Two finite numbers, the lower one first."""
+    """Check that an interval is two finite, increasing numbers, and return them as floats."""
     if len(interval) != 2 or not -np.inf < interval[0] < interval[1] < np.inf:
         raise ValueError(f"interval must be two finite numbers, the lower one first, got {[*interval[:3]]}")
     return float(interval[0]), float(interval[1])
 
 
 def reward_range(low: float, high: float, interval: Sequence[float] | None) -> tuple[float, float] | None:
-    """`Problem.reward_range` of rewards from low to high: ``interval``, else [0, 1] if that holds them, else theirs."""
+    """Choose `Problem.reward_range`: ``interval``, else [0, 1] if that contains the rewards, else [low, high]."""
     if interval is not None:
         least, most = checked_interval(interval)
         if low < least or high > most:
             raise ValueError(f"interval is [{least:g}, {most:g}], but rewards range from {low:g} to {high:g}: widen it")
         return least, most
+
     if low >= 0.0 and high <= 1.0:
         return 0.0, 1.0
     if low == high:

@@ -1,4 +1,4 @@
-"""Built-in pools of a classifier's predictions with known errors: a synthetic one, and digits."""
+"""Built-in pools of a classifier's predictions with known errors: a synthetic pool, and digits."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ __all__ = ["Pool", "digits", "made"]
 GROUPS = 24
 OF_EACH = 25
 FAILING = 4
-SIMILAR = 100  # images of a digit, which the classifier of "digits" has not seen
+SIMILAR = 100  # similar images of a digit that are withheld from the classifier of "digits"
 
 
 class Pool(NamedTuple):
@@ -26,7 +26,7 @@ class Pool(NamedTuple):
     Attributes:
         features: Embedding of each item, (K, n).
         wrong: Which items are errors, (K, 1), or (K, B) if replications differ.
-        guesses: What the classifier takes each item for, int64 (K,); None if that is not known.
+        guesses: The classifier's predicted class for each item, int64 (K,); None if unknown.
     """
 
     features: FloatArray
@@ -35,11 +35,12 @@ class Pool(NamedTuple):
 
 
 def made(streams: Streams) -> Pool:
-    """Groups of similar items, some of which the classifier gets wrong: other ones in each replication."""
+    """Draw groups of similar items. The classifier fails on a few groups, which differ between replications."""
     n = GROUPS * OF_EACH
-    alike = Streams(streams.seed, GROUPS).instance
+    centres = Streams(streams.seed, GROUPS).instance
     group = np.arange(n) % GROUPS
-    features = alike.normals(1, 5)[:, group] + 0.25 * Streams(streams.seed, n).instance.normals(2, 5)
+    features = centres.normals(1, 5)[:, group] + 0.25 * Streams(streams.seed, n).instance.normals(2, 5)
+
     failing = streams.instance.permutation(3, GROUPS)[:FAILING]
     fails = (group[:, None, None] == failing).any(axis=1)
     wrong = streams.instance.uniforms(4, n) < np.where(fails, 0.9, 0.02)
@@ -48,20 +49,22 @@ def made(streams: Streams) -> Pool:
 
 @lru_cache(maxsize=4)
 def digits(seed: int) -> Pool:
-    """Images of digits. The classifier has learnt from others, but has not seen some handwriting of three digits."""
+    """Build a pool of digit images. The classifier is trained on other images, and lacks one style of three digits."""
     from scipy.spatial.distance import cdist
 
     dataset = labelled("digits", None, None, False)
-    images, numbers = dataset.features, dataset.labels
+    images, labels = dataset.features, dataset.labels
     stream = Streams(seed, 1).instance
-    order = stream.permutation(1, len(numbers))[:, 0]
-    unseen = np.zeros(len(numbers), dtype=np.bool_)
+    order = stream.permutation(1, len(labels))[:, 0]
+
+    unseen = np.zeros(len(labels), dtype=np.bool_)
     for digit in stream.permutation(2, 10)[:3, 0]:
-        of_digit = order[numbers[order] == digit]
-        away = cdist(images[of_digit[:1]], images[of_digit])[0]
-        unseen[of_digit[np.argsort(away, kind="stable")[:SIMILAR]]] = True
+        digit_rows = order[labels[order] == digit]
+        distances = cdist(images[digit_rows[:1]], images[digit_rows])[0]
+        unseen[digit_rows[np.argsort(distances, kind="stable")[:SIMILAR]]] = True
+
     half = len(order) // 2
-    learnt = order[:half][~unseen[order[:half]]]
+    training_rows = order[:half][~unseen[order[:half]]]
     pool = order[half:][: GROUPS * OF_EACH]
-    guesses = numbers[learnt[cdist(images[pool], images[learnt], "sqeuclidean").argmin(axis=1)]]
-    return Pool(images[pool], (guesses != numbers[pool])[:, None], guesses.astype(np.int64))
+    guesses = labels[training_rows[cdist(images[pool], images[training_rows], "sqeuclidean").argmin(axis=1)]]
+    return Pool(images[pool], (guesses != labels[pool])[:, None], guesses.astype(np.int64))

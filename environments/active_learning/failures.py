@@ -5,10 +5,10 @@ error that is found. Ten or more neighbouring errors are a failure *pattern*, a 
 wrong: see `bandits.applications.active_learning.patterns`. The column ``patterns`` of the log counts the patterns of
 which 10 errors have been found.
 
-Use ``batch_every=25`` if 25 predictions are checked before the next ones are chosen.
+Use ``batch_every=25`` if 25 predictions are checked before the next 25 are chosen.
 
-Differences from the source: the paper counts groups of linked errors among those that were found. Here they must belong
-to one group of the whole pool, so that the count never falls.
+Differences from the source: the paper counts groups of linked errors among the errors found. Here the errors must
+belong to one group of the whole pool, so that the count never falls.
 
 References:
     Nguyen and Nguyen, "Efficient Failure Pattern Identification of Predictive Algorithms", UAI 2023.
@@ -36,7 +36,7 @@ from ._pools import digits, made
 
 __all__ = ["Failures"]
 
-FEWEST = 10  # errors of a pattern
+FEWEST = 10  # errors that make a pattern
 
 
 @lru_cache(maxsize=4)
@@ -100,9 +100,11 @@ class Failures(FromTable):
             raise ValueError(f"{named[0]} applies only to a file, but '{data}' is built in: leave it out")
         else:
             items, wrong, guesses = made(streams) if data == "made" else digits(streams.seed)
+
         links = links_between(items, neighbours)
         self.patterns = [[group for group in groups_of(links, errors) if len(group) >= FEWEST] for errors in wrong.T]
         self.wrong = np.ascontiguousarray(np.broadcast_to(wrong, (len(wrong), streams.size)))
+
         self._checked = np.zeros(self.wrong.shape, dtype=np.bool_)
         self._lane = np.arange(streams.size)
         self._unknown = np.full(streams.size, np.nan)
@@ -112,7 +114,7 @@ class Failures(FromTable):
         )
 
     def _checked_items(self, t: int) -> BoolArray:
-        """Items that were checked, (K, B)."""
+        """Return the mask (K, B) of the items that were already checked."""
         return self._checked
 
     def step(self, t: int, action: IntArray) -> Feedback:
@@ -122,7 +124,7 @@ class Failures(FromTable):
         return Feedback(is_new_error.astype(np.float64), self._unknown)
 
     def log(self, t: int) -> dict[str, IntArray]:
-        """Patterns of which enough errors were found."""
+        """Return the column ``patterns``: the number of patterns of which enough errors were found."""
         n_found = np.zeros(self._lane.size, dtype=np.int64)
         for b in self._lane:
             patterns = self.patterns[b % len(self.patterns)]

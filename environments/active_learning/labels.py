@@ -38,21 +38,21 @@ __all__ = ["Labels"]
 
 @lru_cache(maxsize=4)
 def spring(side: int) -> tuple[FloatArray, FloatArray]:
-    """Items on a square, (side^2, 2), and their labels, by the classical method of Runge and Kutta."""
+    """Return a grid of oscillators, (side^2, 2), and their labels, integrated by the classical Runge-Kutta method."""
     k, w = (grid.ravel() for grid in np.meshgrid(np.linspace(1, 3, side), np.linspace(0, 2, side), indexing="ij"))
     state = np.stack([np.full(k.size, 0.5), np.zeros(k.size)])
     h = 0.02
     highest = state[0].copy()
 
-    def change(t: float, now: FloatArray) -> FloatArray:
-        return np.stack([now[1], 0.5 * np.cos(w * t) - k * now[0] - 0.5 * now[1]])
+    def derivative(t: float, y: FloatArray) -> FloatArray:
+        return np.stack([y[1], 0.5 * np.cos(w * t) - k * y[0] - 0.5 * y[1]])
 
     for step in range(1000):
         t = h * step
-        a = change(t, state)
-        b = change(t + h / 2, state + h / 2 * a)
-        c = change(t + h / 2, state + h / 2 * b)
-        d = change(t + h, state + h * c)
+        a = derivative(t, state)
+        b = derivative(t + h / 2, state + h / 2 * a)
+        c = derivative(t + h / 2, state + h / 2 * b)
+        d = derivative(t + h, state + h * c)
         state = state + h / 6 * (a + 2 * b + 2 * c + d)
         highest = np.maximum(highest, state[0])
     return np.stack([k, w], axis=1), highest
@@ -62,7 +62,7 @@ def spring(side: int) -> tuple[FloatArray, FloatArray]:
 def of_table(
     data: str, label: str | None, features: tuple[str, ...] | None, digest: str | None, decimal: str | None
 ) -> tuple[FloatArray, FloatArray, str | None]:
-    """Items, labels, and what was assumed while the file was read."""
+    """Read the items and labels of a table, with a note on what was assumed."""
     table = read_table(data, digest, decimal)
     label = table.label_column(label, "labels")
     names = list(features or ())
@@ -113,12 +113,13 @@ class Labels(FromTable):
             names = None if features is None else tuple(features)
             if self._keeps_identifiers and names is None:
                 names = columns_with_identifiers(data, digest, decimal, label)
-            items, self._labels, more = of_table(data, label, names, digest, decimal)
-            self._add_to_note(more)
+            items, self._labels, table_note = of_table(data, label, names, digest, decimal)
+            self._add_to_note(table_note)
         elif data == "spring" and side >= 1:
             items, self._labels = spring(side)
         else:
             raise ValueError(f"data must be spring (with side at least 1) or a file, got data='{data}' and side={side}")
+
         self._noise = streams.reward
         self._sd = sd
         self._agent: SupportsEstimate | None = None
@@ -129,7 +130,7 @@ class Labels(FromTable):
         """Record the agent whose model is evaluated.
 
         Raises:
-            UnsupportedProblem: The agent has none.
+            UnsupportedProblem: The agent has no method ``estimate``.
         """
         if not supports(agent, SupportsEstimate):
             raise UnsupportedProblem(
@@ -141,11 +142,11 @@ class Labels(FromTable):
         return Feedback(self._labels[action] + self._sd * self._noise.normal(t), self._unknown)
 
     def log(self, t: int) -> dict[str, FloatArray]:
-        """Column ``error``: the relative squared error of the agent's model."""
+        """Return the column ``error``: the relative squared error of the agent's model."""
         if self._agent is None:
             return {"error": self._unknown}
-        off = self._agent.estimate() - self._labels[:, None]
-        return {"error": (off**2).sum(axis=0) / (self._labels**2).sum()}
+        residual = self._agent.estimate() - self._labels[:, None]
+        return {"error": (residual**2).sum(axis=0) / (self._labels**2).sum()}
 
 
 @former_version(0, last_release="0.3.0")

@@ -31,7 +31,7 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 
 def _gain(before: FloatArray, rewards: FloatArray) -> FloatArray:
-    """Growth of the largest total if rewards are added to the totals ``before``: (K, n) to (n,).
+    """Return how much the largest total grows when rewards are added to the totals ``before``: (K, n) to (n,).
 
     While one arm stays ahead, this is its reward to the last bit, and its regret is exactly 0.
     """
@@ -42,7 +42,7 @@ def _gain(before: FloatArray, rewards: FloatArray) -> FloatArray:
 class _Adversary(BaseEnvironment):
     """Base class of oblivious and adaptive adversaries: the problem, and the draw of Bernoulli rewards."""
 
-    regret_is_gap = False  # it is measured against the best fixed arm, and may be negative
+    regret_is_gap = False  # regret is measured against the best fixed arm, and may be negative
 
     def __init__(self, streams: Streams, n_arms: int, interval: tuple[float, float] | None, bernoulli: bool) -> None:
         if bernoulli and interval != (0.0, 1.0):
@@ -71,7 +71,7 @@ class RewardSequence(_Adversary):
     Args:
         rewards: The reward of every arm in every round, T lists of K numbers; or use ``data``.
         data: A file, also of ``numpy.save``, or a data frame with one row per round, in order.
-        columns: Its columns with the rewards of the arms. Default: all.
+        columns: The columns with the rewards of the arms. Default: all.
         repeat: How often the table is played, from top to bottom.
         interval: The range of rewards that agents are told. Default: [0, 1] if that holds them, else the table's.
         bernoulli: The table holds probabilities, from which rewards of 0 or 1 are drawn. Regret uses the probabilities.
@@ -101,6 +101,7 @@ class RewardSequence(_Adversary):
         else:
             raise ValueError("give the table in one way: rewards=[[...], ...], or data= and its columns=")
         super().__init__(streams, table.shape[1], reward_range(table.min(), table.max(), interval), bernoulli)
+
         table = np.tile(table, (checks.at_least("repeat", repeat, 1), 1))
         self._table = table
         self.most_rounds = len(table)
@@ -125,11 +126,11 @@ class RewardSequence(_Adversary):
         return self._feedback(t, self._table[t - 1, action], self._gains[t - 1])
 
     def outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
-        """The table's row of round t, and the rewards of all arms, both (K, B)."""
+        """Return the table's row of round t, and the rewards of all arms, both (K, B)."""
         return self._draw_outcomes(t, np.repeat(self._table[t - 1, :, None], self._best.size, axis=1))
 
     def best_single_arm(self, t: int) -> IntArray:
-        """The best fixed arm in hindsight, at the horizon: (B,)."""
+        """Return the best fixed arm in hindsight, at the horizon: (B,)."""
         return self._best
 
     best_action = best_single_arm  # the oracle is what regret is measured against
@@ -157,7 +158,7 @@ class _Adaptive(_Adversary):
         return self._feedback(t, rewards[action, self._lane], gain)
 
     def outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
-        """The adversary's numbers for round t, and the rewards of all arms, both (K, B)."""
+        """Return the adversary's numbers for round t, and the rewards of all arms, both (K, B)."""
         return self._draw_outcomes(t, np.ascontiguousarray(self._ask_adversary(t)))
 
     def _ask_adversary(self, t: int) -> FloatArray:
@@ -167,6 +168,7 @@ class _Adaptive(_Adversary):
         rows = [np.array(function(t, actions), dtype=np.float64) for actions in history]
         if shapes := [row.shape for row in rows if row.shape != (n_arms,)]:
             raise PlayError(f"the adversary must return {n_arms} rewards, one per arm, got the shape {shapes[0]}")
+
         rewards = np.array(rows).T
         if (outside := rewards[~((rewards >= low) & (rewards <= high))]).size:
             raise PlayError(

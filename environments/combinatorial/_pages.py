@@ -38,8 +38,8 @@ class PageLog:
         place: Number of the place of each row, 0..M-1, (n,).
         position: Name of the column with the places.
         places: Names of the places, in order.
-        pairs: The log as if an arm at another place were another arm: number ``place K + arm``. Its propensities are
-            those of a row that could have been of any place.
+        pairs: The log with each pair of place and arm as one arm, numbered ``place * K + arm``. Its propensities
+            include the probability that a row has this place.
     """
 
     arms: ClickLog
@@ -51,17 +51,17 @@ class PageLog:
     @property
     def rounds(self) -> int:
         """Pages that any policy can show before it has used up the log; 0 if an arm was never shown at some place."""
-        all_there = len(np.unique(self.pairs.action)) == len(self.arms.arms) * len(self.places)
-        return int(self.pairs.rounds) if all_there else 0
+        has_all_pairs = len(np.unique(self.pairs.action)) == len(self.arms.arms) * len(self.places)
+        return int(self.pairs.rounds) if has_all_pairs else 0
 
     def about(self) -> dict[str, Any]:
         """Summarise the log in plain data, as `ClickLog.about` does, but with the rewards of a whole slate."""
         rewards = [self.arms.reward[self.place == m] for m in range(len(self.places))]
         by_place = dataclasses.replace(self.arms, action=self.place, arms=self.places)
         return self.arms.about() | {
-            "mean": float(sum(of_place.mean() for of_place in rewards)),
-            "mean_error": float(np.sqrt(sum(of_place.var() / len(of_place) for of_place in rewards))),
-            "largest": float(sum(of_place.max() for of_place in rewards)),
+            "mean": float(sum(at_place.mean() for at_place in rewards)),
+            "mean_error": float(np.sqrt(sum(at_place.var() / len(at_place) for at_place in rewards))),
+            "largest": float(sum(at_place.max() for at_place in rewards)),
             "rounds": self.rounds,
             "features": [],
             "rule": None,
@@ -101,7 +101,7 @@ def _with_places(log: ClickLog, place: IntArray, position: str, places: tuple[st
 def shop_like(n_rows: int = 30_000, seed: int = 0x5409) -> PageLog:
     """Draw the synthetic log of a shop: 8 articles in slates of 3, whose lower positions are examined less often.
 
-    The shop has shown some articles more often than others, and its best one rarely.
+    The shop has shown some articles more often than others, and its best article rarely.
     """
     attraction = np.array([0.02, 0.10, 0.03, 0.02, 0.08, 0.04, 0.02, 0.12])
     shares = np.array([0.2, 0.15, 0.15, 0.15, 0.1, 0.1, 0.1, 0.05])

@@ -31,30 +31,31 @@ class Lists(BaseEnvironment):
     _most: FloatArray  # (B,)
 
     def best_action(self, t: int) -> IntArray:
-        """For the oracle: the best list, (M, B)."""
+        """Return the best slate, (M, B), for the oracle."""
         return self._best
 
     def _feedback(self, action: IntArray, mean: FloatArray, reward: FloatArray, shown: FloatArray) -> Feedback:
-        """Of a list (M, B) with this mean reward (B,), whose places have ``shown`` this (M, B)."""
-        shown[action < 0] = np.nan  # nobody sees an empty place
-        return Feedback(reward, np.maximum(self._most - mean, 0.0), shown)  # rounding depends on the order
+        """Build the feedback for slates (M, B) with mean rewards ``mean`` (B,) and observations ``shown`` (M, B)."""
+        shown[action < 0] = np.nan  # an empty position is not observed
+        # clipped, because rounding depends on the order of the arms
+        return Feedback(reward, np.maximum(self._most - mean, 0.0), shown)
 
 
 def bernoulli_means(
     streams: Streams, means: Sequence[float] | None, n_arms: int | None, prior: str | None, called: str = "means"
 ) -> FloatArray:
-    """Probabilities (K, B) from a list, which errors know as ``called``, or from a prior of `bernoulli`."""
+    """Build probabilities (K, B) from a list or a prior of `bernoulli`. ``called`` names the list in errors."""
     values = probabilities(build_means(streams, PRIORS, means=means, n_arms=n_arms, prior=prior, list_name=called))
     return np.ascontiguousarray(np.broadcast_to(values, (len(values), streams.size)))
 
 
 def at_places(values: FloatArray, action: IntArray) -> FloatArray:
-    """The values (K, B) of the arms of a list (M, B), and 0 at empty places."""
+    """Look up ``values`` (K, B) for the arms of slates (M, B), with 0 at empty positions."""
     return np.where(action >= 0, np.take_along_axis(values, action, axis=0), 0.0)
 
 
 def uniforms_of_places(stream: Stream, t: int, out: FloatArray) -> FloatArray:
-    """Fill (n, B) with uniform numbers. The first row is that of a bandit which plays one arm."""
+    """Fill ``out`` (n, B) with uniform numbers. The first row has the draws of a bandit that plays one arm."""
     out[0] = stream.uniform(t)
     if len(out) > 1:
         stream.uniforms(t, len(out) - 1, out[1:])
@@ -62,21 +63,24 @@ def uniforms_of_places(stream: Stream, t: int, out: FloatArray) -> FloatArray:
 
 
 def information_terms(means: FloatArray, n_places: int) -> FloatArray:
-    """``(worst - mean) / kl(mean, worst)`` of each arm outside the best list, (K - M,), against the worst in it."""
-    falling = np.sort(means)[::-1]
-    return bernoulli_lai_robbins(falling[n_places - 1 :, None])[1:, 0]
+    """Return ``(worst - mean) / kl(mean, worst)`` for each arm outside the best slate, (K - M,).
+
+    ``worst`` is the smallest mean in the best slate.
+    """
+    descending = np.sort(means)[::-1]
+    return bernoulli_lai_robbins(descending[n_places - 1 :, None])[1:, 0]
 
 
 def multiple_plays_bound(means: FloatArray, n_places: int) -> Bound | None:
-    """Each other arm against the worst of the M best; None if the means (K, B) differ between replications."""
+    """Return the regret lower bound for multiple plays; None if the means (K, B) differ between replications."""
     if (means != means[:, :1]).any():
         return None
     return Bound("Anantharam-Varaiya-Walrand bound", information_terms(means[:, 0], n_places).sum(keepdims=True))
 
 
 def prices_of(prices: Sequence[float] | None, n_arms: int, arm: str = "arm") -> FloatArray:
-    """The price of each arm, (K,), checked; 1 by default."""
-    worth = np.ones(n_arms) if prices is None else np.array(prices, dtype=np.float64)
-    if worth.shape != (n_arms,) or not ((worth > 0) & np.isfinite(worth)).all():
-        raise ValueError(f"prices must be {n_arms} positive numbers, one for each {arm}, got {worth.tolist()}")
-    return worth
+    """Validate and return the price of each arm, (K,); 1 by default."""
+    values = np.ones(n_arms) if prices is None else np.array(prices, dtype=np.float64)
+    if values.shape != (n_arms,) or not ((values > 0) & np.isfinite(values)).all():
+        raise ValueError(f"prices must be {n_arms} positive numbers, one for each {arm}, got {values.tolist()}")
+    return values

@@ -60,29 +60,30 @@ class Assortment(Lists):
                 f"attraction must be from 0 to 1 (the no-purchase option has 1), got {[*(attraction or [])]}"
             )
         checks.whole("n_places", n_places, 1, len(values), "a slate cannot repeat an article")
-        worth = prices_of(prices, len(values), "article")
+        price_array = prices_of(prices, len(values), "article")
+
         self._attraction = np.ascontiguousarray(np.broadcast_to(values, (len(values), streams.size)))
-        self._prices = worth
+        self._prices = price_array
         self._noise = streams.reward
-        self._best = best_assortment(self._attraction, worth, n_places)
+        self._best = best_assortment(self._attraction, price_array, n_places)
         self._most = self._revenue(self._best, self._purchase_probabilities(self._best))
-        self.problem = Problem(n_arms=len(values), n_places=n_places, prices=worth, reward_range=(0.0, 1.0))
+        self.problem = Problem(n_arms=len(values), n_places=n_places, prices=price_array, reward_range=(0.0, 1.0))
 
     def _purchase_probabilities(self, action: IntArray) -> FloatArray:
-        """Probability that a visitor buys each article of a list (M, B); 0 at empty places."""
+        """Return the purchase probability of each article in a slate, (M, B); 0 at empty positions."""
         offered = at_places(self._attraction, action)
-        chances: FloatArray = offered / (1.0 + offered.sum(axis=0))
-        return chances
+        probabilities: FloatArray = offered / (1.0 + offered.sum(axis=0))
+        return probabilities
 
     def _revenue(self, action: IntArray, sold: FloatArray) -> FloatArray:
-        """Revenue of an assortment, (B,), from its articles and their sales, both (M, B)."""
-        total: FloatArray = (self._prices[action] * sold).sum(axis=0)  # the price at an empty place counts 0 times
+        """Return the revenue of an assortment, (B,), from its articles and their sales, both (M, B)."""
+        total: FloatArray = (self._prices[action] * sold).sum(axis=0)  # an empty position has no sales
         return total
 
     def step(self, t: int, action: IntArray) -> Feedback:
-        """Show a list (M, B): the reward is the price of what was bought, and ``observations`` has a 1 there."""
-        chance = self._purchase_probabilities(action)
-        up_to = np.cumsum(chance, axis=0)
+        """Offer a slate (M, B). The reward is the price of the purchase, whose position has a 1 in ``observations``."""
+        probability = self._purchase_probabilities(action)
+        cumulative = np.cumsum(probability, axis=0)
         draw = self._noise.uniform(t)
-        bought = ((draw < up_to) & (draw >= up_to - chance)).astype(np.float64)
-        return self._feedback(action, self._revenue(action, chance), self._revenue(action, bought), bought)
+        bought = ((draw < cumulative) & (draw >= cumulative - probability)).astype(np.float64)
+        return self._feedback(action, self._revenue(action, probability), self._revenue(action, bought), bought)

@@ -89,12 +89,13 @@ class LoggedPages(FromTable):
             shown[place, filled] = reward[filled]
             self._used += filled / pairs.propensity[replay.row]
             replay.score(reward)
+
         total = np.nansum(shown, axis=0)
         self._total += total
         return Feedback(total, np.full(len(total), np.nan), shown)
 
     def log(self, t: int) -> dict[str, FloatArray]:
-        """See `logged`: the reward on random halves of the log, and how much of it was used up."""
+        """Return the reward on random halves of the log, and the share of the log that was used: see `logged`."""
         total = np.array([replay.half_total for replay in self._replays])
         rounds = np.array([replay.half_rounds for replay in self._replays])
         halves = np.where((rounds > 0).all(axis=0), t * (total / np.maximum(rounds, 1)).sum(axis=0), self._total)

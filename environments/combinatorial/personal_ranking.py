@@ -58,11 +58,13 @@ class PersonalRanking(Ranking):
         checks.at_least("n_features", n_features, 1)
         if not 0 < most <= 1:
             raise ValueError(f"most must be a probability above 0, got {most}")
-        unknown = [0.0] * checks.at_least("n_arms", n_arms, 1)  # until the first visitor comes
+        unknown = [0.0] * checks.at_least("n_arms", n_arms, 1)  # placeholders until the first context is drawn
         super().__init__(streams, clicks=clicks, n_places=n_places, attraction=unknown, looks=looks, stays=stays)
+
         self._parameter = most * streams.instance.uniforms(0, n_features)
         self._visitors = streams.context
         self._shape = (n_features, n_arms, streams.size)
+
         norm = float(most * np.sqrt(n_features))
         context = Context(
             n_features=n_features, per_arm=True, feature_norm=1.0, feature_range=(0.0, 1.0), parameter_norm=norm
@@ -70,7 +72,7 @@ class PersonalRanking(Ranking):
         self.problem = replace(self.problem, context=context)
 
     def observe(self, t: int) -> FloatArray:
-        """Features of the articles for the next visitor, (d, K, B)."""
+        """Draw the features of the articles in round t, (d, K, B)."""
         drawn = self._visitors.exponentials(t, self._shape[0] * self._shape[1]).reshape(self._shape)
         context: FloatArray = drawn / drawn.sum(axis=0)
         self.means = np.einsum("dkb,db->kb", context, self._parameter)
@@ -79,4 +81,4 @@ class PersonalRanking(Ranking):
         return context
 
     def bound(self) -> None:
-        """None is known: the best slate changes with the context."""
+        """Return None: no bound is known, because the best slate changes with the context."""

@@ -68,17 +68,19 @@ class Ranking(Lists):
     ) -> None:
         self.means = bernoulli_means(streams, attraction, n_arms, prior, "attraction")
         checks.whole("n_places", n_places, 1, len(self.means), "a slate cannot repeat an article")
-        for name, chances, kind in (("looks", looks, "anywhere"), ("stays", stays, "several")):
-            if chances is not None and clicks != kind:
+        for name, probabilities, kind in (("looks", looks, "anywhere"), ("stays", stays, "several")):
+            if probabilities is not None and clicks != kind:
                 raise ValueError(
                     f"{name} applies only to clicks='{kind}', got clicks='{clicks}'. Change clicks, or remove {name}."
                 )
+
         self._clicks = clicks
         self._looks = _by_place("looks", looks, n_places)
         leaves = np.ones(n_places) if stays is None else 1.0 - np.array(stays, dtype=np.float64)
         self._leaves = _by_place("1 - stays", leaves.tolist(), n_places)
         self._best = best_arms(self.means, n_places)
         self._most = self._value(self._best)
+
         self._noise = streams.reward
         self._draws = empty((2 * n_places, streams.size))
         self.problem = Problem(
@@ -89,12 +91,13 @@ class Ranking(Lists):
         )
 
     def _value(self, action: IntArray) -> FloatArray:
-        """Expected reward of a list (M, B), shape (B,)."""
+        """Return the expected reward (B,) of slates (M, B)."""
         attractive = at_places(self.means, action)
         if self._clicks == "anywhere":
             value: FloatArray = (self._looks[:, None] * attractive).sum(axis=0)
             return value
-        leaves = self._leaves[:, None] * attractive  # satisfied, of those who look at the place
+        # probability of leaving satisfied, given that the position is examined
+        leaves = self._leaves[:, None] * attractive
         stayed = np.cumprod(1.0 - leaves, axis=0)[:-1]
         satisfied: FloatArray = leaves[0] + (leaves[1:] * stayed).sum(axis=0)
         return satisfied
@@ -107,15 +110,16 @@ class Ranking(Lists):
         if self._clicks == "anywhere":
             shown = (attractive & (draws[n:] < self._looks[:, None])).astype(np.float64)
             return self._feedback(action, self._value(action), shown.sum(axis=0), shown)
+
         satisfied = attractive & (draws[n:] < self._leaves[:, None])
-        gone = np.cumsum(satisfied, axis=0) - satisfied > 0  # somebody satisfied above has left
-        shown = (attractive & ~gone).astype(np.float64)
+        has_left = np.cumsum(satisfied, axis=0) - satisfied > 0  # the user was satisfied at an earlier position
+        shown = (attractive & ~has_left).astype(np.float64)
         last_click = np.where(shown.any(axis=0), n - 1 - shown[::-1].argmax(axis=0), n)
         shown[np.arange(n)[:, None] > last_click] = np.nan
         return self._feedback(action, self._value(action), np.asarray(satisfied.any(axis=0), np.float64), shown)
 
     def bound(self) -> Bound | None:
-        """Lower bound from each other article against the worst of the best slate; None for "several" or a prior.
+        """Return a bound that compares each other article with the best slate's worst; None for "several" or a prior.
 
         In the cascade model, an article is explored most cheaply at the last position, which few users reach. In the
         position-based model, it is explored at the position with the least regret per unit of information.
@@ -124,34 +128,40 @@ class Ranking(Lists):
         """
         if self._clicks == "several" or (self.means != self.means[:, :1]).any():
             return None
-        falling = np.sort(self.means[:, 0])[::-1]
+        descending = np.sort(self.means[:, 0])[::-1]
         n = len(self._best)
         if self._clicks == "first":
-            terms = np.prod(1.0 - falling[: n - 1]) * information_terms(falling, n)
+            terms = np.prod(1.0 - descending[: n - 1]) * information_terms(descending, n)
             return Bound("cascade bound", terms.sum(keepdims=True))
+
         total = 0.0
-        for other in falling[n:][falling[n:] < falling[n - 1]]:
+        for other in descending[n:][descending[n:] < descending[n - 1]]:
             costs = []
             for place, look in enumerate(self._looks):
-                shown = np.insert(falling[: n - 1], place, other)
-                regret = (self._looks * (falling[:n] - shown)).sum()
-                costs.append(regret * _per_information(look * other, look * falling[n - 1]))
+                shown = np.insert(descending[: n - 1], place, other)
+                regret = (self._looks * (descending[:n] - shown)).sum()
+                costs.append(regret * _per_information(look * other, look * descending[n - 1]))
             total += min(costs)
         return Bound("position bound", np.array([total]))
 
 
 def _by_place(name: str, values: Sequence[float] | None, n_places: int) -> FloatArray:
-    """A probability for each place that does not increase from the top: (M,); 1 everywhere by default."""
-    chances = np.ones(n_places) if values is None else np.array(values, dtype=np.float64)
-    if chances.shape != (n_places,) or not ((chances > 0) & (chances <= 1)).all() or (np.diff(chances) > 0).any():
+    """Validate a non-increasing probability for each position, (M,); 1 everywhere by default."""
+    probabilities = np.ones(n_places) if values is None else np.array(values, dtype=np.float64)
+    if (
+        probabilities.shape != (n_places,)
+        or not ((probabilities > 0) & (probabilities <= 1)).all()
+        or (np.diff(probabilities) > 0).any()
+    ):
         raise ValueError(
             f"{name} must be {n_places} probabilities above 0, one for each position and non-increasing, got "
             f"{[*(values or [])]}"
         )
-    return chances
+    return probabilities
 
 
 def _per_information(p: float, q: float) -> float:
-    """``1 / kl(p, q)`` of two click rates, p < q."""
-    lost = (1.0 - p) * np.log((1.0 - p) / (1.0 - q)) if q < 1.0 else np.inf
-    return float(1.0 / ((p * np.log(p / q) if p > 0 else 0.0) + lost))
+    """Return ``1 / kl(p, q)`` for two click rates p < q."""
+    no_click_term = (1.0 - p) * np.log((1.0 - p) / (1.0 - q)) if q < 1.0 else np.inf
+    click_term = p * np.log(p / q) if p > 0 else 0.0
+    return float(1.0 / (click_term + no_click_term))

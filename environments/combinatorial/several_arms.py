@@ -59,26 +59,28 @@ class SeveralArms(Lists):
                 "Pass exactly one of n_places (the slate size, such as 3) and lists (the feasible slates, such as "
                 "[[0, 1], [2]])."
             )
+
         allowed = None if lists is None else lists_of(lists, len(self.means))
         if n_places is not None:
-            places = n_places
+            slate_size = n_places
         elif allowed is not None:
-            places = allowed.shape[1]
+            slate_size = allowed.shape[1]
         else:
-            places = 0
-        checks.whole("n_places", places, 1, len(self.means), "a slate cannot repeat an arm")
-        self.problem = Problem(n_arms=len(self.means), n_places=places, lists=allowed, reward_range=(0.0, 1.0))
+            slate_size = 0
+        checks.whole("n_places", slate_size, 1, len(self.means), "a slate cannot repeat an arm")
+
+        self.problem = Problem(n_arms=len(self.means), n_places=slate_size, lists=allowed, reward_range=(0.0, 1.0))
         self._best = self.problem.best_list(self.means)
         self._most = at_places(self.means, self._best).sum(axis=0)
         self._noise = streams.reward
-        self._draws = empty((places, streams.size))
+        self._draws = empty((slate_size, streams.size))
 
     def step(self, t: int, action: IntArray) -> Feedback:
-        """Play a list (M, B): the reward is the sum of what its arms show."""
+        """Play a slate (M, B). The reward is the sum of the rewards of its arms."""
         mean = at_places(self.means, action)
         shown = (uniforms_of_places(self._noise, t, self._draws) < mean).astype(np.float64)
         return self._feedback(action, mean.sum(axis=0), shown.sum(axis=0), shown)
 
     def bound(self) -> Bound | None:
-        """Each other arm against the worst of the best list [1]; None for allowed lists, or drawn means."""
+        """Return the lower bound of [1]; None if slates are restricted by ``lists``, or means are drawn."""
         return multiple_plays_bound(self.means, len(self._best)) if self.problem.lists is None else None

@@ -21,7 +21,7 @@ def pick_outcomes(
     outcomes: FloatArray, counts: IntArray, labels: IntArray, row: IntArray, action: IntArray, uniform: FloatArray,
     reward: FloatArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Write one of the first ``counts`` (C, K) of the outcomes (C, K, n) as the reward of each lane."""
+    """Draw each lane's reward uniformly from ``outcomes`` (C, K, n), whose first ``counts`` (C, K) are valid."""
     for b in range(row.size):
         label = labels[row[b]]
         reward[b] = outcomes[label, action[b], int(uniform[b] * counts[label, action[b]])]
@@ -46,11 +46,14 @@ class ClassRewards:
         self.random = False
         if rewards is None:
             return
+
         rows = [_outcomes(name, row) for name, row in zip(classes, _in_order(rewards, classes), strict=True)]
-        if len(widths := {len(row) for row in rows}) > 1 or min(widths) < 2:
+        widths = {len(row) for row in rows}
+        if len(widths) > 1 or min(widths) < 2:
             raise ValueError(
                 f"rewards must have an entry for each of two or more arms in every row, got {[*map(len, rows)]} entries"
             )
+
         self._counts = np.array([[len(entry) for entry in row] for row in rows])
         most = int(self._counts.max())
         self._outcomes = np.array([[entry + entry[:1] * (most - len(entry)) for entry in row] for row in rows])
@@ -59,7 +62,7 @@ class ClassRewards:
         self.random = most > 1
 
     def draw(self, labels: IntArray, row: IntArray, action: IntArray, uniform: FloatArray, reward: FloatArray) -> None:
-        """Write the random reward of each lane's arm on its row: labels are those of all rows, the rest is (B,)."""
+        """Draw the reward of each lane's arm on the lane's row. ``labels`` is (n,), and the other arrays are (B,)."""
         launch(pick_outcomes, self._outcomes, self._counts, labels, row, action, uniform, reward)
 
 
@@ -76,7 +79,7 @@ def _in_order(rewards: Any, classes: Sequence[str]) -> Sequence[Any]:
 
 
 def _outcomes(name: str, row: Any) -> list[list[float]]:
-    """The equally likely rewards of each arm on one class."""
+    """Return the equally likely rewards of each arm on one class."""
     entries: list[list[Any]] = [[]]  # which is refused below
     if isinstance(row, list):
         entries = [entry if isinstance(entry, list) else [entry] for entry in row]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from functools import lru_cache, partial
-from typing import Any, cast
+from typing import TYPE_CHECKING, Any, cast
 
 import numpy as np
 
@@ -20,11 +20,14 @@ from bandits.text.wording import count, some
 from ._data import OUTCOME, PROPENSITY, snake_case
 from ._rows import imputed, preparation_of
 
+if TYPE_CHECKING:
+    import pandas as pd
+
 __all__ = ["as_numbers", "described", "imputation_note", "reason_to_leave_out", "standard_columns"]
 
-MOST_WORDS = 20  # of a column of words that becomes features
+MOST_WORDS = 20  # distinct values of a categorical feature
 YEAR = 360  # days
-MOST_FEATURES = 10  # that are taken without being named: policies take time that grows with their square
+MOST_FEATURES = 10  # limit on default features: the time of linear agents grows with the square
 
 
 def described(
@@ -32,31 +35,33 @@ def described(
 ) -> tuple[dict[str, list[FloatArray]], list[str]]:
     """Return the features by the name of their column, and the columns that were left out, with the reason.
 
-    The columns that were ``asked`` for are taken, or else those of the ``rest`` that can be. ``reward`` is (n,).
+    The candidates are the ``asked`` columns, or by default the usable columns among ``rest``. ``reward`` is (n,).
     """
     columns: dict[str, list[FloatArray]] = {}
     left_out: list[str] = []
     names = rest if asked is None else map(log.find, asked)
     for name in names:
         column = log.column(name)
-        if asked is None and (reason := reason_to_leave_out(log, name, reward)) is not None:
+        reason = reason_to_leave_out(log, name, reward) if asked is None else None
+        if reason is not None:
             left_out.append(f"{name} ({reason})")
             continue
+
         numbers = as_numbers(log, name, column)
-        varying = {what: [part for part in parts.values() if _varies(part)] for what, parts in numbers.items()}
-        varying = {what: parts for what, parts in varying.items() if parts}
+        varying = {feature: [part for part in parts.values() if _varies(part)] for feature, parts in numbers.items()}
+        varying = {feature: parts for feature, parts in varying.items() if parts}
         if not varying:
             left_out.append(f"{name} (always the same)")
-        for what, parts in varying.items():
+        for feature, parts in varying.items():
             if asked is None and sum(map(len, columns.values())) + len(parts) > MOST_FEATURES:
-                left_out.append(what)
+                left_out.append(feature)
             else:
-                columns[what] = parts
+                columns[feature] = parts
     return columns, left_out
 
 
 def imputation_note(log: Table, used: Iterable[str]) -> str | None:
-    """Say which of the features have missing numbers; None if none has."""
+    """Return a note that names the features with missing numbers; None if no number is missing."""
     columns = [name for name in used if name in log.frame.columns and is_number(log.frame[name])]
     if with_gaps := [name for name in columns if log.frame[name].isna().any()]:
         return f"Missing numbers are replaced by the mean, with an indicator: {some(with_gaps, 'and')}."
@@ -64,9 +69,9 @@ def imputation_note(log: Table, used: Iterable[str]) -> str | None:
 
 
 def standard_columns(columns: Sequence[FloatArray] | FloatArray) -> FloatArray:
-    """Columns that vary with mean 0 and standard deviation 1, and a 1 after them: (n, d).
+    """Standardise varying columns to mean 0 and standard deviation 1, and append an intercept: (n, d).
 
-    Means are rounded, so that every machine has the same; logs are too long for exact sums.
+    The moments are rounded, so that they are equal on every machine; logs are too long for exact sums.
     """
     table = np.empty((len(columns[0]), len(columns) + 1))
     for i, column in enumerate(columns):
@@ -79,7 +84,7 @@ def standard_columns(columns: Sequence[FloatArray] | FloatArray) -> FloatArray:
 def log_preparation(
     data: str, digest: str | None, decimal: str | None, used: tuple[str, ...]
 ) -> Callable[[], Preparation] | None:
-    """The `Problem.preparation` of a log with these features. It reads the file again, so only if it is called."""
+    """Return the `Problem.preparation` of a log, as a function that reads the file again only when called."""
     if not used or not is_file(data):
         return None
     return partial(_preparation, data, digest, decimal, used)
@@ -90,10 +95,12 @@ def _preparation(data: str, digest: str | None, decimal: str | None, used: tuple
     log = read_sparse_table(data, digest, decimal)
     numbers: dict[str, dict[Source, FloatArray]] = {}
     # A feature is a column, or a part of its times, such as "hour of visited_at".
-    columns = [what if what in log.columns else what.partition(" of ")[2] for what in used]
+    columns = [feature if feature in log.columns else feature.partition(" of ")[2] for feature in used]
     for name in dict.fromkeys(columns):
         numbers |= as_numbers(log, name, log.column(name))
-    return preparation_of((part for what in used for part in numbers[what].items()), _rounded_moments, keeps=_varies)
+    return preparation_of(
+        (part for feature in used for part in numbers[feature].items()), _rounded_moments, keeps=_varies
+    )
 
 
 def _varies(column: FloatArray) -> bool:
@@ -104,22 +111,25 @@ def _rounded_moments(column: FloatArray) -> tuple[float, float]:
     return float(f"{column.mean():.10g}"), float(f"{column.std():.10g}")
 
 
-def as_numbers(log: Table, name: str, column: Any) -> dict[str, dict[Source, FloatArray]]:
-    """Numbers by what they describe: those of a column, of its lists, of its times, or one for each of its words."""
+def as_numbers(log: Table, name: str, column: pd.Series) -> dict[str, dict[Source, FloatArray]]:
+    """Encode a column of numbers, lists, times or words. Return the numeric columns, grouped by feature name."""
     if is_lists(column):
         return {name: {Source(name, "list", i): x for i, x in enumerate(np.ascontiguousarray(log.vectors(name).T))}}
+
     if (times := log.times(name)) is not None:
         if missing := int(times.isna().sum()):
             raise ValueError(f"{log.name}: column '{name}' is empty in {missing:,} rows, expected a time in every row")
         parts = clock(times)
-        if (times.max() - times.min()).days < YEAR:  # else a month is when the log was written, not a season
+        if (times.max() - times.min()).days < YEAR:  # in a shorter log, the month is a trend and not a season
             parts.pop("month", None)
         return {
             f"{part} of {name}": {Source(name, cast(Any, part), i): wave for i, wave in enumerate(waves)}
             for part, waves in parts.items()
         }
+
     if is_number(column):
         return {name: imputed(name, log.numbers(name, empty=np.nan))}
+
     texts = column.astype(object).where(column.notna(), "").astype(str).to_numpy(dtype=object)
     words = sorted(set(texts))
     if len(words) > MOST_WORDS + ("" in words):
@@ -131,7 +141,7 @@ def as_numbers(log: Table, name: str, column: Any) -> dict[str, dict[Source, Flo
 
 
 def reason_to_leave_out(log: Table, name: str, reward: FloatArray, *, hashing: bool = False) -> str | None:
-    """Return the reason why a column is no feature; None if it may be one. ``hashing`` takes any number of words."""
+    """Return why a column cannot be a feature, or None. With ``hashing``, any number of categories is allowed."""
     column = log.column(name)
     if snake_case(name) in OUTCOME | PROPENSITY:
         return "known only afterwards, by its name"
@@ -141,36 +151,40 @@ def reason_to_leave_out(log: Table, name: str, reward: FloatArray, *, hashing: b
         return "a list in every row: name it with --features to use its numbers"
     if _follows_clicks(column, reward):
         return "known only afterwards: it changes only with a click"
+
     try:
-        times = times_in(column) is not None
+        has_times = times_in(column) is not None
     except UnreadableTimes as error:
         return error.reason
-    if hashing and not times and (not is_number(column) or numeric_ids(log, [name])):
+    if hashing and not has_times and (not is_number(column) or numeric_ids(log, [name])):
         return None
-    if (times or is_number(column)) and (missing := int(column.isna().sum())):
-        remedy = "" if times else ": name it with --features to impute its mean"
+
+    missing = int(column.isna().sum())
+    if missing and (has_times or is_number(column)):
+        remedy = "" if has_times else ": name it with --features to impute its mean"
         return f"empty in {count(missing, 'row')}{remedy}"
-    if times:
+    if has_times:
         return None
     if not is_number(column):
-        words = column.nunique()
-        return f"{words:,} different words" if words > MOST_WORDS else None
-    numbers_rows = column.is_monotonic_increasing or not (column % 1).any()
-    if numbers_rows and column.is_unique and len(column) > MOST_WORDS:
+        n_words = column.nunique()
+        return f"{n_words:,} different words" if n_words > MOST_WORDS else None
+    may_be_id = column.is_monotonic_increasing or not (column % 1).any()
+    if may_be_id and column.is_unique and len(column) > MOST_WORDS:
         return "another number in every row, as an id has"
     return None
 
 
-def _follows_clicks(column: Any, reward: FloatArray) -> bool:
-    """Whether a column, such as the revenue, has one value wherever nothing was earned, and others too often elsewhere.
+def _follows_clicks(column: pd.Series, reward: FloatArray) -> bool:
+    """Return whether a column, such as the revenue, leaks the reward: it departs from one value only on clicks.
 
-    A column that was known before would have its other values only on clicks with a probability of share ** others.
+    If the column were known beforehand, n departures would all fall on clicks with probability (click rate) ** n.
     """
-    nothing = reward == 0
-    if not nothing.any() or column[nothing].nunique(dropna=False) > 1:
+    no_reward = reward == 0
+    if not no_reward.any() or column[no_reward].nunique(dropna=False) > 1:
         return False
-    usual = column[nothing].iloc[0]
+
+    usual = column[no_reward].iloc[0]
     is_empty = usual != usual
     differs = column.notna() if is_empty else column != usual
-    others = int(differs.sum())
-    return others > 0 and bool((1 - nothing.mean()) ** others < 1e-3)
+    n_departures = int(differs.sum())
+    return n_departures > 0 and bool((1 - no_reward.mean()) ** n_departures < 1e-3)

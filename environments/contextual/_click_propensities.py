@@ -1,10 +1,10 @@
 """Propensities of the logging policy: read from a column or estimated by the arms' frequencies, and tested.
 
-If they are right, the importance weight of arm a (1 / propensity in rows that show a, else 0) has mean 1 in any group
-of visitors. The check is a test by betting [1]. It starts with a wealth of 1, stakes a part of it on each row, and wins
-if an arm was shown too often or too rarely. With correct propensities the expected wealth stays at 1, for any number of
-rows, arms and features together. So by Markov's inequality at most one correct log in 1,000 reaches 1,000. A log is
-refused at 2,000, because the smallest propensity is only known from the log.
+With correct propensities, the importance weight of arm a (1 / propensity in rows that show a, else 0) has mean 1 in any
+group of visitors. The check is a test by betting [1]. The bettor starts with a wealth of 1, stakes a part on each row,
+and wins if an arm was shown too often or too rarely. With correct propensities the expected wealth stays at 1, for any
+number of rows, arms and features together. So by Markov's inequality at most one correct log in 1,000 reaches 1,000. A
+log is refused at 2,000, because the smallest propensity is only known from the log.
 
 References:
     [1] Waudby-Smith and Ramdas, "Estimating means of bounded random variables by betting", JRSS B 86 (2024).
@@ -26,15 +26,15 @@ from bandits.protocol import FloatArray, IntArray
 __all__ = ["EQUAL", "FLOOR", "SHARES", "check_propensities", "propensities"]
 
 EQUAL, SHARES = "equal", "shares"  # in place of a column of propensities
-FLOOR = 0.01  # of the propensities, which a bandit should keep if its log is to be evaluated
-LEAST_WEALTH = 2000.0  # at which a log is refused
+FLOOR = 0.01  # the smallest propensity that a bandit should use if its log is to be evaluated
+LEAST_WEALTH = 2000.0  # a log is refused at this wealth
 TOLERATED = 0.05  # share of all visitors that an arm may have too many or too few: it changes little
 MOST_CHECKED = 100_000  # rows
 MOST_NAMED = 5  # arms in a message
 
 
 def propensities(log: Table, name: str | None, shown: IntArray, arms: Sequence[Any]) -> FloatArray:
-    """The probability with which each row's arm was shown, (n,), from the column of this name, checked."""
+    """Read and validate the propensity of each row's arm, (n,). ``name`` is a column, "equal" or "shares"."""
     if name is None:
         raise ValueError(
             f"{log.name}: no column of propensities was found. Offline evaluation needs the probability with which "
@@ -46,6 +46,7 @@ def propensities(log: Table, name: str | None, shown: IntArray, arms: Sequence[A
     if name == SHARES and name not in log.frame.columns:
         shares: FloatArray = (np.bincount(shown) / len(shown))[shown]
         return shares
+
     where = f"{log.name}: column '{name}'"
     values = log.numbers(name, "propensities")
     bad = np.flatnonzero((values <= 0) | (values > 1))
@@ -61,11 +62,11 @@ def propensities(log: Table, name: str | None, shown: IntArray, arms: Sequence[A
 
 @dataclass(frozen=True)
 class _Bet:
-    """The best that bets on some visitors have won.
+    """The result of all bets on the groups of one feature.
 
     Attributes:
-        name: The feature that tells which visitors; None for all.
-        arm: Number of the arm that was shown to too many or too few of them.
+        name: The feature that defines the groups of visitors; None for all visitors together.
+        arm: Number of the arm on which the best bet was placed.
         wealth: Logarithm of the mean wealth of all bets on this feature.
     """
 
@@ -89,20 +90,25 @@ def check_propensities(
         equal: Whether the propensities are only said to be equal.
         changing_pool: Whether arms were absent in some rows. Then an arm cannot be too rare, only too frequent.
     """
-    if len(shown) > MOST_CHECKED:  # at random: sites may show arms in turn
+    if len(shown) > MOST_CHECKED:  # sample at random, because a site may show its arms in rotation
         sample = np.sort(np.random.default_rng(0).choice(len(shown), MOST_CHECKED, replace=False))
         features = {name: [column[sample] for column in columns] for name, columns in features.items()}
     else:
         sample = np.arange(len(shown))
+
     n_arms = len(arms)
-    drawn = shown[sample]
-    likely = propensity[sample]
-    bet_on = partial(_bet, shown=drawn, propensity=likely, n_arms=n_arms, two_sided=not changing_pool)
+    sampled_arms = shown[sample]
+    sampled_propensities = propensity[sample]
+    bet_on = partial(
+        _bet, shown=sampled_arms, propensity=sampled_propensities, n_arms=n_arms, two_sided=not changing_pool
+    )
     bets = [bet_on(None, np.zeros(len(sample), dtype=np.int64))]
     bets += [bet_on(name, _groups(part)) for name in features for part in features[name]]
-    if max(bet.wealth for bet in bets) < math.log(LEAST_WEALTH * len(bets)):  # so is their mean
+    # the mean wealth is at least the largest divided by the number of bets
+    if max(bet.wealth for bet in bets) < math.log(LEAST_WEALTH * len(bets)):
         return
-    worst = bets[0]  # the bet on all visitors explains the most, so a feature is blamed only if it fails
+
+    worst = bets[0]  # a feature is blamed only if the bet on all visitors finds no misfit
     if not worst.wealth > math.log(LEAST_WEALTH):
         worst = max(bets, key=lambda bet: bet.wealth)
     arm = arms[worst.arm]
@@ -115,10 +121,10 @@ def check_propensities(
             "visit, leave it out with --features"
         )
     if equal:
-        seen = [f"{name!r} to {_percent(rows[k] / n)}" for k, name in enumerate(arms[:MOST_NAMED])]
+        shares = [f"{name!r} to {_percent(rows[k] / n)}" for k, name in enumerate(arms[:MOST_NAMED])]
         more = f" and {n_arms - MOST_NAMED} more" if n_arms > MOST_NAMED else ""
         raise ValueError(
-            f"{path}: the arms were not shown equally often: {', '.join(seen)}{more} of {n:,} visitors. If these "
+            f"{path}: the arms were not shown equally often: {', '.join(shares)}{more} of {n:,} visitors. If these "
             f"probabilities held for every visitor, use --propensity {SHARES}, in Python propensity='{SHARES}'. If an "
             "arm was not always available, keep only the rows of a period when all were"
         )
@@ -136,7 +142,7 @@ def _percent(share: float) -> str:
 
 
 def _groups(column: FloatArray) -> IntArray:
-    """Visitors in up to four groups: quarters by their number, or the two values of a column that has two."""
+    """Assign visitors to up to four groups: by quartile, or by the two values of a binary column."""
     group: IntArray = np.searchsorted(np.unique(np.quantile(column, (0.25, 0.5, 0.75))), column, side="left")
     if group.any():
         return group
@@ -154,16 +160,18 @@ def _bet(
     visitors = np.repeat(size, n_arms)
     slack = TOLERATED / np.sqrt(np.maximum(visitors, 1) / len(shown))
     weight = 1 / propensity
-    most = float((1 / propensity).max())
-    won = []
-    for halving in range(1, 6 + math.ceil(math.log2(most))):
+    max_weight = float((1 / propensity).max())
+
+    log_wealths = []
+    for halving in range(1, 6 + math.ceil(math.log2(max_weight))):
         stake = 0.5**halving / (1 + slack)
-        of_row = np.log1p(stake[code] * (weight - 1 - slack[code]))
-        won.append(np.bincount(code, of_row, n_bets) + (visitors - rows) * np.log1p(-stake * (1 + slack)))
+        log_growth = np.log1p(stake[code] * (weight - 1 - slack[code]))
+        log_wealths.append(np.bincount(code, log_growth, n_bets) + (visitors - rows) * np.log1p(-stake * (1 + slack)))
     for halving in range(1, 6) if two_sided else ():
-        stake = 0.5**halving / (most + slack)
-        of_row = np.log1p(stake[code] * (1 - slack[code] - weight))
-        won.append(np.bincount(code, of_row, n_bets) + (visitors - rows) * np.log1p(stake * (1 - slack)))
-    wealth = np.array(won)
+        stake = 0.5**halving / (max_weight + slack)
+        log_growth = np.log1p(stake[code] * (1 - slack[code] - weight))
+        log_wealths.append(np.bincount(code, log_growth, n_bets) + (visitors - rows) * np.log1p(stake * (1 - slack)))
+
+    wealth = np.array(log_wealths)
     best = wealth.max()
     return _Bet(name, int(wealth.max(axis=0).argmax()) % n_arms, float(best + np.log(np.exp(wealth - best).mean())))

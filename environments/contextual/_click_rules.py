@@ -21,15 +21,15 @@ import numpy as np
 from bandits.io.tables.columns import is_number
 from bandits.io.tables.table import Table
 from bandits.io.tables.times import MONTHS, WEEKDAYS
-from bandits.protocol import FloatArray, IntArray
+from bandits.protocol import BoolArray, FloatArray, IntArray
 from bandits.text.wording import listed
 
 from ._click_features import MOST_WORDS
 
 __all__ = ["best_rule"]
 
-LEVEL = 0.025  # chance that a rule is named in a log without any, for all features together
-HOURS = 4  # of a part of the day: shops and offices open and close near its ends
+LEVEL = 0.025  # probability of reporting a rule where none exists, over all features together
+HOURS = 4  # length of a part of the day: shops and offices open and close near these boundaries
 
 
 @dataclass(frozen=True)
@@ -38,9 +38,9 @@ class Groups:
 
     Attributes:
         code: The group of each row, (n,).
-        names: What groups are called; None if they are parts of a scale.
-        ends: Where on the scale one part ends and the next begins.
-        scale: How a part is described that begins the scale, lies inside, and ends it.
+        names: The names of the groups; None if the groups are intervals of a numeric scale.
+        ends: The boundaries between the intervals.
+        scale: Templates that describe the first interval, an inner interval, and the last interval.
     """
 
     code: IntArray
@@ -51,10 +51,11 @@ class Groups:
     def __len__(self) -> int:
         return len(self.ends) + 1 if self.names is None else len(self.names)
 
-    def described(self, chosen: Any) -> str:
-        """Some of the groups (G,) in words; neighbours on a scale are one."""
+    def describe(self, chosen: BoolArray) -> str:
+        """Describe the groups in the mask ``chosen`` (G,) in words. Adjacent intervals are merged."""
         if self.names is not None:
             return listed([name for name, is_chosen in zip(self.names, chosen, strict=True) if is_chosen], "or")
+
         phrases = []
         lowest, inner, highest = self.scale
         for is_chosen, run in groupby(range(len(self)), key=lambda part: bool(chosen[part])):
@@ -84,7 +85,8 @@ def best_rule(
     """
     from scipy.special import ndtr
 
-    grouped = {name: groups for name in features if (groups := _groups(log, name)) is not None}
+    candidates = {name: _groups(log, name) for name in features}
+    grouped = {name: groups for name, groups in candidates.items() if groups is not None}
     half = np.random.default_rng(0).permutation(len(shown)) % 2 == 0
     rule: dict[str, Any] | None = None
     for name, groups in grouped.items():
@@ -95,58 +97,64 @@ def best_rule(
         if period is not None:
             cell = np.unique(period * len(groups) + group, return_inverse=True)[1]
             level = (np.bincount(cell, reward) / np.bincount(cell))[cell]
-        for learns in (half, ~half):
-            table, alone, mean = _means(group, shown, reward, 1 / propensity, learns, shape)
-            rest = ~learns
-            baseline = mean if level is None else level[rest]
-            follows = shown[rest] == table.argmax(axis=1)[group[rest]]
-            above = (reward[rest] - baseline) / propensity[rest]
-            differs = 1 * follows - (shown[rest] == alone.argmax())
-            value[rest] = baseline + above * follows
-            gain[rest] = above * differs
-            weight[rest] = differs / propensity[rest]
-        least = 0.0 if period is None else reward.var() * (weight**2).mean()
-        spread = np.sqrt(max(gain.var(), least) / len(gain))
-        z = gain.mean() / spread if spread > 0 else 0.0
+
+        for train in (half, ~half):
+            group_means, arm_means, mean = _means(group, shown, reward, 1 / propensity, train, shape)
+            test = ~train
+            baseline = mean if level is None else level[test]
+            follows = shown[test] == group_means.argmax(axis=1)[group[test]]
+            weighted_excess = (reward[test] - baseline) / propensity[test]
+            differs = 1 * follows - (shown[test] == arm_means.argmax())
+            value[test] = baseline + weighted_excess * follows
+            gain[test] = weighted_excess * differs
+            weight[test] = differs / propensity[test]
+
+        min_variance = 0.0 if period is None else reward.var() * (weight**2).mean()
+        standard_error = np.sqrt(max(gain.var(), min_variance) / len(gain))
+        z = gain.mean() / standard_error if standard_error > 0 else 0.0
         p = float(ndtr(-z)) * len(grouped)
         # Noise on which the halves agree is a gain in both: without any pattern, the variance is up to twice as large.
         if ndtr(-z / np.sqrt(2)) * len(grouped) < LEVEL and (rule is None or p < rule["p"]):
-            everybody = np.ones(len(shown), dtype=np.bool_)
-            best = _means(group, shown, reward, 1 / propensity, everybody, shape)[0].argmax(axis=1)
-            show = [[arms[k], groups.described(best == k)] for k in dict.fromkeys(best.tolist())]
+            all_rows = np.ones(len(shown), dtype=np.bool_)
+            best = _means(group, shown, reward, 1 / propensity, all_rows, shape)[0].argmax(axis=1)
+            show = [[arms[k], groups.describe(best == k)] for k in dict.fromkeys(best.tolist())]
             rule = {"feature": name, "show": show, "mean": float(value.mean()), "p": p}
             rule["error"] = float(value.std() / np.sqrt(len(value)))
+
     if rule is None or len(rule["show"]) == 1:  # one arm for all groups is no targeting
         return None
     return rule
 
 
 def _means(
-    group: IntArray, shown: IntArray, reward: FloatArray, weight: FloatArray, rows: Any, shape: tuple[int, int]
+    group: IntArray, shown: IntArray, reward: FloatArray, weight: FloatArray, rows: BoolArray, shape: tuple[int, int]
 ) -> tuple[FloatArray, FloatArray, float]:
-    """Mean reward of each arm in each group (G, K), and of each arm (K,), where it was shown, and that of all."""
+    """Return weighted mean rewards: by group and arm (G, K), by arm (K,), and overall; -inf where there is no row."""
     code = group[rows] * shape[1] + shown[rows]
     size = shape[0] * shape[1]
     total = np.bincount(code, weight[rows] * reward[rows], size).reshape(shape)
     weights = np.bincount(code, weight[rows], size).reshape(shape)
+
     means = np.full(shape, -np.inf)
-    alone = np.full(shape[1], -np.inf)
+    arm_means = np.full(shape[1], -np.inf)
     np.divide(total, weights, out=means, where=weights > 0)
-    np.divide(total.sum(axis=0), weights.sum(axis=0), out=alone, where=weights.sum(axis=0) > 0)
-    return means, alone, float(total.sum() / weights.sum())
+    np.divide(total.sum(axis=0), weights.sum(axis=0), out=arm_means, where=weights.sum(axis=0) > 0)
+    return means, arm_means, float(total.sum() / weights.sum())
 
 
 def _groups(log: Table, name: str) -> Groups | None:
-    """Groups of visitors by a column, or by a part of its times; None if it has none that people can name."""
+    """Group visitors by a column, or by a part of a time; None if the column gives no groups that can be named."""
     if name not in log.frame.columns:
         part, _, column = name.partition(" of ")
         return _time_groups(part, log.times(column).dt)
+
     column = log.frame[name]
     if is_number(column):
         values = log.numbers(name, empty=np.nan)
         if np.isnan(values).any():
             return _with_missing(values)
         return _number_groups(values)
+
     try:
         codes, words = column.astype(object).where(column.notna(), "missing").astype(str).factorize(sort=True)
     except TypeError:  # lists
@@ -157,20 +165,21 @@ def _groups(log: Table, name: str) -> Groups | None:
 
 
 def _number_groups(values: FloatArray) -> Groups:
-    """A group for each of few values, or else quartiles."""
-    if len(different := np.unique(values)) <= 4:
-        return Groups(np.searchsorted(different, values), [f"{value:g}" for value in different])
+    """Return a group for each of few values, or else quartiles."""
+    distinct = np.unique(values)
+    if len(distinct) <= 4:
+        return Groups(np.searchsorted(distinct, values), [f"{value:g}" for value in distinct])
     ends = np.unique(np.quantile(values, (0.25, 0.5, 0.75), method="lower"))
     return Groups(np.searchsorted(ends, values, side="left"), ends=[f"{end:,.6g}" for end in ends])
 
 
 def _with_missing(values: FloatArray) -> Groups:
-    """The groups of the numbers that are not NaN, and one more for the missing ones."""
+    """Group the numbers that are not NaN, and add a group for the missing values."""
     known = ~np.isnan(values)
     groups = _number_groups(values[known])
     code = np.full(len(values), len(groups))
     code[known] = groups.code
-    return Groups(code, [*map(groups.described, np.eye(len(groups), dtype=np.bool_)), "missing"])
+    return Groups(code, [*map(groups.describe, np.eye(len(groups), dtype=np.bool_)), "missing"])
 
 
 def _time_groups(part: str, times: Any) -> Groups:

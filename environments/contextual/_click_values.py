@@ -2,7 +2,7 @@
 
 Self-normalised inverse propensity scoring (SNIPS) gives a row the weight 1 / propensity. A bandit starves the arm that
 looks worse, so a few of its rows outweigh all others. The estimate is then far from normal, and its variance seems
-smallest just where these rows happen to have no click. Adaptive weights [1] stabilise it. With the log cut into periods
+smallest just where these rows happen to have no click. Adaptive weights [1] correct this. With the log cut into periods
 t, a row of arm a has the weight
 
     sqrt(share of a in t) / propensity,
@@ -29,44 +29,55 @@ from typing import Any
 
 import numpy as np
 
-from bandits.protocol import FloatArray, IntArray
+from bandits.protocol import BoolArray, FloatArray, IntArray
 
 __all__ = ["arm_values", "periods"]
 
 UNEVEN = 10.0  # ratio of an arm's largest propensity to its smallest, above which a few rows may outweigh the rest
-ENOUGH_REWARDS = 50  # other than the usual one, among the rows that decide a variance, for it to be estimated well
-LEVEL = 1e-4  # of the test that the arms' shares change
-FAR = 4.0  # standard errors: no chance deviation
+# a variance is well estimated if the rows that dominate it have this many rewards other than the median
+ENOUGH_REWARDS = 50
+LEVEL = 1e-4  # significance level of the test that the arms' shares change
+FAR = 4.0  # a deviation of this many standard errors is not due to chance
 
 
-def periods(shown: IntArray, reward: FloatArray, propensity: FloatArray, times: Iterable[Any]) -> IntArray | None:
-    """The period of each row, (n,), if the logging policy changed much over time; else None.
+def periods(
+    shown: IntArray, reward: FloatArray, propensity: FloatArray, times: Iterable[FloatArray]
+) -> IntArray | None:
+    """Return the period of each row, (n,), if the logging policy changed much over time; else None.
 
-    Time is that one of the columns ``times``, (n,) each, along which the arms' shares change most. Without such a
-    column it is the order of the rows, unless they are sorted by arm or by reward.
+    Among the columns ``times``, each (n,), the clock is the column along which the arms' shares change most. Without
+    such a column the clock is the row order, unless the rows are sorted by arm or by reward.
     """
     from scipy.special import chdtrc
 
     if not _uneven(shown, propensity).any():
         return None
+
     n = len(shown)
     steps = np.diff(reward)
-    by_reward = (steps >= 0).all() or (steps <= 0).all()
-    row_order = [] if by_reward else [np.arange(n)]
+    sorted_by_reward = (steps >= 0).all() or (steps <= 0).all()
+    row_order = [] if sorted_by_reward else [np.arange(n)]
+
     for clocks in (times, row_order):
-        found = []
+        candidates = []
         for clock in clocks:
             earlier = np.searchsorted(np.sort(clock), clock)  # rows of one time stay together
             period = np.unique(earlier * round(n ** (1 / 3)) // n, return_inverse=True)[1]
             rows, total, squares = (_sums(period, shown, propensity**-power) for power in (0.0, 1.0, 2.0))
             size = rows.sum(axis=1, keepdims=True)
             expected = size * rows.sum(axis=0) / n
-            change = float(((rows - expected) ** 2 / expected).sum())
-            by_arm = (total - size > FAR * np.sqrt(squares)).any()  # shown more often than the propensities allow
-            if not by_arm and len(rows) > 1 and chdtrc((len(rows) - 1) * (rows.shape[1] - 1), change) < LEVEL:
-                found.append((change, period))
-        if found:
-            return max(found, key=lambda pair: pair[0])[1]
+            chi_squared = float(((rows - expected) ** 2 / expected).sum())
+            sorted_by_arm = (
+                total - size > FAR * np.sqrt(squares)
+            ).any()  # shown more often than the propensities allow
+            if (
+                not sorted_by_arm
+                and len(rows) > 1
+                and chdtrc((len(rows) - 1) * (rows.shape[1] - 1), chi_squared) < LEVEL
+            ):
+                candidates.append((chi_squared, period))
+        if candidates:
+            return max(candidates, key=lambda pair: pair[0])[1]
     return None
 
 
@@ -85,24 +96,29 @@ def arm_values(
     fit = plain if period is None else _fit(period, shown, reward, weight)
     if not (np.abs(fit.missed) <= FAR * np.sqrt(plain.variance(plain.kish))).all():
         fit = plain  # the effects change over time, or the arms have no period in common
+
     if fit is plain:
-        heavy = np.bincount(shown, weight**2) ** 2 / np.bincount(shown, weight**4)  # rows that decide the variance
-        unusual = np.bincount(shown, reward != np.median(reward)) / np.bincount(shown)
-        few = _uneven(shown, propensity) & (heavy * unusual < ENOUGH_REWARDS)
+        n_heavy_rows = np.bincount(shown, weight**2) ** 2 / np.bincount(
+            shown, weight**4
+        )  # rows that decide the variance
+        unusual_share = np.bincount(shown, reward != np.median(reward)) / np.bincount(shown)
+        needs_floor = _uneven(shown, propensity) & (n_heavy_rows * unusual_share < ENOUGH_REWARDS)
     else:
-        few = np.ones(len(fit.mean), dtype=np.bool_)
+        needs_floor = np.ones(len(fit.mean), dtype=np.bool_)
+
     rows = np.bincount(shown)
     variance = fit.sandwich
     size = fit.kish
     mean = np.clip(fit.mean, 0, 1) if clicks else fit.mean
-    if clicks:  # as many as would leave a rate this uncertain
+    if clicks:  # the sample size at which a binomial rate would have this variance
         weighted = (variance > 0) & (size < rows - 1e-6) & (mean > 0) & (mean < 1)
-        as_seen = np.where(weighted, mean * (1 - mean) / np.where(weighted, variance, 1), size)
-        size = np.where(few, np.minimum(size, as_seen), as_seen)
+        implied_size = np.where(weighted, mean * (1 - mean) / np.where(weighted, variance, 1), size)
+        size = np.where(needs_floor, np.minimum(size, implied_size), implied_size)
     else:
-        variance = np.where(few, fit.variance(size), variance)
+        variance = np.where(needs_floor, fit.variance(size), variance)
     size = np.maximum(size.round(), 1)
     sd = np.sqrt(variance * size**2 / np.maximum(size - 1, 1))
+
     sizes = {"counts_as": size}
     if fit is not plain:  # an arm need not follow the trend that it was corrected for
         sizes = {"counts_as": size / (1 + fit.shift**2 / fit.variance(fit.kish) / 4)}
@@ -125,11 +141,11 @@ class _Fit:
     Attributes:
         mean: The estimates.
         missed: SNIPS estimates of the residuals, near 0 if the model fits; NaN if the periods do not connect the arms.
-        shift: The part of each that corrects for the levels of the periods in which its arm was shown.
-        sandwich: Their variances as the residuals show them, the sum of (c * residual) ** 2.
+        shift: The part of each estimate that corrects for the levels of the periods in which the arm was shown.
+        sandwich: The sandwich variances of the estimates: the sum of (c * residual) ** 2.
         kish: Kish's effective sample size, 1 / sum of c ** 2.
-        compared: Sizes of independent samples whose difference to the best one is as precise as that of the estimates.
-        noise: Variance of a reward, of all arms together.
+        compared: The effective sample size of each arm in a comparison with the best arm.
+        noise: The variance of a reward, over all arms.
     """
 
     mean: FloatArray
@@ -141,7 +157,7 @@ class _Fit:
     noise: float
 
     def variance(self, size: FloatArray) -> FloatArray:
-        """The variances, but at least that of a mean of so many rewards."""
+        """Return the sandwich variances, but at least the variance of a mean of ``size`` rewards."""
         return np.maximum(self.sandwich, self.noise / size)
 
 
@@ -153,40 +169,43 @@ def _fit(period: IntArray, shown: IntArray, reward: FloatArray, weight: FloatArr
     divisor = np.where(rows > 0, total, 1)
     arms = np.eye(rows.shape[1])
     cell = _sums(period, shown, weight * reward) / divisor
+
     mass = total * np.sqrt(rows / size[:, None])
-    part = mass / mass.sum(axis=1, keepdims=True)
-    length = size / size.sum()
-    normal = np.diag(mass.sum(axis=0)) - mass.T @ part  # equations of the effects, with the levels eliminated
-    wanted = arms - length @ part
-    solved = wanted @ np.linalg.pinv(normal, 1e-12, hermitian=True)
+    mass_share = mass / mass.sum(axis=1, keepdims=True)
+    period_share = size / size.sum()
+    normal = np.diag(mass.sum(axis=0)) - mass.T @ mass_share  # equations of the effects, with the levels eliminated
+    targets = arms - period_share @ mass_share
+    solved = targets @ np.linalg.pinv(normal, 1e-12, hermitian=True)
 
     def cell_weights(k: int) -> FloatArray:
         """Return the weight of each cell in the value of arm k."""
-        counts: FloatArray = mass * (solved[k] - (part @ solved[k])[:, None]) + length[:, None] * part
+        counts: FloatArray = mass * (solved[k] - (mass_share @ solved[k])[:, None]) + period_share[:, None] * mass_share
         return arms[k : k + 1] if len(rows) == 1 else counts
 
-    def summed(cells: FloatArray, power: int) -> FloatArray:
+    def sum_weighted(cells: FloatArray, power: int) -> FloatArray:
         return np.array([(cell_weights(k) ** power * cells).sum() for k in range(len(arms))])
 
-    mean = summed(cell, 1)
-    level = (part * (cell - mean)).sum(axis=1) * (len(rows) > 1)
+    mean = sum_weighted(cell, 1)
+    level = (mass_share * (cell - mean)).sum(axis=1) * (len(rows) > 1)
     residual = reward - level[period] - mean[shown]
     squares = _sums(period, shown, weight**2) / divisor**2
+
     best = int(mean.argmax())
-    own = (cell_weights(best) ** 2 * squares).sum()
+    best_variance = (cell_weights(best) ** 2 * squares).sum()
     contrasts = [(cell_weights(k) - cell_weights(best)) ** 2 * squares for k in range(len(arms))]
     # To drop an arm for good is optional stopping. Up to twice the variance pays for it, as Pocock's boundary would.
-    there = length @ ((rows.cumsum(axis=0) > 0) & (rows[::-1].cumsum(axis=0)[::-1] > 0))
-    stopped = 2 - np.minimum(there, there[best])
-    compared = [max(stopped[k] * c.sum() - own, c[:, k].sum()) for k, c in enumerate(contrasts)]
-    compared[best] = own
-    connected = np.allclose(solved @ normal, wanted, atol=1e-6)
+    active_share = period_share @ ((rows.cumsum(axis=0) > 0) & (rows[::-1].cumsum(axis=0)[::-1] > 0))
+    stopping_factor = 2 - np.minimum(active_share, active_share[best])
+    compared = [max(stopping_factor[k] * c.sum() - best_variance, c[:, k].sum()) for k, c in enumerate(contrasts)]
+    compared[best] = best_variance
+
+    connected = np.allclose(solved @ normal, targets, atol=1e-6)
     return _Fit(
         mean=mean,
         missed=np.bincount(shown, weight * residual) / np.where(connected, total.sum(axis=0), np.nan),
         shift=level @ mass / mass.sum(axis=0),
-        sandwich=summed(_sums(period, shown, (weight * residual) ** 2) / divisor**2, 2),
-        kish=1 / summed(squares, 2),
+        sandwich=sum_weighted(_sums(period, shown, (weight * residual) ** 2) / divisor**2, 2),
+        kish=1 / sum_weighted(squares, 2),
         compared=1 / np.array(compared),
         noise=float(reward.var()),
     )
@@ -200,10 +219,10 @@ def _sums(period: IntArray, shown: IntArray, values: FloatArray) -> FloatArray:
     return np.asarray(sums, dtype=np.float64).reshape(n_periods, n_arms)
 
 
-def _uneven(shown: IntArray, propensity: FloatArray) -> Any:
-    """Whether each arm's propensities differ by more than the factor `UNEVEN`, (K,).
+def _uneven(shown: IntArray, propensity: FloatArray) -> BoolArray:
+    """Return whether each arm's propensities differ by more than the factor `UNEVEN`, (K,).
 
-    A log has no row of those that are very small. They show in the arm's weights, whose sum falls short of n.
+    Very small propensities leave no rows in a log. They are detected when the sum of the arm's weights is far below n.
     """
     least = np.ones(shown.max() + 1)
     most = np.zeros(shown.max() + 1)

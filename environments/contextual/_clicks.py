@@ -32,7 +32,8 @@ __all__ = ["BUILT_IN", "ClickLog", "click_log", "log_of_table", "news_like", "ro
 
 BUILT_IN = "news_like"
 ARM = SHOWN | {"item_id", "page"}  # usual names of the column with the arms
-SOLD, EARNED = {"bought", "purchased"}, {"revenue", "spent", "profit", "amount"}  # the second only without the first
+# usual names of the reward; `EARNED` counts only if no other name matches
+SOLD, EARNED = {"bought", "purchased"}, {"revenue", "spent", "profit", "amount"}
 MOST_TWICE = 0.01  # share of the rows that a replay may meet again
 
 T = TypeVar("T", str, str | None)
@@ -44,10 +45,10 @@ class ClickLog:
 
     Attributes:
         name: Name of the file.
-        features: Columns with mean 0 and standard deviation 1, and after them a 1, (n, d); None if there are none.
+        features: Columns with mean 0 and standard deviation 1, and then an intercept, (n, d); None if there are none.
         action: Number of the arm that was shown, 0..K-1, (n,).
         reward: Reward of that arm, (n,).
-        propensity: Probability with which it was shown, (n,).
+        propensity: Probability with which that arm was shown, (n,).
         arms: Names of the arms, in order.
         used: Names of the columns that became features.
         left_out: Names of other columns, with the reason.
@@ -55,7 +56,7 @@ class ClickLog:
         columns: Names of the columns with the arms and the rewards.
         rule: The best targeting rule: see `best_rule`.
         period: Period of each row, (n,), if the logging policy changed much over time, as a bandit does; else None.
-        propensity_column: Name of the column with the propensities; None if they are from none.
+        propensity_column: Name of the column with the propensities; None if they are not from a column.
     """
 
     name: str
@@ -76,7 +77,7 @@ class ClickLog:
     def chance(self) -> float:
         """Probability that a visitor is both shown a given arm and accepted, the same for all arms.
 
-        It is the smallest propensity, or a little more: rows with smaller ones then count more than once.
+        This is the smallest propensity, or a little more: rows with smaller propensities then count more than once.
         """
         weight = np.sort(1 / self.propensity)[::-1]
         chance = 1 / weight
@@ -85,13 +86,13 @@ class ClickLog:
 
     @cached_property
     def rounds(self) -> float:
-        """Rounds that any policy can play, but for one replay in 40, before it has met all visitors."""
+        """The rounds that any policy can play before the log is used up, in 39 of 40 replays."""
         mean = len(self.action) * self.chance
         return max(0.0, mean - 2 * math.sqrt(mean * (1 - self.chance)))
 
     @cached_property
     def copies(self) -> tuple[IntArray, FloatArray]:
-        """Rows, some of them more than once, and how likely each of these is taken."""
+        """The row numbers, with repeats for very small propensities, and the acceptance probability of each entry."""
         wanted = self.chance / self.propensity
         times = np.ceil(wanted - 1e-9).astype(np.int64)
         return np.repeat(np.arange(len(times)), times), np.repeat(np.minimum(wanted / times, 1.0), times)
@@ -174,31 +175,36 @@ def log_of_table(
     asked = action, reward, propensity
     action, reward, propensity = roles_of(log, *asked)
     roles = zip(("what was shown", "the reward", "its probability"), asked, (action, reward, propensity), strict=True)
-    taken = [f"'{name}' is {role}" for role, before, name in roles if name not in (before, "propensity")]
+    guessed = [f"'{name}' is {role}" for role, before, name in roles if name not in (before, "propensity")]
     notes = [log.note]
-    if taken:
-        notes.append(f"{data}: {', '.join(taken)}.")
+    if guessed:
+        notes.append(f"{data}: {', '.join(guessed)}.")
+
     arms, shown = log.choices(action, "arm")
     if len(arms) < 2:
         raise ValueError(f"{data}: column '{action}' holds one arm, {arms[0]!r:.60}, expected at least two")
     rewards = log.numbers(reward, "rewards")
-    likely = propensities(log, propensity, shown, arms)
+    probabilities = propensities(log, propensity, shown, arms)
     is_keyword = propensity in (EQUAL, SHARES) and propensity not in log.frame.columns
     if changing_pool and is_keyword:
         raise ValueError(f"{data}: with absent arms, propensities cannot be '{propensity}': name their column")
+
     others = log.others(action, reward, propensity)
     columns, left_out = described(log, others, features, rewards)
     if imputation := imputation_note(log, columns):
         notes.append(imputation)
     equal = propensity == EQUAL and propensity not in log.frame.columns
-    check_propensities(shown, likely, columns, arms, data, equal, changing_pool)
+    check_propensities(shown, probabilities, columns, arms, data, equal, changing_pool)
+
     names = tuple(map(str, arms))
-    period = periods(shown, rewards, likely, _times(log, others))
-    if period is not None and likely.min() < 0.99 * (floor := min(FLOOR, 0.1 / len(arms))):
+    period = periods(shown, rewards, probabilities, _times(log, others))
+    floor = min(FLOOR, 0.1 / len(arms))
+    if period is not None and probabilities.min() < 0.99 * floor:
         notes.append(
-            f"The logging policy changed over time, and propensities fall to {likely.min():.2g}, so the log says "
+            f"The logging policy changed over time, and propensities fall to {probabilities.min():.2g}, so the log says "
             f"little about the arms that it dropped. Show each arm with a probability of at least {floor:.2g}."
         )
+
     contexts = None
     if columns:
         contexts = standard_columns([part for parts in columns.values() for part in parts])
@@ -207,28 +213,29 @@ def log_of_table(
         features=contexts,
         action=shown,
         reward=rewards,
-        propensity=likely,
+        propensity=probabilities,
         arms=names,
         used=tuple(columns),
         left_out=tuple(left_out),
         note=" ".join(filter(None, notes)) or None,
         columns=(action, reward),
-        rule=best_rule(log, columns, shown, rewards, likely, names, period),
+        rule=best_rule(log, columns, shown, rewards, probabilities, names, period),
         period=period,
         propensity_column=None if is_keyword else propensity,
     )
 
 
-def _times(log: Table, names: Iterable[str]) -> Iterator[Any]:
+def _times(log: Table, names: Iterable[str]) -> Iterator[FloatArray]:
     """Yield the columns that hold a time in every row, as ranks (n,)."""
     for name in names:
         with suppress(ValueError):  # `described` names the columns that cannot be read
-            if (times := log.times(name)) is not None and times.notna().all():
+            times = log.times(name)
+            if times is not None and times.notna().all():
                 yield times.rank().to_numpy()
 
 
 def _column_for_role(log: Table, name: T, default: T, *usual: set[str]) -> T | str:
-    """The column that was named; if none was, the only one with a usual name."""
+    """Return the column that the user named, or else the only column with a usual name."""
     if name != default or default in log.frame.columns:
         return name
     for names in usual:
@@ -254,7 +261,7 @@ def news_like(n_rows: int = 50_000, seed: int = 0xC11C) -> ClickLog:
 
 
 def click_rates(x: FloatArray) -> FloatArray:
-    """Probability of a click on each article (5, n), given the numbers (4, n) of `news_like`."""
+    """Return each article's click probability (5, n), given the features (4, n) of `news_like`."""
     tastes = np.array([[0.9, 0, 0, 0], [0, 0.9, 0, 0], [0, 0, 0.9, 0], [-0.5, -0.5, 0, 0], [0, 0, 0, 0]])
     base = np.array([-3.2, -3.2, -3.2, -2.9, -2.7])
     rates: FloatArray = 1 / (1 + exponentials(-(np.einsum("kd,dn->kn", tastes, x) + base[:, None])))
@@ -262,7 +269,7 @@ def click_rates(x: FloatArray) -> FloatArray:
 
 
 def _old_policy(x: FloatArray) -> FloatArray:
-    """The logging policy: probabilities (5, n) of the articles, which depend on the features."""
+    """Return the logging policy: probabilities (5, n) of the articles, which depend on the features."""
     likes = np.array([[0.7, 0, 0, 0], [0.7, 0, 0, 0], [0, 0, 0, 0.7], [0, 0, 0, 0], [0, 0.7, 0, 0]])
     odds = exponentials(np.einsum("kd,dn->kn", likes, x))
     shares: FloatArray = 0.8 * odds / odds.sum(axis=0) + 0.2 / len(likes)

@@ -1,4 +1,4 @@
-"""Labelled data sets for `classification`: those of scikit-learn, a synthetic one, and a user's own tables."""
+"""Labelled data sets for `classification`: scikit-learn's data, a synthetic data set, and users' tables."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ __all__ = ["OUTCOME", "PROPENSITY", "SHOWN", "Labelled", "labelled", "snake_case
 
 BUILT_IN = ("digits", "breast_cancer", "covertype_like")
 
-# Columns by which a log of shown arms is known: what was shown, how it did, and how likely it was to be shown.
+# Column names that identify a bandit log: the arm that was shown, the outcome, and the propensity.
 SHOWN = {
     "action", "arm", "shown", "displayed", "chosen_action", "chosen_arm", "ad", "article", "banner", "item", "offer",
     "treatment", "variant",
@@ -43,7 +43,7 @@ PROPENSITY = {"propensity", "propensity_score", "pscore", "action_prob", "action
 
 
 def snake_case(column: str) -> str:
-    """The name of a column as the sets above spell it."""
+    """Return the name of a column as the sets above spell it."""
     return column.strip().lower().replace(" ", "_")
 
 
@@ -52,7 +52,7 @@ class Labelled:
     """A data set.
 
     Attributes:
-        features: The prepared features, after them a 1 if asked for: (n, d); or sparse rows.
+        features: The prepared features, with an intercept last if requested: (n, d); or sparse rows.
         labels: Class of each row, 0..K-1, shape (n,).
         context: What agents may know of the features.
         note: What was assumed while the file was read; None if nothing was.
@@ -69,12 +69,12 @@ class Labelled:
 
 
 def with_arrays(parameters: Mapping[str, Any]) -> dict[str, Any]:
-    """The ``resolve`` of `classification`: `with_embedding`, also for arrays and a data frame of rewards."""
-    given = with_path(as_frame(dict(parameters)), BUILT_IN)
-    matrix: Any = given.get("rewards")
+    """Resolve the parameters of `classification`: convert arrays and a frame of rewards, and add the digests."""
+    resolved = with_path(as_frame(dict(parameters)), BUILT_IN)
+    matrix: Any = resolved.get("rewards")
     if hasattr(matrix, "iterrows") and matrix.index.tolist() != [*range(len(matrix))]:
-        given["rewards"] = {as_text(name): row.tolist() for name, row in matrix.iterrows()}
-    return with_embedding(mark_label_sets(with_identifier_digest(given), parameters))
+        resolved["rewards"] = {as_text(name): row.tolist() for name, row in matrix.iterrows()}
+    return with_embedding(mark_label_sets(with_identifier_digest(resolved), parameters))
 
 
 @lru_cache(maxsize=6)
@@ -88,20 +88,19 @@ def labelled(
     encoding: Encoding = NUMBERS,
     form: str | None = None,
 ) -> Labelled:
-    """Load a data set as `Classification` declares it, with contexts in a ``form``, or for None in its own."""
+    """Load a data set as `Classification` declares it, with contexts in ``form``; None means the native form."""
+    file = read_labelled(data, digest, label) if is_file(data) else None
     notes: list[str | None] = []
     if data in BUILT_IN:
         if label is not None or digest is not None:
             raise ValueError(f"label and digest apply only to a file, but '{data}' is built in: leave them out")
         _refuse_columns(data, features, encoding)
         numbers, labels = covertype_like() if data == "covertype_like" else _from_scikit_learn(data)
-        made = column_features(data, numbers, encoding, intercept, form)
+        contexts = column_features(data, numbers, encoding, intercept, form)
         classes = list(range(labels.max() + 1))
     elif not is_file(data):
         raise ValueError(f"data must be {', '.join(BUILT_IN)} or a file, such as flowers.csv, got '{data}'")
-    elif (file := read_labelled(data, digest, label)) is not None and not _is_read_as_table(
-        file, label, features, encoding, form
-    ):
+    elif file is not None and not _is_read_as_table(file, label, features, encoding, form):
         if isinstance(file.table.frame[LABEL].iloc[0], list | dict):
             raise ValueError(
                 f"{data} has several labels or costs in a row, expected one class: play it as environment('scored', "
@@ -109,21 +108,22 @@ def labelled(
             )
         _refuse_columns(data, features, encoding)
         classes, labels = _choices(file.table, file.table.label_column(label, "classes"))
-        made = file_features(data, file, encoding, intercept, form)
+        contexts = file_features(data, file, encoding, intercept, form)
     else:
         table = read_sparse_table(data, digest, decimal)
         label = table.label_column(label, "classes")
         names, left_out = feature_columns(table, [table.find(label)], features, encoding)
         classes, labels = _classes(table, label, names)
         notes += [table.note, left_out, _note_on_several_labels(table.find(label), classes)]
-        made = table_features(table, names, encoding, intercept, form)
-    context = made.context
+        contexts = table_features(table, names, encoding, intercept, form)
+
+    context = contexts.context
     if encoding.shape and form is None and context.shape is None:
         raise ValueError(f"shape needs dense rows, but those of '{data}' are sparse: leave it out")
-    if isinstance(made.rows, np.ndarray):
-        context = replace(context, feature_norm=longest(made.rows))
-    note = " ".join(filter(None, (*notes, made.note))) or None
-    return Labelled(made.rows, labels, context, note, made.preparation, tuple(map(as_text, classes)))
+    if isinstance(contexts.rows, np.ndarray):
+        context = replace(context, feature_norm=longest(contexts.rows))
+    note = " ".join(filter(None, (*notes, contexts.note))) or None
+    return Labelled(contexts.rows, labels, context, note, contexts.preparation, tuple(map(as_text, classes)))
 
 
 def _refuse_columns(data: str, features: tuple[str, ...], encoding: Encoding) -> None:
@@ -134,7 +134,7 @@ def _refuse_columns(data: str, features: tuple[str, ...], encoding: Encoding) ->
 def _is_read_as_table(
     file: SparseFile, label: str | None, features: tuple[str, ...], encoding: Encoding, form: str | None
 ) -> bool:
-    """Whether a LIBSVM file needs what only tables have: columns by name, or imputation for a dense agent."""
+    """Return whether a LIBSVM file needs what only tables have: columns by name, or imputation for a dense agent."""
     has_gaps = form != "sparse" and np.isnan(file.rows.entries["value"]).any()
     return file.is_libsvm and bool(features or encoding.categories or label not in (None, LABEL) or has_gaps)
 
@@ -150,13 +150,14 @@ def _note_on_several_labels(label: str, classes: list[Any]) -> str | None:
 
 
 def _from_scikit_learn(name: str) -> tuple[FloatArray, IntArray]:
-    """A table inside scikit-learn, which is not imported: that takes seconds."""
+    """Read a data file of scikit-learn without importing the package, which takes seconds."""
     package = find_spec("sklearn")
     if package is None or not package.submodule_search_locations:
         raise ValueError(
             f"data '{name}' comes with scikit-learn, which is not installed: {install_command('data')}, or take "
             "covertype_like"
         )
+
     folder = Path(package.submodule_search_locations[0], "datasets", "data")
     if name == "digits":
         table = np.loadtxt(folder / "digits.csv.gz", delimiter=",")
@@ -176,6 +177,7 @@ def covertype_like(n_rows: int = 10_000) -> tuple[FloatArray, IntArray]:
     means = 0.4 * classes.normals(0, 10)
     areas = classes.uniforms(1, 4) ** 2
     soils = classes.uniforms(2, 40) ** 2
+
     rows = Streams(seed=0xDA7A, size=n_rows).instance  # a lane per row
     labels = rows.categorical(0, np.repeat(shares[:, None], n_rows, axis=1))
     numbers = means[:, labels] + rows.normals(1, 10)
@@ -205,33 +207,35 @@ def _choices(table: Table, label: str) -> tuple[list[Any], IntArray]:
 
 
 def _are_propensities(column: FloatArray, shown: IntArray) -> bool:
-    """Whether the sum of 1 / column over the rows of each arm is about the number of all rows, as for propensities.
+    """Return whether the sum of 1 / column over the rows of each arm is about the number of all rows, as for propensities.
 
     As a share of all rows, that sum estimates the share of the visitors who could have been shown the arm.
     """
     if not ((column > 0) & (column <= 1)).all():
         return False
+
     weight = 1 / column
     n = len(shown)
     share = np.bincount(shown, weight) / n
     rows = np.bincount(shown)
-    expected = rows / share  # an arm with far fewer rows than that is no chance
+    expected = rows / share  # the number of rows that the propensities imply for each arm
     error = np.maximum(np.sqrt(np.bincount(shown, weight**2)) / n, 1 / np.sqrt(expected))
     return bool((abs(share - 1) <= 3 * error).all())
 
 
 def _refuse_log(path: str, label: str, names: list[str], has_propensities: bool) -> None:
-    """Refuse a log of shown arms, known by its columns: it says how one arm did in each row, not which one is right.
+    """Refuse a bandit log, recognised by its columns. A log has one arm's outcome in each row, not the true class.
 
-    Features of other data look like propensities, too, now and then: that counts only beside an outcome.
+    Ordinary features sometimes look like propensities, so ``has_propensities`` counts only with an outcome column.
     """
     kind = snake_case(label)
-    beside: set[str] = set()  # names of columns that make a log of the table, together with this label
+    companions: set[str] = set()  # column names that, together with this label, indicate a log
     if kind in OUTCOME:
-        beside = SHOWN
+        companions = SHOWN
     elif kind in SHOWN or has_propensities:
-        beside = OUTCOME
-    signs = [name for words in (PROPENSITY, beside) for name in names if snake_case(name) in words]
+        companions = OUTCOME
+
+    signs = [name for words in (PROPENSITY, companions) for name in names if snake_case(name) in words]
     if signs:
         raise ValueError(
             f"{path} looks like a log of shown arms (columns '{label}' and '{signs[0]}'), with bandit feedback, but "

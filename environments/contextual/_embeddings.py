@@ -1,7 +1,7 @@
 """Cache of text embeddings: they are computed where an environment is declared, and workers only read them.
 
-A file holds the embeddings of the `PROBES`, then those of the texts. It is named by the digest of its content, which is
-part of a cell's key: equal keys mean equal bits, whatever has become of the model.
+A file holds the embeddings of the `PROBES` and then of the texts. The file is named by the digest of its content, which
+is part of a cell's key: equal keys mean equal bits, even if the model has changed.
 """
 
 from __future__ import annotations
@@ -28,11 +28,13 @@ __all__ = ["embed", "embeddings"]
 
 def embed(encoder: Any, texts: Sequence[str]) -> tuple[str, str]:
     """Embed texts, unless the same model files have done so before; return the encoder's name and the digest."""
-    if isinstance(encoder, str | Path) and (entry := _index_entry(str(encoder), texts)):
+    entry = _index_entry(str(encoder), texts) if isinstance(encoder, str | Path) else None
+    if entry:
         digest, _, warning = entry.decode().partition("\n")
-        if warning:  # as the model gave it when the texts were embedded
+        if warning:  # repeat the warning from when the texts were embedded
             warnings.warn(warning, stacklevel=2)
         return name_of(encoder), digest
+
     encode = load(encoder)
     digest = _store(_computed(encode, texts))
     if index := _index(encoder, texts):  # a model from the hub has files by now
@@ -41,7 +43,7 @@ def embed(encoder: Any, texts: Sequence[str]) -> tuple[str, str]:
 
 
 def embeddings(encoder: str, texts: Sequence[str], digest: str) -> tuple[FloatArray, FloatArray]:
-    """The embeddings that `embed` made of the probes and of the texts; computed again if the cache lacks them."""
+    """Load the embeddings of the probes and of the texts from the cache, or recompute them if they are missing."""
     if (content := _stored(digest)) is None:
         remedy = f"copy {_path(digest).name} to {_path(digest).parent}, or declare the environment again"
         try:
@@ -50,6 +52,7 @@ def embeddings(encoder: str, texts: Sequence[str], digest: str) -> tuple[FloatAr
             raise BadParameter(f"the embeddings by '{encoder}' are not in the cache: {remedy}") from error
         if _store(content) != digest:
             raise BadParameter(f"encoder '{encoder}' gives other embeddings than when it was declared: {remedy}")
+
     vectors = np.load(io.BytesIO(content), allow_pickle=False).astype(np.float64)
     return vectors[: len(PROBES)], vectors[len(PROBES) :]
 
@@ -69,7 +72,7 @@ def _computed(encode: Encode, texts: Sequence[str]) -> bytes:
 
 @read_on_driver
 def _index_entry(encoder: str, texts: Sequence[str]) -> bytes | None:
-    """The content of the `_index` file; None unless it exists, and the embeddings that it names are cached."""
+    """Read the index file for an encoder and texts; None if the file or its embeddings are not cached."""
     if index := _index(encoder, texts):
         with suppress(OSError):
             entry = index.read_bytes()
@@ -79,14 +82,19 @@ def _index_entry(encoder: str, texts: Sequence[str]) -> bytes | None:
 
 
 def _index(encoder: Any, texts: Sequence[str]) -> Path | None:
-    """The file with the digest, and any warning, for these texts and a model's present files; None for a function."""
-    if not isinstance(encoder, str | Path) or (files := files_of(str(encoder))) is None:
+    """Return the path of the index file for these texts and a model's current files; None for a function.
+
+    The index file holds the digest of the embeddings, and any warning.
+    """
+    files = files_of(str(encoder)) if isinstance(encoder, str | Path) else None
+    if files is None:
         return None
     return _path(digest_of(json.dumps([files, texts]).encode())).with_suffix(".txt")
 
 
 def _store(content: bytes) -> str:
-    path = _path(digest := digest_of(content))
+    digest = digest_of(content)
+    path = _path(digest)
     path.parent.mkdir(parents=True, exist_ok=True)
     write_whole(path, content)
     return digest
@@ -94,9 +102,10 @@ def _store(content: bytes) -> str:
 
 @read_on_driver
 def _stored(digest: str) -> bytes | None:
-    """The file with this digest; None if it is missing or damaged."""
+    """Return the file with this digest; None if it is missing or damaged."""
     with suppress(OSError):
-        if digest_of(content := _path(digest).read_bytes()) == digest:
+        content = _path(digest).read_bytes()
+        if digest_of(content) == digest:
             return content
     return None
 

@@ -57,9 +57,9 @@ __all__ = [
 
 Standardise = Literal["all", "non_binary", "none"]
 
-_FEW = 20  # different words, which are categories in a table of any length
-_ROWS_EACH = 5  # on average, for more of them
-_SENTENCE = 5  # words in the average cell of free text
+_FEW = 20  # up to this many distinct words are categories in a table of any length
+_ROWS_EACH = 5  # more distinct words are categories if each has this many rows on average
+_SENTENCE = 5  # cells with this many words on average are free text
 
 
 @dataclass(frozen=True)
@@ -79,61 +79,66 @@ NUMBERS = Encoding()
 
 
 def with_embedding(parameters: Mapping[str, Any]) -> dict[str, Any]:
-    """For the ``resolve`` of both environments: fill in ``digest``, and with an ``encoder`` also ``embedding``.
+    """Add ``digest``, and with an ``encoder`` also ``embedding``, to the parameters of `classification` or `scored`.
 
-    That has two parts: a hash of the parameters that it was made for, and the digest of the embeddings.
+    ``embedding`` has two parts: a hash of the parameters on which it depends, and the digest of the embeddings.
     """
-    given = with_digest(parameters)
-    known = given.pop("embedding") if isinstance(given.get("embedding"), str) else None
-    if (encoder := given.get("encoder")) is None or (isinstance(encoder, str) and encoder == HASHING):
-        return given
-    if isinstance(encoder, str) and str(known).startswith(_parameters_hash(given)):
-        return given | {"embedding": known}
+    resolved = with_digest(parameters)
+    known = resolved.pop("embedding") if isinstance(resolved.get("embedding"), str) else None
+    encoder = resolved.get("encoder")
+    if encoder is None or (isinstance(encoder, str) and encoder == HASHING):
+        return resolved
+    if isinstance(encoder, str) and str(known).startswith(_parameters_hash(resolved)):
+        return resolved | {"embedding": known}
+
     if not isinstance(encoder, str | Path):
-        load(encoder)  # refuses what is no function
-    if not is_file(given.get("data")):
+        load(encoder)  # raises unless the encoder is callable
+    if not is_file(resolved.get("data")):
         raise BadParameter("encoder needs a table with a column of text: give a file or a data frame as data")
-    table = read_table(given["data"], given["digest"], given.get("decimal"))
-    features, categories, text = (_names(given, name) for name in ("features", "categories", "text"))
+
+    table = read_table(resolved["data"], resolved["digest"], resolved.get("decimal"))
+    features, categories, text = (_names(resolved, name) for name in ("features", "categories", "text"))
     names = [*map(table.find, features)]
-    if not names and "label" in given:
-        names = table.others(given["label"])
-    elif not names and given.get("labels"):
-        names = table.others(*_names(given, "labels"))
+    if not names and "label" in resolved:
+        names = table.others(resolved["label"])
+    elif not names and resolved.get("labels"):
+        names = table.others(*_names(resolved, "labels"))
     columns = text_columns(table, names, Encoding(categories, text))
-    given["encoder"], digest = embed(encoder, _texts(table, columns))
-    return given | {"embedding": _parameters_hash(given) + digest}
+    resolved["encoder"], digest = embed(encoder, _texts(table, columns))
+    return resolved | {"embedding": _parameters_hash(resolved) + digest}
 
 
-def _names(given: Mapping[str, Any], parameter: str) -> tuple[str, ...]:
-    if isinstance(names := given.get(parameter, ()), str) or names is None:
+def _names(resolved: Mapping[str, Any], parameter: str) -> tuple[str, ...]:
+    names = resolved.get(parameter, ())
+    if isinstance(names, str) or names is None:
         raise BadParameter(f"{parameter} must be a list of columns, such as [{names or 'a, b'}], got {names!r}")
     return tuple(names)
 
 
-def _parameters_hash(given: Mapping[str, Any]) -> str:
+def _parameters_hash(resolved: Mapping[str, Any]) -> str:
     """Hash the parameters that an embedding depends on."""
-    said = [given.get(name) for name in ("encoder", "digest", "label")]
-    said += [_names(given, name) for name in ("features", "categories", "text")]
-    return digest_of(json.dumps(said, default=str).encode())[:6] + "-"
+    inputs = [resolved.get(name) for name in ("encoder", "digest", "label")]
+    inputs += [_names(resolved, name) for name in ("features", "categories", "text")]
+    return digest_of(json.dumps(inputs, default=str).encode())[:6] + "-"
 
 
 def prepared(
     table: Table, names: Sequence[str], encoding: Encoding, *, intercept: bool = True
 ) -> tuple[FloatArray, Preparation, str | None]:
-    """Return the contexts (n, d) from these columns, how they were made, and a note on all but plain numbers."""
+    """Return the contexts (n, d) from these columns, their `Preparation`, and a note on how columns were encoded."""
     probe = np.empty(0)
     texts: dict[str, FloatArray] = {}
     if encoding.encoder is not None:
         _check_named_columns(table, names, encoding)
         columns = text_columns(table, names, encoding)
-        different = _texts(table, columns)
+        distinct = _texts(table, columns)
         if encoding.encoder == HASHING:
-            probe, vectors = hashed_texts(PROBES), hashed_texts(different)
+            probe, vectors = hashed_texts(PROBES), hashed_texts(distinct)
         else:
-            probe, vectors = embeddings(encoding.encoder, different, str(encoding.embedding).partition("-")[2])
-        at = {text: i for i, text in enumerate(different)}
-        texts = {name: vectors[[at[text] for text in words_of(table, name)]] for name in columns}
+            probe, vectors = embeddings(encoding.encoder, distinct, str(encoding.embedding).partition("-")[2])
+        positions = {text: i for i, text in enumerate(distinct)}
+        texts = {name: vectors[[positions[text] for text in words_of(table, name)]] for name in columns}
+
     named = {*map(table.find, encoding.categories), *table.schema.categories}
     words = word_columns(table, names, encoding, texts)
     separators = find_separators(table, words, encoding)
@@ -147,6 +152,7 @@ def prepared(
             raw += ((Source(name, "text", i), column) for i, column in enumerate(texts[name].T))
         else:
             raw += numbers_of(table, name)
+
     contexts, preparation = assembled(table.name, raw, encoding.standardise, intercept=intercept)
     note = _treatments(names, [source for source, _ in raw], separators)
     preparation = replace(preparation, encoder=encoding.encoder, probe=probe.ravel().tolist(), separators=separators)
@@ -166,18 +172,19 @@ def _check_named_columns(table: Table, names: Sequence[str], encoding: Encoding)
 
 
 def word_columns(table: Table, names: Sequence[str], encoding: Encoding, texts: Collection[str]) -> list[str]:
-    """Return the columns of categories: those that were named, and those of words that are no ``texts``."""
+    """Return the categorical columns: the declared categories, and the columns of words that are not in ``texts``."""
     _check_named_columns(table, names, encoding)
     named = {*map(table.find, encoding.categories), *table.schema.categories}
     if encoding.encoder == HASHING:
         named.update(numeric_ids(table, names))
     named.update(find_separators(table, [name for name in names if name not in texts], encoding))
+
     words = [
         name
         for name in names
         if name not in texts and (name in named or _holds_words(table, name) or _mixes_numbers_and_words(table, name))
     ]
-    if words:  # among categories, t and y may be two of them
+    if words:  # in a table with categories, "t" and "y" may be two categories, and not both "yes"
         words = [name for name in names if name in words or (name not in texts and _merges_words(table, name))]
     return words
 
@@ -205,28 +212,29 @@ def numbers_of(table: Table, name: str) -> list[tuple[Source, FloatArray]]:
 
 
 def _treatments(names: Sequence[str], sources: Sequence[Source], split: Collection[str]) -> str:
-    """Say which columns were encoded, imputed or left out."""
+    """Describe which columns were encoded, imputed or left out."""
     kinds = {
         "word": "one-hot",
         "bucket": f"hashed into {BUCKETS} indicators",
         "text": "embedded",
         "missing": "missing numbers replaced by the mean, with an indicator",
     }
-    done = {how: [source.column for source in sources if source.kind == kind] for kind, how in kinds.items()}
-    done["one-hot"] = [name for name in done["one-hot"] if name not in split]
-    done["split into labels"] = [*split]
+    treated = {how: [source.column for source in sources if source.kind == kind] for kind, how in kinds.items()}
+    treated["one-hot"] = [name for name in treated["one-hot"] if name not in split]
+    treated["split into labels"] = [*split]
     used = {source.column for source in sources}
-    done["left out, with every number missing"] = [name for name in names if name not in used]
-    return "; ".join(f"{how}: {some([*dict.fromkeys(columns)], 'and')}" for how, columns in done.items() if columns)
+    treated["left out, with every number missing"] = [name for name in names if name not in used]
+    return "; ".join(f"{how}: {some([*dict.fromkeys(columns)], 'and')}" for how, columns in treated.items() if columns)
 
 
 def assembled(
     name: str, raw: Sequence[tuple[Source, FloatArray]], standardise: Standardise, *, intercept: bool
 ) -> tuple[FloatArray, Preparation]:
-    """Scale raw features, each (n,), and put them side by side; ``name`` is that of their table."""
+    """Scale raw features, each (n,), and stack them as contexts. ``name`` names the table in errors."""
     varying = {source: column for source, column in raw if column.min() < column.max() and exact_moments(column)[1] > 0}
     if not varying:
         raise BadParameter(f"{name} has no feature that varies: an agent could learn nothing from it")
+
     table = preparation_of(raw, intercept=intercept)
     variances = {
         column: math.fsum(
@@ -234,6 +242,7 @@ def assembled(
         )
         for column in {source.column for source in table.sources if source.kind == "text"}
     }
+
     mean, sd = table.mean.copy(), table.sd.copy()
     contexts = np.ones((len(raw[0][1]), len(table.sources) + intercept))
     for i, source in enumerate(table.sources):
@@ -265,19 +274,20 @@ def _quantities(table: Table, name: str) -> FloatArray:
 
 
 def words_of(table: Table, name: str) -> list[str]:
-    """The cells of a column as they were written, such as 007; an empty one is ""."""
+    """Return the cells of a column as they were written, such as 007, with "" for an empty cell."""
     column = table.as_written(name)
     return ["" if empty else as_text(cell) for cell, empty in zip(column.tolist(), column.isna(), strict=True)]
 
 
 def _texts(table: Table, names: Sequence[str]) -> list[str]:
-    """The different texts of these columns, in order."""
+    """Return the sorted distinct texts of these columns."""
     return sorted({text for name in names for text in words_of(table, name)})
 
 
 def _holds_words(table: Table, name: str) -> bool:
-    """Whether a column is of words, but not of yes and no. A few words among numbers are more likely mistakes."""
-    if is_lists(column := table.column(name)) or not is_words(column):
+    """Return whether a column holds mostly words, other than yes and no. A few words among numbers count as typos."""
+    column = table.column(name)
+    if is_lists(column) or not is_words(column):
         return False
     cells = [str(cell) for cell in column.dropna().unique()]
     if all(cell.lower() in YES for cell in cells):
@@ -287,8 +297,9 @@ def _holds_words(table: Table, name: str) -> bool:
 
 
 def _mixes_numbers_and_words(table: Table, name: str) -> bool:
-    """Whether a column has few values, as 1, 2, 3 and "more", and every word among them repeats, unlike a mistake."""
-    if is_lists(column := table.column(name)) or not is_words(column):
+    """Return whether a column has few values, such as 1, 2, 3 and "more", and each word repeats, unlike a typo."""
+    column = table.column(name)
+    if is_lists(column) or not is_words(column):
         return False
     rows = Counter(word for word in words_of(table, name) if not is_missing(word))
     if len(rows) > _FEW:
@@ -298,31 +309,32 @@ def _mixes_numbers_and_words(table: Table, name: str) -> bool:
 
 
 def _merges_words(table: Table, name: str) -> bool:
-    """Whether different words would get the same number if they were read as yes and no."""
-    if is_lists(column := table.column(name)) or not is_words(column):
+    """Return whether different words would get the same number if they were read as yes and no."""
+    column = table.column(name)
+    if is_lists(column) or not is_words(column):
         return False
     words = {word.lower() for word in words_of(table, name)}
     return words <= YES.keys() and len({word[0] for word in words}) > len({YES[word] for word in words})
 
 
 def _are_categories(words: Sequence[str], most: float = math.inf) -> bool:
-    """Whether the words of a column repeat as at ``most`` so many categories do, unlike identifiers and free text."""
-    different = set(words)
-    if len(different) <= _FEW:
-        return len(different) < len(words)
-    sentences = sum(len(word.split()) for word in different) >= _SENTENCE * len(different)
-    return not sentences and len(different) <= min(most, len(words) / _ROWS_EACH)
+    """Return whether words repeat like categories, unlike ids and free text, and number at most ``most``."""
+    distinct = set(words)
+    if len(distinct) <= _FEW:
+        return len(distinct) < len(words)
+    sentences = sum(len(word.split()) for word in distinct) >= _SENTENCE * len(distinct)
+    return not sentences and len(distinct) <= min(most, len(words) / _ROWS_EACH)
 
 
 def _are_phrases(cells: Sequence[str]) -> bool:
-    """Whether most different cells have several words, and do not repeat as categories do."""
-    different = set(cells)
-    several = sum(" " in cell or not cell.isascii() for cell in different)  # some scripts have no spaces
-    return 2 * several > len(different) and not _are_categories(cells)
+    """Return whether most different cells have several words, and do not repeat as categories do."""
+    distinct = set(cells)
+    several = sum(" " in cell or not cell.isascii() for cell in distinct)  # some scripts have no spaces
+    return 2 * several > len(distinct) and not _are_categories(cells)
 
 
 def _indicators(table: Table, name: str, named: bool) -> Iterator[tuple[Source, FloatArray]]:
-    """The one-hot or hashed encoding of a column, which was ``named`` as categories or must look like them."""
+    """Encode a column one-hot or hashed. Unless ``named`` as categorical, the column must look categorical."""
     words = words_of(table, name)
     where = f"{table.name}: column '{name}'"
     if not named and not _are_categories(words):
@@ -351,18 +363,20 @@ def _mark_labels(name: str, rows: Sequence[Sequence[str]]) -> Iterator[tuple[Sou
 
 
 def text_columns(table: Table, names: Sequence[str], encoding: Encoding) -> list[str]:
-    """The columns to embed: those that were named, or else the only one of these that can be meant."""
+    """Return the columns to embed: those in ``encoding.text``, or else the only plausible text column in ``names``."""
     named = set(map(table.find, encoding.categories))
     if columns := list(dict.fromkeys(map(table.find, encoding.text))):
         for name in columns:
             if name in named or is_lists(table.column(name)) or not is_words(table.column(name)):
                 raise BadParameter(f"{table.name}: column '{name}' holds numbers or categories: remove it from text")
         return columns
+
     named.update(table.schema.categories)
     words = [name for name in names if name not in named and _holds_words(table, name)]
-    if encoding.encoder == HASHING:  # it takes any number of texts, and identifiers as categories
+    if encoding.encoder == HASHING:  # hashing takes any number of text columns, and treats identifiers as categories
         split = find_separators(table, words, encoding)
         return [name for name in words if name not in split and _are_phrases(words_of(table, name))]
+
     if len(words) == 1:
         return words
     free = [name for name in words if not _are_categories(words_of(table, name), MOST_CHOICES)]

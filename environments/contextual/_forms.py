@@ -55,9 +55,10 @@ __all__ = [
 
 Raw = Sequence[tuple[Source, FloatArray | SparseColumn]]
 
-_FEW_CELLS = 2**20  # of a dense table that is prepared in about a second,
-_FEW_COLUMNS = 1000  # if it has no more columns than this
-_CELLS_PER_NONZERO = 10  # up to which a dense table of any size costs about as much as a sparse one
+# A dense table within both of these limits is prepared in about a second.
+_FEW_CELLS = 2**20
+_FEW_COLUMNS = 1000
+_CELLS_PER_NONZERO = 10  # up to this ratio, a dense table of any size costs about as much as a sparse table
 _MOST_CODES = 12  # columns that a note names
 
 
@@ -66,9 +67,9 @@ class Features(NamedTuple):
 
     Attributes:
         rows: The contexts, as `Rows`: dense, (n, d), sparse, or pairs.
-        context: Their description.
-        preparation: How they were made from columns; None if they are as they were given.
-        note: A sentence on columns that are no plain numbers; None if there are none.
+        context: The description of the contexts that agents get.
+        preparation: How the contexts were made from columns; None if the data is used unchanged.
+        note: A sentence on the columns that are not plain numbers, or None.
     """
 
     rows: Any
@@ -80,11 +81,12 @@ class Features(NamedTuple):
 def feature_columns(
     table: Table, labels: Sequence[str], features: Sequence[str], encoding: Encoding
 ) -> tuple[list[str], str | None]:
-    """Return the ``features``, or by default all columns but the labels and identifiers, and a note on the latter."""
+    """Return the ``features``, or by default all columns but the labels and identifiers, and a note on identifiers."""
     if names := list(dict.fromkeys(map(table.find, features))):
         if seen := [name for name in labels if name in names]:
             raise ValueError(f"'{seen[0]}' is the label, which an agent must not see: remove it from features")
         return names, None
+
     categories = {*map(table.find, encoding.categories), *table.schema.categories}
     if encoding.encoder == HASHING:
         categories.update(numeric_ids(table, table.others(*labels)))
@@ -93,7 +95,7 @@ def feature_columns(
 
 
 def is_cheap_to_write_out(n_rows: int, n_columns: int, n_nonzeros: int) -> bool:
-    """Whether sparse data may as well be dense until an agent asks for a form."""
+    """Return whether sparse data may as well be dense until an agent asks for a form."""
     n_cells = n_rows * n_columns
     return n_cells <= _CELLS_PER_NONZERO * n_nonzeros or (n_cells <= _FEW_CELLS and n_columns <= _FEW_COLUMNS)
 
@@ -101,13 +103,14 @@ def is_cheap_to_write_out(n_rows: int, n_columns: int, n_nonzeros: int) -> bool:
 def table_features(
     table: Table, names: Sequence[str], encoding: Encoding, intercept: bool, form: str | None
 ) -> Features:
-    """Make contexts from these columns, in the form that an agent reads, or for None in the table's own."""
+    """Make contexts from these columns, in the ``form`` that an agent reads; None means the table's native form."""
     table = table.with_columns(name for name in names if name in table.sparse and table.sparse[name].holds_codes)
     sparse = [table.sparse[name] for name in names if name in table.sparse]
     n_nonzeros = sum(len(column.rows) for column in sparse)
     if form is None and not encoding.shape and not is_cheap_to_write_out(len(table), len(sparse), n_nonzeros):
         form = "sparse"
     table = table.with_columns((*encoding.categories, *encoding.text) if _is_sparse(encoding, form) else names)
+
     if _is_tensor(encoding, form):
         return _tensor_features(table.name, np.hstack([table.vectors(name) for name in names]), encoding.shape)
     if _is_sparse(encoding, form):
@@ -117,6 +120,7 @@ def table_features(
         cells: dict[str, Sequence[Cell]] = {name: words_of(table, name) for name in kinds if name not in separators}
         cells |= {name: labels_of(table, name, separator) for name, separator in separators.items()}
         return hashed_features(table.name, len(table), raw, cells, kinds, encoding.standardise, separators)
+
     rows, preparation, note = prepared(table, names, encoding, intercept=intercept)
     if form == "tokens":
         rows, preparation = with_tokens(table, rows, preparation)
@@ -130,7 +134,7 @@ def _raw_features(table: Table, name: str) -> Raw:
 def column_features(
     name: str, numbers: FloatArray, encoding: Encoding, intercept: bool, form: str | None, indices: Sequence[int] = ()
 ) -> Features:
-    """Like `table_features`, for the columns of an array (n, d), called x0, x1 and so on, or by ``indices``."""
+    """Make contexts from an array (n, d), whose columns are called x0, x1 and so on, or numbered by ``indices``."""
     if _is_tensor(encoding, form):
         return _tensor_features(name, numbers, encoding.shape)
     raw = [(Source(f"x{i}"), column) for i, column in zip(indices or range(numbers.shape[1]), numbers.T, strict=True)]
@@ -176,10 +180,11 @@ def hashed_features(
     standardise: Standardise,
     separators: dict[str, str] | None = None,
 ) -> Features:
-    """Make sparse contexts from columns of raw numbers, and the cells of hashed columns; ``name`` is their table's."""
+    """Make sparse contexts from raw numeric columns and the cells of hashed columns. ``name`` names the table."""
     if not raw and not kinds:
         raise BadParameter(f"{name} has no feature with a value: an agent could learn nothing from it")
     numbers, table = _scaled(n_rows, raw, standardise)
+
     treatments = {
         "hashed": [column for column, kind in kinds.items() if kind == "category"],
         "split into labels": [*(separators or ())],
@@ -193,46 +198,49 @@ def hashed_features(
             codes[_MOST_CODES:] = [f"{len(codes) - _MOST_CODES:,} more"]
         note += f" Whole numbers taken as quantities: {listed(codes, 'and')}."
         note += " If they are codes, name them in categories, or write them as words."
+
     features = sparse_features(name, hashed_table(numbers, cells, kinds))
     return features._replace(preparation=replace(table, hashed=kinds, separators=separators or {}), note=note)
 
 
 def _scaled(n_rows: int, raw: Raw, standardise: Standardise) -> tuple[SparseRows, Preparation]:
-    """Scale columns of raw numbers, in time that follows the non-zeros of sparse ones."""
+    """Scale raw numeric columns. A sparse column takes time proportional to its non-zeros."""
     dense = [(source, column) for source, column in raw if isinstance(column, np.ndarray)]
-    table = preparation_of(dense, intercept=False, keeps=None)  # for its lengths of lists and its imputed values
-    figures = np.empty((4, len(raw)))
+    table = preparation_of(dense, intercept=False, keeps=None)  # supplies the lengths of lists and the imputed values
+    statistics = np.empty((4, len(raw)))
     rows = [np.empty(0, dtype=np.int64)]
     values = [np.empty(0)]
+
     for i, (source, column) in enumerate(raw):
         shift, scale = 0.0, 1.0
         if isinstance(column, SparseColumn):
             if standardise != "none":
                 scale = _scale_of_nonzeros(column.values)
             table.fills[source.column] = math.fsum(column.values.tolist()) / n_rows
-            figures[:, i] = shift, scale, column.values.min(initial=0), column.values.max(initial=0)
+            statistics[:, i] = shift, scale, column.values.min(initial=0), column.values.max(initial=0)
             rows.append(column.rows)
             values.append(column.values / scale)
         else:
             if standardise != "none":
                 shift, scale = _shift_and_scale(column)
-            figures[:, i] = shift, scale, column.min(), column.max()
+            statistics[:, i] = shift, scale, column.min(), column.max()
             rows.append(np.flatnonzero(column != shift))
             values.append((column[rows[-1]] - shift) / scale)
-    indices = np.repeat(np.arange(len(raw)), [len(own) for own in rows[1:]])
+
+    indices = np.repeat(np.arange(len(raw)), [len(column_rows) for column_rows in rows[1:]])
     numbers = SparseRows.of_entries((n_rows, len(raw)), np.concatenate(rows), indices, np.concatenate(values))
-    mean, sd, low, high = figures
+    mean, sd, low, high = statistics
     return numbers, replace(table, sources=tuple(source for source, _ in raw), mean=mean, sd=sd, low=low, high=high)
 
 
 def _scale_of_nonzeros(nonzeros: FloatArray) -> float:
-    """Return their root mean square, but at least 1."""
+    """Return the root mean square of the non-zeros, but at least 1."""
     mean_square = math.fsum((nonzeros * nonzeros).tolist()) / max(len(nonzeros), 1)
     return math.sqrt(max(mean_square, 1.0))
 
 
 def _shift_and_scale(column: FloatArray) -> tuple[float, float]:
-    """Return the numbers to subtract from a column and to divide it by, so that a sparse one stays sparse."""
+    """Return the numbers to subtract from a column and to divide it by, so that a sparse column stays sparse."""
     nonzeros = column[column != 0]
     if 2 * len(nonzeros) <= len(column) or (nonzeros == 1).all():
         return 0.0, _scale_of_nonzeros(nonzeros)
@@ -243,7 +251,7 @@ def _shift_and_scale(column: FloatArray) -> tuple[float, float]:
 
 
 def sparse_features(name: str, rows: SparseRows) -> Features:
-    """Take sparse rows as they are; ``name`` is that of their file."""
+    """Check that sparse rows are finite, and use them unchanged as contexts. ``name`` names the file in errors."""
     if (bad := np.flatnonzero(~(np.abs(rows.entries["value"]) < 1e150))).size:
         raise BadParameter(
             f"{name}: row {rows.row[bad[0]] + 1} has the value {rows.entries['value'][bad[0]]:g}, expected finite "

@@ -23,8 +23,8 @@ class HashedLog(NamedTuple):
     """A log of n rows.
 
     Attributes:
-        log: Its arms and rewards, and the few dense features of its reward model.
-        features: Its sparse contexts.
+        log: The arms and rewards, and the few dense features of the reward model.
+        features: The sparse contexts.
         position: The position of the arm shown in each row's pool, (n,); None if the arms have no features.
     """
 
@@ -50,10 +50,10 @@ def hashed_log(
     if (events := read_events(data, digest)) is not None:
         if features is not None:
             raise ValueError(f"encoder='hashing' takes all features of the events in {data}: leave out features")
-        made = sparse_features(data, events.rows)
-        pooled = made.context.per_arm
-        log = log_of_table(events.table, action, reward, propensity, (), changing_pool or pooled)
-        return HashedLog(log, made, events.table.frame["action"].to_numpy("int64") if pooled else None)
+        contexts = sparse_features(data, events.rows)
+        has_pools = contexts.context.per_arm
+        log = log_of_table(events.table, action, reward, propensity, (), changing_pool or has_pools)
+        return HashedLog(log, contexts, events.table.frame["action"].to_numpy("int64") if has_pools else None)
 
     table = read_table(data, digest, decimal)
     roles = roles_of(table, action, reward, propensity)
@@ -63,17 +63,23 @@ def hashed_log(
         reasons = {name: reason_to_leave_out(table, name, rewards, hashing=True) for name in table.others(*roles)}
         left_out = {name: reason for name, reason in reasons.items() if reason}
         features = tuple(name for name in reasons if name not in left_out)
-        few = None
+        model_features = None
     else:
         features = tuple(map(table.find, features))
-        few = features
+        model_features = features
+
     without_times = [name for name in features if table.times(name) is None]
     kinds = hashed_kinds(table, without_times, Encoding(encoder=HASHING))
     numbers = [as_numbers(table, name, table.column(name)) for name in features if name not in kinds]
     raw = [part for column in numbers for parts in column.values() for part in parts.items()]
-    made = hashed_features(data, len(table), raw, {name: words_of(table, name) for name in kinds}, kinds, "all")
+    contexts = hashed_features(data, len(table), raw, {name: words_of(table, name) for name in kinds}, kinds, "all")
     if left_out:
-        made = made._replace(note=f"{made.note} Left out: {some([f'{n} ({r})' for n, r in left_out.items()], 'and')}.")
-    if few is not None:
-        few = tuple(name for name in few if name not in kinds or table.column(name).nunique() <= MOST_WORDS)
-    return HashedLog(log_of_table(table, action, reward, propensity, few, changing_pool), made)
+        contexts = contexts._replace(
+            note=f"{contexts.note} Left out: {some([f'{n} ({r})' for n, r in left_out.items()], 'and')}."
+        )
+
+    if model_features is not None:
+        model_features = tuple(
+            name for name in model_features if name not in kinds or table.column(name).nunique() <= MOST_WORDS
+        )
+    return HashedLog(log_of_table(table, action, reward, propensity, model_features, changing_pool), contexts)

@@ -41,10 +41,11 @@ def label_table(
     reads_indicators: bool,
     form: str | None,
 ) -> ScoreTable:
-    """Read a table whose ``labels`` are one column with those of each row, or a column of 0 and 1 for each."""
+    """Read a table whose ``labels`` are one column of label sets, or one column of 0 and 1 for each label."""
     table = read_sparse_table(data, digest, decimal)
     labels = tuple(dict.fromkeys(map(table.find, labels)))
     names, left_out = feature_columns(table, labels, features, encoding)
+
     note = None
     if len(labels) > 1:
         arms = labels
@@ -57,7 +58,8 @@ def label_table(
             )
     else:
         rows = read_labels(table, labels[0])
-        if reads_indicators and (indicators := _read_indicators(rows)) is not None:
+        indicators = _read_indicators(rows) if reads_indicators else None
+        if indicators is not None:
             scores = indicators
             arms = tuple(map(str, range(scores.shape[1])))
             note = f"Column '{labels[0]}' holds indicators: each position is an arm."
@@ -65,8 +67,9 @@ def label_table(
             arms, scores = _indicators(data, rows)
             if note := _doubt_labels(labels[0], rows, arms):
                 warnings.warn(note, stacklevel=2)
-    made = table_features(table, names, encoding, True, form) if names else None
-    return replace(ScoreTable.of(FullScores(scores), arms, made, table.note, left_out, note), has_labels=True)
+
+    contexts = table_features(table, names, encoding, True, form) if names else None
+    return replace(ScoreTable.of(FullScores(scores), arms, contexts, table.note, left_out, note), has_labels=True)
 
 
 @lru_cache(maxsize=4)
@@ -74,15 +77,16 @@ def labelled_file(data: str, digest: str | None, encoding: Encoding, form: str |
     """Read a file of LIBSVM or Vowpal Wabbit, with the labels or the costs of each row; None for any other."""
     if (file := read_labelled(data, digest, None)) is None:
         return None
-    made = file_features(data, file, encoding, True, form)
+    contexts = file_features(data, file, encoding, True, form)
     cells = file.table.frame[LABEL].tolist()
     if not isinstance(cells[0], Mapping):
         arms, scores = _indicators(data, read_labels(file.table, LABEL))
-        return replace(ScoreTable.of(FullScores(scores), arms, made), has_labels=True)
+        return replace(ScoreTable.of(FullScores(scores), arms, contexts), has_labels=True)
+
     arms, costs = _matrix(data, cells, np.nan)
     if np.isin(costs[~np.isnan(costs)], (0, 1)).all():
-        return ScoreTable.of(scores_of_matrix(1 - costs), arms, made, "A score is 1 minus the cost.")
-    return ScoreTable.of(scores_of_matrix(0 - costs), arms, made, "A score is minus the cost.")
+        return ScoreTable.of(scores_of_matrix(1 - costs), arms, contexts, "A score is 1 minus the cost.")
+    return ScoreTable.of(scores_of_matrix(0 - costs), arms, contexts, "A score is minus the cost.")
 
 
 def _read_indicators(rows: Sequence[Sequence[str]]) -> FloatArray | None:
@@ -90,7 +94,8 @@ def _read_indicators(rows: Sequence[Sequence[str]]) -> FloatArray | None:
     rows = [" ".join(row).split() for row in rows]
     lengths = {len(row) for row in rows if row}
     words = {word for row in rows for word in row}
-    number = {word: float(bool(match["one"])) for word in words if (match := _INDICATOR.fullmatch(word))}
+    matches = {word: _INDICATOR.fullmatch(word) for word in words}
+    number = {word: float(bool(match["one"])) for word, match in matches.items() if match}
     if len(lengths) != 1 or lengths == {1} or len(number) < len(words) or {"-1", "0"} <= words:
         return None
     return np.array([[number[word] for word in row] or [0.0] * max(lengths) for row in rows])
@@ -122,10 +127,10 @@ def _indicators(name: str, labels: Sequence[Sequence[str]]) -> tuple[tuple[str, 
 
 
 def _matrix(name: str, rows: Sequence[Mapping[str, Any]], fill: float) -> tuple[tuple[str, ...], FloatArray]:
-    """Return the labels in ascending order, and the number (n, K) that each row has for each, or else ``fill``."""
+    """Return the sorted labels, and a matrix (n, K) of each row's value for each label, with ``fill`` for gaps."""
     arms = tuple(in_numeric_order(sorted({label for row in rows for label in row})))
-    arm_of = {label: k for k, label in enumerate(arms)}
+    arm_by_label = {label: k for k, label in enumerate(arms)}
     numbers = empty_scores(name, (len(rows), len(arms)), fill)
     for i, row in enumerate(rows):
-        numbers[i, [arm_of[label] for label in row]] = [*row.values()]
+        numbers[i, [arm_by_label[label] for label in row]] = [*row.values()]
     return arms, numbers

@@ -19,26 +19,26 @@ from bandits.io.tables.wabbit_labels import is_labelled
 
 __all__ = ["mark_label_sets", "splits_label_sets"]
 
-_SIGNS = re.compile(rb"""[|;"'\0]""")  # of a separator, of quotes around commas, or of a binary format
+_SIGNS = re.compile(rb"""[|;"'\0]""")  # bytes that suggest a label separator, quotes around commas, or a binary format
 
 
 def mark_label_sets(parameters: Mapping[str, Any], declared: Mapping[str, Any]) -> dict[str, Any]:
-    """`with_digest`, marked if the table has a multi-label column. A digest that was ``declared`` stays as it is.
+    """Add the digest, marked if the table has a multi-label column. A ``declared`` digest is left unchanged.
 
     The mark depends on the table alone, because a declaration keeps its digest when its features are changed.
     """
-    given = with_digest(parameters)
+    resolved = with_digest(parameters)
     is_kept = declared.get("digest") is not None and isinstance(declared.get("data"), str | Path)
-    if is_kept or given.get("digest") is None or "data" not in given:
-        return given
-    with suppress(BadParameter):  # it is reported when the table is played
-        if _has_label_sets(given["data"], given["digest"]):
-            given["digest"] += MULTI_HOT
-    return given
+    if is_kept or resolved.get("digest") is None or "data" not in resolved:
+        return resolved
+    with suppress(BadParameter):  # a bad table is reported later, when the environment is built
+        if _has_label_sets(resolved["data"], resolved["digest"]):
+            resolved["digest"] += MULTI_HOT
+    return resolved
 
 
 def splits_label_sets(digest: str | None) -> bool:
-    """Whether a declaration with this digest gives each label of a multi-label column a feature."""
+    """Return whether a declaration with this digest gives each label of a multi-label column a feature."""
     return digest is None or digest.endswith(MULTI_HOT)
 
 
@@ -48,7 +48,7 @@ def _has_label_sets(data: str, digest: str) -> bool:
         content = unpacked(checked_content(data, digest))
     commas_end_cells = b"," not in content or (b"," in content[: content.find(b"\n")] and b"\t" not in content)
     if (commas_end_cells and not _SIGNS.search(content)) or is_libsvm(content) or is_labelled(content):
-        return False  # without the time to parse it
+        return False  # saves parsing the file
 
     table = read_sparse_table(data, digest)
     return any(find_separator(table, name) for name in table.frame.select_dtypes(exclude="number").columns)

@@ -57,7 +57,7 @@ class Ratings:
 def rating_table(
     data: str, columns: Ratings, digest: str | None, decimal: str | None, encoding: Encoding, form: str | None
 ) -> ScoreTable:
-    """Read a long table, with contexts in a ``form`` or in its own."""
+    """Read a long table of ratings, with contexts in ``form``; None means the native form."""
     whole = read_table(data, digest, decimal)
     _check_roles(whole, columns, encoding)
     ratings = whole.numbers(columns.rating, "ratings", empty=np.nan)
@@ -68,11 +68,11 @@ def rating_table(
     arms = tuple(map(as_text, items))
     check_arm_count(data, len(arms))
 
-    pairs, times, values = _merge_repeated(user * len(items) + item, ratings[is_rated], columns.repeated)
-    if times.max() > 1 and columns.repeated == "refuse":
-        twice = divmod(pairs[times.argmax()], len(items))
+    pairs, counts, values = _merge_repeated(user * len(items) + item, ratings[is_rated], columns.repeated)
+    if counts.max() > 1 and columns.repeated == "refuse":
+        repeated_pair = divmod(pairs[counts.argmax()], len(items))
         raise ValueError(
-            f"{data}: user {quoted(users[twice[0]])} has {times.max()} ratings of item {quoted(arms[twice[1]])}, "
+            f"{data}: user {quoted(users[repeated_pair[0]])} has {counts.max()} ratings of item {quoted(arms[repeated_pair[1]])}, "
             "expected at most one: pass repeated='last', 'first', 'mean', 'sum' or 'max'"
         )
     rated = ListedScores.of((len(users), len(items)), pairs // len(items), pairs % len(items), values)
@@ -82,37 +82,42 @@ def rating_table(
         encoding = replace(encoding, categories=(*encoding.categories, columns.user, columns.item))
     if columns.item_features and encoding.encoder == HASHING and form is None:
         form = "sparse"
-    made = _features_of(table, columns.features, user, encoding, form, "user")
-    if (of_items := _features_of(table, columns.item_features, item, encoding, form, "item")) is not None:
+    contexts = _features_of(table, columns.features, user, encoding, form, "user")
+    item_contexts = _features_of(table, columns.item_features, item, encoding, form, "item")
+    if item_contexts is not None:
         shows_all = is_complete or columns.version == 1
-        made = _with_items(data, made, of_items, rated, arms, table.find(columns.item), shows_all)
+        contexts = _with_items(data, contexts, item_contexts, rated, arms, table.find(columns.item), shows_all)
 
     note = f"{count(len(pairs), 'rating')} of {count(len(items), 'item')} by {count(len(users), 'user')}."
     if len(pairs) < len(table):
-        note += f" Of repeated ratings, in {count(int(times[times > 1].sum()), 'row')}, the {columns.repeated} counts."
+        note += (
+            f" Of repeated ratings, in {count(int(counts[counts > 1].sum()), 'row')}, the {columns.repeated} counts."
+        )
     if not is_complete:
         note += " Items that a user has not rated are absent."
     scores = FullScores(values.reshape(len(users), len(items))) if is_complete else rated
-    return ScoreTable.of(scores, arms, made, table.note, note, note_on_codes(ratings, columns.not_rated))
+    return ScoreTable.of(scores, arms, contexts, table.note, note, note_on_codes(ratings, columns.not_rated))
 
 
 def _merge_repeated(pair: IntArray, ratings: FloatArray, rule: Repeated) -> tuple[IntArray, IntArray, FloatArray]:
-    """Return the different pairs of user and item in ascending order, the number of rows of each, and its rating."""
+    """Return the sorted distinct (user, item) pairs, and each pair's number of rows and merged rating."""
     order = pair.argsort(kind="stable")
     ratings = ratings[order]
     first = np.flatnonzero(np.diff(pair[order], prepend=-1))
-    times = np.diff(first, append=len(pair))
+    counts = np.diff(first, append=len(pair))
 
     if rule == "last":
-        merged = ratings[first + times - 1]
+        merged = ratings[first + counts - 1]
     elif rule == "max":
         merged = np.maximum.reduceat(ratings, first)
     elif rule in ("sum", "mean"):
-        sums = np.bincount(np.repeat(np.arange(len(first)), times), ratings)  # in the order of the rows, on any machine
-        merged = sums / (times if rule == "mean" else 1)
+        sums = np.bincount(
+            np.repeat(np.arange(len(first)), counts), ratings
+        )  # in the order of the rows, on any machine
+        merged = sums / (counts if rule == "mean" else 1)
     else:
         merged = ratings[first]
-    return pair[order[first]], times, merged
+    return pair[order[first]], counts, merged
 
 
 def _check_roles(table: Table, columns: Ratings, encoding: Encoding) -> None:
@@ -131,9 +136,10 @@ def _check_roles(table: Table, columns: Ratings, encoding: Encoding) -> None:
 def _features_of(
     table: Table, names: Sequence[str], owner: IntArray, encoding: Encoding, form: str | None, kind: str
 ) -> Features | None:
-    """Make a row of features for each user or item, by its ``kind``; ``owner`` has its number in each row."""
+    """Make one row of features for each user or item (``kind``). ``owner`` is the user or item of each table row."""
     if not names:
         return None
+
     names = [*dict.fromkeys(map(table.find, names))]
     first = np.unique(owner, return_index=True)[1]
     for name in names:
@@ -144,15 +150,16 @@ def _features_of(
                 f"{others[0] + 1}, which have the same {kind}: name those of users in features, and those of items in "
                 "item_features"
             )
-    own = replace(
+
+    column_encoding = replace(
         encoding,
         categories=tuple(name for name in encoding.categories if table.find(name) in names),
         text=tuple(name for name in encoding.text if table.find(name) in names),
     )
     is_first = np.zeros(len(table), dtype=np.bool_)
     is_first[first] = True
-    made = table_features(table.rows(is_first), names, own, True, form)
-    return made._replace(rows=made.rows[owner[is_first].argsort()])
+    contexts = table_features(table.rows(is_first), names, column_encoding, True, form)
+    return contexts._replace(rows=contexts.rows[owner[is_first].argsort()])
 
 
 def _number_cells(table: Table, name: str, encoding: Encoding) -> FloatArray | IntArray:
@@ -174,15 +181,17 @@ def _with_items(
     item_column: str,
     shows_all: bool,
 ) -> Features:
-    """Combine the features of the users, if they have any, with those of the items: the rated ones, or all."""
+    """Combine the users' features, if any, with the features of the rated items, or with ``shows_all`` of all items."""
     note = " ".join(
-        f"{kind}: {made.note}" for kind, made in {"Users": users, "Items": items}.items() if made and made.note
+        f"{kind}: {contexts.note}"
+        for kind, contexts in {"Users": users, "Items": items}.items()
+        if contexts and contexts.note
     )
-    assert items.preparation is not None  # they are from columns
+    assert items.preparation is not None  # item features always come from columns
     preparation = PairPreparation.of(users.preparation if users else None, items.preparation, item_column, items.rows)
     if isinstance(items.rows, SparseRows):
-        of_users = make_empty_rows(len(rated)) if users is None else users.rows
-        pools = make_pools(of_users, add_item_names(items.rows, arms), rated.rows, rated.arms)
+        user_rows = make_empty_rows(len(rated)) if users is None else users.rows
+        pools = make_pools(user_rows, add_item_names(items.rows, arms), rated.rows, rated.arms)
         return sparse_features(name, pools)._replace(preparation=preparation, note=note)
 
     pairs = Pairs(np.ones((len(rated), 1)) if users is None else users.rows, items.rows, None if shows_all else rated)

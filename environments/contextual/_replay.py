@@ -22,19 +22,19 @@ def next_rows(
     key: Key, rows: IntArray, chance: FloatArray, shown: IntArray, action: IntArray, skip: bool, read: IntArray,
     row: IntArray,
 ) -> int:  # fmt: skip  # arguments in rows that belong together
-    """Take another row where the present one does not show the action; with ``skip`` until one does.
+    """Advance each lane whose current row does not show the action: once, or with ``skip`` until a row does.
 
     The n-th row of a replication is the same whatever the agent does. Returns how many rows were taken.
 
     Args:
         key: Random numbers.
         rows: Rows of the log, (n,).
-        chance: How likely each is taken, (n,).
+        chance: The acceptance probability of each entry of ``rows``, (n,).
         shown: Arm in each row of the log.
-        action: What the agents want, (B,).
-        skip: Whether to go on until a row shows it.
+        action: The agent's arms, (B,).
+        skip: Whether to go on until a row shows the action.
         read: How many of ``rows`` each replication has read, (B,).
-        row: The present row of each, (B,).
+        row: The current row of each replication, (B,).
     """
     n_taken = 0
     for b in range(action.size):
@@ -72,8 +72,8 @@ class Replay:
         shown: The arm of each row as agents number it, (n,), if that is not the log's number.
 
     Attributes:
-        row: The row that each has before it, (B,).
-        half_total: Sum of its rewards on each of 64 random halves of the log, (64, B).
+        row: The current row of each replication, (B,).
+        half_total: Each replication's total reward on each of 64 random halves of the log, (64, B).
         half_rounds: Number of the rounds in these sums, (64, B).
     """
 
@@ -87,7 +87,7 @@ class Replay:
         self.half_total, self.half_rounds = np.zeros((2, HALVES, streams.size))
 
     def advance(self, action: IntArray | None = None, skip: bool = False) -> int:
-        """Take the next row in every lane, or where the present one does not show ``action``: see `next_rows`."""
+        """Take the next row in every lane, or where the current row does not show ``action``: see `next_rows`."""
         wanted = self._no_arm if action is None else action
         return next_rows(self._key, *self._log.copies, self._shown, wanted, skip, self._read, self.row)
 

@@ -1,6 +1,6 @@
 """Sampling without replacement: a random permutation of a table's rows for each replication, in constant memory.
 
-It is the swap-or-not shuffle (Hoang, Morris and Rogaway, CRYPTO 2012; from memory). Each pass pairs every position x
+This is the swap-or-not shuffle (Hoang, Morris and Rogaway, CRYPTO 2012; from memory). Each pass pairs every position x
 with ``pivot - x`` modulo n, and a coin of that pair says whether the two swap. So one position can be followed alone.
 """
 
@@ -20,7 +20,7 @@ _AHEAD = 64  # positions that `RowOrder.in_turn` follows at once
 
 @kernel
 def _follow(key: Key, pivots: IntArray, n: int, position: IntArray, row: IntArray) -> None:
-    """The row (B,) at a position (B,) of each lane, for pivots (PASSES, B)."""
+    """Write the row (B,) at each lane's position (B,), given the pivots (PASSES, B)."""
     row[:] = position
     for i in range(pivots.shape[0]):
         for b in range(row.size):
@@ -31,7 +31,7 @@ def _follow(key: Key, pivots: IntArray, n: int, position: IntArray, row: IntArra
 
 @kernel
 def _follow_run(key: Key, pivots: IntArray, n: int, first: int, rows: IntArray) -> None:
-    """The rows (B, m) at m consecutive positions. They are independent, so the loop over them is vectorised."""
+    """Write the rows (B, m) at m consecutive positions. Positions are independent, so their loop is vectorised."""
     for b in range(len(rows)):
         row = rows[b]
         for j in range(row.size):
@@ -48,7 +48,7 @@ class RowOrder:
     """A random order of n rows for each replication.
 
     Args:
-        stream: Its only source of randomness; nothing else may draw from it.
+        stream: The source of randomness. Nothing else may draw from this stream.
         n_rows: Number of rows n.
     """
 
@@ -56,11 +56,11 @@ class RowOrder:
         self._key = stream.key
         self._n_rows = n_rows
         self._pivots = (stream.uniforms(0, PASSES) * n_rows).astype(np.int64)
-        self._run = -1  # the number of the run of positions whose rows are known
+        self._run = -1  # the block of `_AHEAD` positions whose rows are cached
         self._rows = np.empty((0, 0), dtype=np.int64)
 
     def in_turn(self, position: int) -> IntArray:
-        """Like `at`, for one position in all replications; faster if positions follow each other."""
+        """Return the rows (B,) at one position in all replications. Faster than `at` for consecutive positions."""
         run, within = divmod(position, _AHEAD)
         if run != self._run:
             rows = np.empty((self._pivots.shape[1], _AHEAD), dtype=np.int64)
@@ -71,7 +71,7 @@ class RowOrder:
         return row
 
     def at(self, position: IntArray) -> IntArray:
-        """The row at a position of each replication's order, both (B,). After n positions the order repeats."""
+        """Return the row at a position of each replication's order, both (B,). After n positions the order repeats."""
         row = np.empty(position.size, dtype=np.int64)
         _follow(self._key, self._pivots, self._n_rows, position % self._n_rows, row)
         return row

@@ -26,9 +26,9 @@ __all__ = ["DrawnRows", "Pairs", "Rows", "TableRows", "context_of", "empty_conte
 
 
 class Pairs(NamedTuple):
-    """Features of each arm in each row: the products of those of a user, (n, u), and of an item, (K, v).
+    """Features of each arm in each row: the products of user features (n, u) and item features (K, v).
 
-    If ``rated`` lists the items of each user, only these have features: those of the other items are 0.
+    If ``rated`` lists the items of each user, the features of all other items are 0.
     """
 
     users: FloatArray
@@ -41,7 +41,7 @@ Rows = FloatArray | SparseRows | Pairs  # the contexts of a table
 
 @kernel
 def show_pairs(users: FloatArray, items: FloatArray, row: IntArray, context: FloatArray) -> None:
-    """The products of each lane's user with all items into context (u v, K, B)."""
+    """Write the products of each lane's user features with all item features into context (u v, K, B)."""
     for i in range(users.shape[1]):
         for j in range(items.shape[1]):
             for k in range(len(items)):
@@ -54,7 +54,7 @@ def show_rated_pairs(
     users: FloatArray, items: FloatArray, starts: IntArray, rated: IntArray,
     row: IntArray, shown: IntArray, context: FloatArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """`show_pairs` for the rated items alone. The context is 0 but for the rows ``shown`` (B,), which are updated."""
+    """Write the products for rated items only. Clear the entries of the previous rows ``shown`` (B,) first."""
     for b in range(row.size):
         for i in range(users.shape[1]):
             for j in range(items.shape[1]):
@@ -68,7 +68,7 @@ def show_rated_pairs(
 
 @kernel
 def show_rows(features: FloatArray, row: IntArray, context: FloatArray) -> None:
-    """Features (n, d) of each lane's row into context (d, B)."""
+    """Copy each lane's row of the features (n, d) into context (d, B)."""
     for b in range(row.size):
         for i in range(features.shape[1]):
             context[i, b] = features[row[b], i]
@@ -86,7 +86,7 @@ def context_of(features: FloatArray) -> Context:
 
 
 def exact_moments(column: FloatArray) -> tuple[float, float]:
-    """Mean and standard deviation by exact sums, as `standardised` takes them."""
+    """Compute the mean and the standard deviation by exact sums, as the standardisation of a table does."""
     mean = math.fsum(column.tolist()) / len(column)
     return mean, math.sqrt(math.fsum(((column - mean) ** 2).tolist()) / len(column))
 
@@ -98,13 +98,17 @@ def preparation_of(
     intercept: bool = True,
     keeps: Callable[[FloatArray], bool] | None = lambda column: column.min() < column.max(),
 ) -> Preparation:
-    """Record how raw columns (n,) are standardised. Those that vary and that it ``keeps`` become features, or all."""
+    """Record how raw columns (n,) are standardised.
+
+    A column becomes a feature if it varies and passes ``keeps``. If ``keeps`` is None, all columns become features.
+    """
     sources = []
     ones = []
-    figures = []
+    statistics = []
     lengths = Counter[str]()
     fills: dict[str, float] = {}
     numbers: dict[str, FloatArray] = {}
+
     for source, column in columns:
         if source.kind in ("list", "text"):
             lengths[source.column] = max(lengths[source.column], int(source.key) + 1)
@@ -114,19 +118,21 @@ def preparation_of(
         elif source.kind == "number":
             numbers[source.column] = column
             fills[source.column] = mean
-        elif source.kind == "missing":  # the very number that was `imputed`, from which the mean may differ by rounding
+        elif source.kind == "missing":  # take the exact imputed value, from which the mean may differ by rounding
             fills[source.column] = float(numbers[source.column][column.argmax()])
+
         if keeps is None or (sd > 0 and keeps(column)):
             sources.append(source)
-            figures.append((mean, sd, column.min(), column.max()))
+            statistics.append((mean, sd, column.min(), column.max()))
         elif source.kind in ("word", "bucket") and mean == 1:
             ones.append(source)
-    means, sds, low, high = np.array(figures).reshape(-1, 4).T
+
+    means, sds, low, high = np.array(statistics).reshape(-1, 4).T
     return Preparation(tuple(sources), means, sds, low, high, intercept, dict(lengths), fills=fills, ones=tuple(ones))
 
 
 def imputed(name: str, numbers: FloatArray) -> dict[Source, FloatArray]:
-    """Mean imputation of a column (n,) whose missing numbers are NaN, followed by their indicator if it has any."""
+    """Replace NaN in a column (n,) by the mean. Return the column, and a missing indicator if there was a NaN."""
     missing = np.isnan(numbers)
     if not missing.any():
         return {Source(name): numbers}
@@ -185,10 +191,12 @@ class DrawnRows(FromTable):
                 f"one pass over the table has {self._n_rows:,} rounds, and this is round {t:,}: play fewer, or use "
                 "replacement=True"
             )
+
         if self._features is None:
             return None
-        if isinstance(self._features, Pairs) and (rated := self._features.rated) is not None:
+        if isinstance(self._features, Pairs) and self._features.rated is not None:
             users, items, _ = self._features
+            rated = self._features.rated
             launch(show_rated_pairs, users, items, rated.starts, rated.arms, self.row, self._shown, self._context)
         else:
             show(self._features, self.row, self._context)
@@ -200,8 +208,8 @@ class TableRows(DrawnRows):
     """`DrawnRows` whose contexts have several forms.
 
     Attributes:
-        _forms: Returns the data set in a form, or for None in its own. It has ``features``, ``context`` and
-            ``preparation``.
+        _forms: Returns the data set in a given form; None means the native form. The result has ``features``,
+            ``context`` and ``preparation``.
     """
 
     problem: Problem

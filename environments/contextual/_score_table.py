@@ -26,12 +26,12 @@ __all__ = ["BUILT_IN", "ScoreTable", "check_arm_count", "empty_scores", "note_on
 
 BUILT_IN = "language_models"
 
-_CODES = (99, 999, 9999, -99, -999, -9999)  # that often stand for "not rated"
-_FAR = 4  # times the size of all other scores, from which such a number is no score
+_CODES = (99, 999, 9999, -99, -999, -9999)  # these numbers often stand for "not rated"
+_FAR = 4  # a code must be this many times as large as every other score
 
 
 def with_scores(parameters: Mapping[str, Any]) -> dict[str, Any]:
-    """The ``resolve`` of `scored`: `with_embedding`, also for a file without a suffix."""
+    """Resolve the parameters of `scored`: recognise a file without a suffix, and add the digests."""
     return with_embedding(mark_label_sets(with_path(parameters, [BUILT_IN]), parameters))
 
 
@@ -40,7 +40,7 @@ class ScoreTable:
     """The n rows and K arms that `Scored` plays.
 
     Attributes:
-        features: Features of the rows, dense ones with a last 1; None if there are none.
+        features: Features of the rows, with an intercept last if dense; None if there are none.
         scores: Score of each arm in each row.
         costs: Cost of each arm in each row, (n, K); None if the table does not say.
         arms: Names of the arms.
@@ -59,16 +59,16 @@ class ScoreTable:
     has_labels: bool = False
 
     @classmethod
-    def of(cls, scores: Scores, arms: tuple[str, ...], made: Features | None, *notes: str | None) -> ScoreTable:
-        """Build a table without costs, from its contexts if any were ``made``."""
-        note = " ".join(filter(None, (*notes, made and made.note))) or None
-        if made is None:
+    def of(cls, scores: Scores, arms: tuple[str, ...], contexts: Features | None, *notes: str | None) -> ScoreTable:
+        """Build a table without costs, with contexts if there are any."""
+        note = " ".join(filter(None, (*notes, contexts and contexts.note))) or None
+        if contexts is None:
             return cls(None, scores, None, arms, note)
-        return cls(made.rows, scores, None, arms, note, made.preparation, made.context)
+        return cls(contexts.rows, scores, None, arms, note, contexts.preparation, contexts.context)
 
 
 def check_arm_count(name: str, n_arms: int) -> None:
-    """Refuse a table of this name that offers no choice."""
+    """Check that a table has at least two arms. ``name`` names the table in the error."""
     if n_arms < 2:
         raise BadParameter(f"{name} has {n_arms} different items or labels, expected at least two: check their column")
 
@@ -85,10 +85,11 @@ def note_on_codes(scores: FloatArray, not_rated: float | None) -> str | None:
 
 
 def empty_scores(name: str, shape: tuple[int, int], fill: float) -> FloatArray:
-    """Return scores (n, K) that are all ``fill``, if they fit into the memory; ``name`` is that of their table."""
+    """Allocate scores (n, K) filled with ``fill``, if they fit into memory. ``name`` names the table in errors."""
     n_rows, n_arms = shape
     check_arm_count(name, n_arms)
-    if (needed := PER_CELL * n_rows * n_arms) > memory():
+    needed = PER_CELL * n_rows * n_arms
+    if needed > memory():
         raise BadParameter(
             f"{name} needs about {file_size(needed)} for {n_rows:,} rows and {n_arms:,} arms, but "
             f"{file_size(memory())} are available: keep the most frequent items or labels"

@@ -19,7 +19,7 @@ __all__ = ["FullScores", "ListedScores", "Scores", "scores_of_matrix"]
 def look_up_scores(
     values: FloatArray, best: FloatArray, row: IntArray, action: IntArray, reward: FloatArray, regret: FloatArray
 ) -> None:
-    """Write the value (n, K) of each lane's arm in its row, and how far it lies below the best one (n,)."""
+    """Write each lane's reward from ``values`` (n, K), and its regret against the row's ``best`` value (n,)."""
     for b in range(row.size):
         reward[b] = values[row[b], action[b]]
         regret[b] = best[row[b]] - reward[b]
@@ -30,7 +30,7 @@ def search_scores(
     starts: IntArray, arms: IntArray, values: FloatArray, best: FloatArray,
     row: IntArray, action: IntArray, reward: FloatArray, regret: FloatArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """`look_up_scores` in the lists of `ListedScores`; NaN for an absent arm."""
+    """Write rewards and regrets like `look_up_scores`, from the lists of `ListedScores`; NaN for an absent arm."""
     for b in range(row.size):
         reward[b] = np.nan
         for i in range(starts[row[b]], starts[row[b] + 1]):
@@ -89,7 +89,7 @@ class FullScores:
 
 @dataclass(frozen=True, eq=False)
 class ListedScores:
-    """The m scores of the arms that are present, in compressed sparse row form. Every row and every arm has one.
+    """The m scores of the arms that are present, in compressed sparse row form. No row or arm is empty.
 
     Attributes:
         starts: Position of each row's first score, and after them m, (n + 1,).

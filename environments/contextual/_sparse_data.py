@@ -1,4 +1,4 @@
-"""Contexts from sparse rows, of a file or a matrix: as they are, or for dense agents the columns that are in use."""
+"""Contexts from a sparse file or matrix: the sparse rows, or for dense agents the columns that have non-zeros."""
 
 from __future__ import annotations
 
@@ -18,15 +18,16 @@ from ._forms import Features, column_features, is_cheap_to_write_out, sparse_fea
 
 __all__ = ["file_features"]
 
-MOST_DENSE_CELLS = 2**27  # of a dense view with more than `MOST_COLUMNS`: a gigabyte, which takes a minute to prepare
+MOST_DENSE_CELLS = 2**27  # limit beyond `MOST_COLUMNS` columns: a gigabyte, which takes a minute to prepare
 
 
 def file_features(name: str, file: SparseFile, encoding: Encoding, intercept: bool, form: str | None) -> Features:
-    """Make contexts in the form that an agent reads, if the rows have it, or for None in their own."""
+    """Make contexts in the ``form`` that an agent reads, if feasible; None means the file's native form."""
     rows = file.rows
     sparse = sparse_features(name, rows)
     if form == "sparse" or rows.n_features == MOST_FEATURES:  # hashed names are no columns
         return sparse
+
     used = np.unique(rows.entries["index"])
     if form is None:
         is_cheap = len(used) <= MOST_COLUMNS and is_cheap_to_write_out(len(rows), len(used), len(rows.entries))
@@ -36,6 +37,7 @@ def file_features(name: str, file: SparseFile, encoding: Encoding, intercept: bo
         is_dense = (len(used) <= MOST_COLUMNS or n_cells <= MOST_DENSE_CELLS) and PER_CELL * n_cells <= memory()
     if not is_dense:
         return sparse
+
     dense = column_features(name, rows.dense(used), encoding, intercept, form, used.tolist())
     if dense.preparation is None:
         return dense

@@ -26,23 +26,24 @@ def with_tokens(table: Table, contexts: FloatArray, preparation: Preparation) ->
     columns = list(dict.fromkeys(source.column for source in sources if source.kind == "text"))
     if not columns:
         return contexts, preparation
+
     encoder = str(preparation.encoder)
     tokens = np.hstack([token_ids(encoder, words_of(table, column)) for column in columns])
     n_tokens = tokens.shape[1]
     length = n_tokens // len(columns)
     others = [i for i, source in enumerate(sources) if source.kind != "text"]
 
-    def after_tokens(of_a_token: float, figures: FloatArray) -> FloatArray:
-        return np.concatenate([np.full(n_tokens, float(of_a_token)), figures[others]])
+    def prepend_tokens(token_value: float, statistics: FloatArray) -> FloatArray:
+        return np.concatenate([np.full(n_tokens, float(token_value)), statistics[others]])
 
-    of_tokens = [Source(column, "token", i) for column in columns for i in range(length)]
+    token_sources = [Source(column, "token", i) for column in columns for i in range(length)]
     tokenised = replace(
         preparation,
-        sources=(*of_tokens, *(sources[i] for i in others)),
-        mean=after_tokens(0, preparation.mean),
-        sd=after_tokens(1, preparation.sd),
-        low=after_tokens(PADDING, preparation.low),
-        high=after_tokens(len(transformer_encoder(encoder).tokenizer) - 1, preparation.high),
+        sources=(*token_sources, *(sources[i] for i in others)),
+        mean=prepend_tokens(0, preparation.mean),
+        sd=prepend_tokens(1, preparation.sd),
+        low=prepend_tokens(PADDING, preparation.low),
+        high=prepend_tokens(len(transformer_encoder(encoder).tokenizer) - 1, preparation.high),
         lengths=preparation.lengths | dict.fromkeys(columns, length),
     )
     intercept = contexts[:, len(sources) :]

@@ -80,6 +80,7 @@ class ChangingLinear(Linear):
             raise ValueError(
                 "parameters cannot be combined with shared or drift, which draw them at random. Remove parameters."
             )
+
         super().__init__(
             streams,
             features=features,
@@ -91,10 +92,12 @@ class ChangingLinear(Linear):
             sd=sd,
             link=link,
         )
+
         self._stream = streams.instance
         self._norm = parameter_norm
         self._drift = drift
-        self._later: dict[int, FloatArray | None] = dict.fromkeys(starts[1:])  # by round; None is drawn then
+        # The parameter from each change point on; None means that it is drawn in that round.
+        self._later: dict[int, FloatArray | None] = dict.fromkeys(starts[1:])
         if thetas is not None:
             self._later.update(zip(starts[1:], thetas[1:], strict=True))
         context = self.problem.context

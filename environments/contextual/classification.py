@@ -122,12 +122,14 @@ class Classification(TableRows):
         self._forms = partial(labelled, data, label, digest, intercept, decimal, tuple(features), encoding)
         dataset = self._forms(None)
         super().__init__(streams, len(dataset.labels), dataset.features, replacement)
+
         self.note = dataset.note
         self._labels = dataset.labels
         self._noise = streams.reward
         self._rewards = ClassRewards(rewards, dataset.classes)
         if isinstance(rewards, Sequence):
             self._add_to_note(f"The rows of rewards are the classes {some(dataset.classes, 'and')}.")
+
         means = self._rewards.means
         frequency = np.bincount(dataset.labels)
         n = len(dataset.labels)
@@ -137,6 +139,7 @@ class Classification(TableRows):
         self._single = np.full(streams.size, totals.argmax())
         self._gaps = (totals.max() - totals) / n
         self.uniform_regret = (math.fsum(frequency * self._best) - math.fsum(totals) / len(totals)) / n
+
         self.problem = Problem(
             n_arms=len(totals),
             arm_names=dataset.classes if rewards is None else None,
@@ -146,7 +149,7 @@ class Classification(TableRows):
         )
 
     def step(self, t: int, action: IntArray) -> Feedback:
-        """The reward of the arm on the row's class; regret compares its mean with the best one for that class."""
+        """Return the arm's reward on the row's class. Regret compares the arm's mean with the best for that class."""
         reward = np.empty(action.size)
         regret = np.empty(action.size)
         launch(look_up, self._labels, self.row, self._rewards.means, self._best, action, reward, regret)
@@ -155,7 +158,7 @@ class Classification(TableRows):
         return Feedback(reward, regret)
 
     def outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
-        """The means and rewards of all arms on the row that was observed last, both (K, B)."""
+        """Return the means and rewards of all arms on the row that was observed last, both (K, B)."""
         means = np.ascontiguousarray(self._rewards.means[self._labels[self.row]].T)
         rewards = means.copy()
         if self._rewards.random:
@@ -167,16 +170,16 @@ class Classification(TableRows):
         return self._one_pass is None
 
     def best_action(self, t: int) -> IntArray:
-        """For the oracle: the best arm for the class of the row that was observed last, shape (B,)."""
+        """Return the best arm for the class of the last observed row, shape (B,), for the oracle."""
         best: IntArray = self._best_arm[self._labels[self.row]]
         return best
 
     def best_single_arm(self, t: int) -> IntArray:
-        """The arm with the best mean over all rows, by default the most frequent class, shape (B,)."""
+        """Return the arm with the best mean over all rows, by default the most frequent class, shape (B,)."""
         return self._single
 
     def gap_of(self, t: int, action: IntArray) -> FloatArray:
-        """The gap between the best mean over all rows and that of each lane's arm, shape (B,)."""
+        """Return the gap between the best mean over all rows and that of each lane's arm, shape (B,)."""
         gap: FloatArray = self._gaps[action]
         return gap
 

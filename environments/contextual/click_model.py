@@ -30,7 +30,7 @@ __all__ = ["ClickModel"]
 
 @kernel
 def write_rates(theta: FloatArray, context: FloatArray, rates: FloatArray) -> None:
-    """Click rate of every arm (K, B), from its coefficients (K, d) and the features of the visitors (d, B)."""
+    """Write each arm's click rate (K, B), from the coefficients (K, d) and the visitors' features (d, B)."""
     for k in range(rates.shape[0]):
         for b in range(rates.shape[1]):
             z = 0.0
@@ -76,12 +76,14 @@ class ClickModel(DrawnRows):
                 f"{data}: column '{reward}' has other values than 0 and 1, but click_model simulates clicks. Use the "
                 "environment 'logged' for other rewards."
             )
+
         self._add_to_note(log.note)
         super().__init__(streams, len(log.action), features_of(log))
         self._theta = fit_rates(log)
         self._noise = streams.reward
         self._rates = np.empty((len(log.arms), streams.size))
         self._lane = np.arange(streams.size)
+
         preparation = log_preparation(data, digest, decimal, log.used)
         self.problem = Problem(
             n_arms=len(log.arms),
@@ -102,10 +104,10 @@ class ClickModel(DrawnRows):
         return Feedback(reward, self._rates.max(axis=0) - rate)
 
     def outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
-        """The fitted rates and independent clicks of all arms for the visitor that was observed last, both (K, B)."""
+        """Return the fitted rates and independent clicks of all arms for the last observed visitor, both (K, B)."""
         return self._rates, (self._noise.uniforms(t, len(self._rates)) < self._rates).astype(np.float64)
 
     def best_action(self, t: int) -> IntArray:
-        """For the oracle: the arm with the largest fitted rate for the visitor that was observed last, shape (B,)."""
+        """Return the arm with the largest fitted rate for the last observed visitor, shape (B,), for the oracle."""
         best: IntArray = self._rates.argmax(axis=0)
         return best

@@ -80,7 +80,7 @@ def to_cube(x: FloatArray, half: float) -> None:
 
 @kernel
 def write_gaps(means: FloatArray, gaps: FloatArray, best_mean: FloatArray, best: IntArray) -> None:
-    """Best arm of each lane, the lowest of equals, its mean, and how far below it the others lie (K, B)."""
+    """Write each lane's best arm (ties go to the lowest), the best mean, and the gaps of all arms (K, B)."""
     argmax(means, best, best_mean)
     for a in range(means.shape[0]):
         for b in range(best.size):
@@ -154,6 +154,7 @@ class Linear(Arms):
             n_features = checks.implied("n_features", n_features, rows.shape[1], "features")
         n_arms = checks.at_least("n_arms", n_arms, 1)
         d = checks.at_least("n_features", n_features, 1)
+
         self._shared = shared
         self._shape = (d, 1 if shared else n_arms, streams.size)
         self.theta, norm = _parameter(streams, parameter, n_arms, d, disjoint or shared, parameter_norm)
@@ -163,6 +164,7 @@ class Linear(Arms):
         self._best = empty(streams.size, np.int64)
         self._context_stream = streams.context
         self._scratch = empty(streams.size)
+
         self._x = empty(self._shape)
         if rows is not None:
             self._x[:] = rows.T[:, :, None]
@@ -171,6 +173,7 @@ class Linear(Arms):
         self._fixed = fixed or rows is not None
         if self._fixed:
             self._set_means()
+
         if self.sd is None:  # the logistic link
             self.problem = Problem(n_arms=n_arms, reward_range=(0.0, 1.0), context=self._describe_context(rows, None))
         else:
@@ -188,6 +191,7 @@ class Linear(Arms):
             half = 1.0 if self._law == "sphere" else 1.0 / math.sqrt(self._shape[0])
             feature_norm = 1.0
             feature_range = (-half, half)
+
         return Context(
             n_features=self._shape[0],
             per_arm=not self._shared,
@@ -215,7 +219,7 @@ class Linear(Arms):
         launch(write_gaps, self.means, self.gaps, self._scratch, self._best)
 
     def observe(self, t: int) -> FloatArray:
-        """Features of round t: (d, K, B), or (d, B) if they are shared."""
+        """Return the features of round t: (d, K, B), or (d, B) if they are shared."""
         if not self._fixed:
             self._draw(self._context_stream, t)
             self._set_means()
@@ -225,11 +229,11 @@ class Linear(Arms):
         return True
 
     def bound(self) -> None:
-        """None is known that holds for every instance."""
+        """Return None: no lower bound is known that holds for every instance."""
 
 
 def longest(vectors: FloatArray) -> float:
-    """Length of the longest row."""
+    """Return the largest Euclidean norm of any row."""
     return max(math.sqrt(math.fsum(x * x for x in row)) for row in vectors.tolist())
 
 
@@ -241,13 +245,14 @@ def _parameter(
     disjoint: bool,
     norm: float,
 ) -> tuple[FloatArray, float]:
-    """Theta of every lane, shape (d, 1, B), or (d, K, B) with one per arm; and the length of the longest."""
+    """Return each lane's theta, (d, 1, B), or (d, K, B) with one theta per arm, and the largest norm of a theta."""
     checks.at_least("parameter_norm", norm, 0)
     if parameter is None:
         n = n_arms if disjoint else 1
         theta = streams.instance.normals(0, d * n).reshape(d, n, streams.size)
         to_sphere(theta, norm, empty(streams.size))
         return theta, norm
+
     per_arm = len(parameter) > 0 and isinstance(parameter[0], Sequence)
     if disjoint and not per_arm:
         raise ValueError(f"parameter must be {n_arms} lists of {d} numbers, one for each arm")

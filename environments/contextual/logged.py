@@ -2,9 +2,9 @@
 
 Each replication reads the log in a random order, and rejects each row with probability 1 - c / propensity. For an
 accepted row, the agent chooses an arm from the row's context. If the log shows the same arm, the agent gets the logged
-reward, and the round ends. Otherwise it is asked about the next row. So contexts and rewards are distributed as they
-would have been online [1], whatever the logging policy [2]. No row is used twice, so the agent is not scored on clicks
-that it has learnt from. Regret is unknown.
+reward, and the round ends. Otherwise the agent is asked about the next row. So contexts and rewards are distributed as
+they would have been online [1], whatever the logging policy [2]. No row is used twice, so the agent is not scored on
+clicks that it has learnt from. Regret is unknown.
 
 More replications add no data, because all replay the same log. So the run has two columns from which
 `bandits.analysis.results.one_log` estimates the sampling error of the log itself. ``halves`` is the reward of the same
@@ -14,9 +14,9 @@ share of the log that was used.
 A fixed policy needs no replay: `bandits.evaluate_policy` has inverse propensity scoring (IPS), SNIPS and the doubly
 robust estimator. `Logged.bandit_feedback` exports the log to ``obp`` [3].
 
-Differences from the sources: the log is read in random orders, not in its own. Where very few rows have a propensity
-below c, they count more than once, which happens to one row in a hundred at most. A replication that happens to read
-the whole log starts again.
+Differences from the sources: the log is read in random order, not in file order. If very few rows have a propensity
+below c, these rows count more than once, which happens to one row in a hundred at most. A replication that happens to
+read the whole log starts again.
 
 References:
     [1] Li, Chu, Langford and Wang, "Unbiased offline evaluation of contextual-bandit-based news article recommendation
@@ -38,7 +38,7 @@ from bandits.errors import BadParameter
 from bandits.numerics.sparse_rows import SparseRows
 from bandits.numerics.streams import Streams
 from bandits.problem import Preparation
-from bandits.protocol import Abilities, BoolArray, Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import Abilities, Agent, BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
 from .._base import FromTable
@@ -70,9 +70,9 @@ class Logged(FromTable):
         decimal: The decimal mark, "," or ".", where a number such as 1,250 does not show it.
         changing_pool: Whether some arms were absent in some rows. Such a log is for `evaluate_policy`: it cannot be
             replayed.
-        encoder: "hashing" makes sparse contexts, for `hashed_ucb`: words, texts and identifiers are hashed. Of a log of
-            Vowpal Wabbit it keeps all events, each with its own pool and the features of its arms. An arm is then a
-            position in the pool.
+        encoder: "hashing" makes sparse contexts, for `hashed_ucb`: words, texts and identifiers are hashed. A log of
+            Vowpal Wabbit then keeps all events, each with its own pool and arm features. An arm is then a position in
+            the pool.
     """
 
     examples = ({"data": "news_like"},)
@@ -108,6 +108,7 @@ class Logged(FromTable):
             position = note = None
         else:
             log, (self._features, context, preparation, note), position = hashed_log(*arguments)
+
         self.problem = Problem(
             n_arms=len(log.arms),
             arm_names=log.arms,
@@ -116,13 +117,15 @@ class Logged(FromTable):
             preparation=preparation,
         )
         self._add_to_note(log.note, note)
+
         self._log = log
-        self._changing_pool = changing_pool and position is None  # else each row has its pool
+        self._changing_pool = changing_pool and position is None  # a log with a pool in each row can be replayed
         self._replay = Replay(log, streams, position)
         if position is not None and isinstance(self._features, SparseRows):
             self._use_pools(self._features.pool_sizes())
+
         size = streams.size
-        self._rates: FloatArray | None = None  # fitted in the first round, for that takes a while
+        self._rates: FloatArray | None = None  # fitted lazily, in the first round
         self._refused = 0
         self._agent_ignores_context = False
         self._context = None if self._features is None else empty_context(self._features, size)
@@ -131,7 +134,7 @@ class Logged(FromTable):
         self.most_rounds = int(log.rounds)
 
     def _use_pools(self, sizes: IntArray) -> None:
-        """Let the arms be positions in the pool of each row, which has one of these sizes (n,)."""
+        """Treat arms as positions in each row's pool. ``sizes`` (n,) has the size of each pool."""
         self._pool_sizes = sizes
         absent = self._beyond_pool if sizes.min() < sizes.max() else None
         self.problem = self.problem.replace(n_arms=int(sizes.max()), arm_names=None, absent=absent)
@@ -140,18 +143,18 @@ class Logged(FromTable):
         return np.arange(self.problem.n_arms)[:, None] >= self._pool_sizes[self._replay.row]
 
     def begin(self, horizon: int) -> None:
-        """Refuse to replay a changing pool: an agent that chose an absent arm would skip the row, which biases it."""
+        """Refuse to replay a changing pool: choosing an absent arm would skip the row, and bias the replay."""
         if self._changing_pool:
             raise BadParameter(
                 "a log with a changing pool cannot be replayed: keep the rows with all arms, or use evaluate_policy"
             )
 
-    def watch(self, agent: Any) -> None:
-        """Record whether the agent ignores the context; none ignores which arms a row has."""
+    def watch(self, agent: Agent) -> None:
+        """Record whether the agent ignores the context. With absent arms, every agent depends on the row."""
         self._agent_ignores_context = Abilities.of(agent).ignores_context and self.problem.absent is None
 
     def observe(self, t: int) -> FloatArray | None:
-        """Features of the next visitors: (d, B), or None."""
+        """Advance to the next rows, and return their features: (d, B), or None."""
         self._refused = 0
         self._replay.advance()
         return self._shown()
@@ -162,6 +165,7 @@ class Logged(FromTable):
             return None
         if not self._replay.advance(action):
             return None
+
         self._refused += 1
         if self._refused > 1000 * self.problem.n_arms:
             raise ValueError(
@@ -189,7 +193,7 @@ class Logged(FromTable):
         return self._feedback
 
     def log(self, t: int) -> dict[str, Any]:
-        """Columns ``halves``, ``log_share`` and, for clicks, ``fitted``: the total of cross-fitted click rates."""
+        """Return the columns ``halves``, ``log_share`` and, for clicks, ``fitted``: the sum of cross-fitted rates."""
         total = self._replay.half_total
         rounds = self._replay.half_rounds
         halves = np.where(rounds > 0, t * total / np.maximum(rounds, 1), self._total)
@@ -206,8 +210,8 @@ class Logged(FromTable):
         """Export the log to ``obp`` [3].
 
         Returns:
-            The dictionary that its datasets call ``bandit_feedback``, without ``expected_reward``, which is unknown.
-            Arms have numbers, and no features but these.
+            The dictionary that ``obp`` calls ``bandit_feedback``, without ``expected_reward``, which is unknown. Arms
+            are numbered, and their only features are one-hot vectors.
         """
         log = self._log
         n_arms = len(log.arms)

@@ -13,7 +13,7 @@ adversaries choose the error, all of them for each replication:
   sphere, this raises the least-squares estimate of arm b by up to about epsilon sqrt(d). Of the arms b that would then
   look best, it takes the worst.
 
-Regret is measured against the largest mean, errors included. No lower bound on it is known.
+Regret is measured against the largest mean, errors included. No lower bound is known.
 
 References:
     [1] Dong and Yang, "Does Sparsity Help in Learning Misspecified Linear Bandits?", ICML 2023.
@@ -40,7 +40,7 @@ from .linear import longest, to_sphere
 
 __all__ = ["MisspecifiedLinear"]
 
-NOBODY = 2**32 - 1  # a replication that is never played: features that all share come from its stream
+NOBODY = 2**32 - 1  # a replication that is never played; its stream draws the features that all replications share
 
 
 @register_environment("misspecified_linear", source="Dong and Yang (2023)")
@@ -80,12 +80,14 @@ class MisspecifiedLinear(Arms):
         self.features = _features(streams.seed, features, n_arms, n_features)
         d, n_arms, _ = self.features.shape
         checks.whole("sparsity", sparsity, 1, d, "that is the number of features")
+
         size = streams.size
         self.theta = _sparse_directions(streams, d, sparsity)
         self.linear = np.empty((n_arms, size))
         self._context = np.ascontiguousarray(np.broadcast_to(self.features, (d, n_arms, size)))
         inner_products(self._context, self.theta, self.linear)
         error = epsilon * _signs(adversary, self.features[:, :, 0], self.linear, epsilon, streams)
+
         levels = noise_levels(sd, n_arms)
         super().__init__(streams, self.linear + error, levels)
         self.problem = Problem(
@@ -97,20 +99,20 @@ class MisspecifiedLinear(Arms):
         )
 
     def observe(self, t: int) -> FloatArray:
-        """The features, the same in every round: (d, K, B)."""
+        """Return the features, the same in every round: (d, K, B)."""
         return self._context
 
     def is_capturable(self) -> bool:
         return True
 
     def bound(self) -> None:
-        """No lower bound is known."""
+        """Return None: no lower bound is known."""
 
 
 def _features(
     seed: int, features: Sequence[Sequence[float]] | None, n_arms: int | None, n_features: int | None
 ) -> FloatArray:
-    """Features of shape (d, K, 1), checked or drawn."""
+    """Validate the given features, or draw features: shape (d, K, 1)."""
     if features is not None:
         if n_arms is not None or n_features is not None:
             raise ValueError("features already determines n_arms and n_features: leave n_arms and n_features out")
@@ -118,6 +120,7 @@ def _features(
         if longest(rows) > 1.0 + 1e-12:
             raise ValueError(f"features must have length at most 1, the longest has {longest(rows):.6g}: rescale them")
         return np.ascontiguousarray(rows.T[:, :, None])
+
     n_arms = checks.at_least("n_arms", n_arms, 1)
     n_features = checks.at_least("n_features", n_features, 1)
     drawn = Streams(seed, 1, NOBODY).instance.normals(0, n_features * n_arms).reshape(n_features, n_arms, 1)
@@ -126,7 +129,7 @@ def _features(
 
 
 def _sparse_directions(streams: Streams, d: int, sparsity: int) -> FloatArray:
-    """A unit vector with ``sparsity`` entries at random positions in each lane, shape (d, 1, B)."""
+    """Draw for each lane a unit vector with ``sparsity`` non-zeros at random positions, shape (d, 1, B)."""
     values = streams.instance.normals(0, sparsity)[:, None, :]
     to_sphere(values, 1.0, np.empty(streams.size))
     theta = np.zeros((d, 1, streams.size))
@@ -136,14 +139,16 @@ def _sparse_directions(streams: Streams, d: int, sparsity: int) -> FloatArray:
 
 
 def _signs(adversary: str, features: FloatArray, linear: FloatArray, epsilon: float, streams: Streams) -> FloatArray:
-    """Errors in units of epsilon, each 1 or -1, shape (K, B): features (d, K), linear (K, B)."""
+    """Choose the sign of each error, (K, B), given the ``features`` (d, K) and the ``linear`` means (K, B)."""
     if adversary == "random":
         return np.where(streams.instance.uniforms(0, linear.shape[0]) < 0.5, -1.0, 1.0)
     if adversary == "hide_best":
         return np.where(linear > linear.max(axis=0) - 2.0 * epsilon, -1.0, 1.0)
+
     influence = features.T @ np.linalg.pinv(features @ features.T) @ features  # (K, K), the same in any batch
     signs = np.where(influence < 0.0, -1.0, 1.0)
     push = epsilon * (influence @ signs)  # column b: what the errors that raise arm b do to every estimate
+
     worst = np.full(linear.shape[1], -np.inf)
     chosen = np.zeros(linear.shape[1], dtype=np.int64)
     for b in range(linear.shape[0]):

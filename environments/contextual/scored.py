@@ -28,7 +28,7 @@ from bandits.interfaces import SupportsPhases, SupportsRecommendation, supports
 from bandits.io.tables.files import is_file, read_table
 from bandits.io.tables.table import Table, match_key
 from bandits.numerics.streams import Streams
-from bandits.protocol import Abilities, BoolArray, Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import Abilities, Agent, BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import former_version, register_environment
 from bandits.text.numbers import count_text
 
@@ -59,10 +59,13 @@ def score_table(
     encoding: Encoding,
     form: str | None,
 ) -> ScoreTable:
-    """Read a table, with contexts in a ``form`` or in its own. ``costs`` is empty unless it names columns."""
+    """Read a table of scores, with contexts in ``form`` (None: native). ``costs`` lists the cost columns, if any."""
     names_columns = bool(scores or features or costs or encoding.categories or encoding.text)
-    if data != BUILT_IN and not names_columns and (labelled := labelled_file(data, digest, encoding, form)):
-        return labelled
+    if data != BUILT_IN and not names_columns:
+        labelled = labelled_file(data, digest, encoding, form)
+        if labelled:
+            return labelled
+
     path = data
     if data == BUILT_IN:
         path = str(Path(__file__).parent / "data" / f"{data}.parquet")
@@ -72,6 +75,7 @@ def score_table(
     if data == BUILT_IN:
         scores = scores or MODELS
         features = features or tuple(name for name in table.frame.columns if name not in MODELS)
+
     if len(set(scores)) < 2 or len(set(scores)) < len(scores):
         raise ValueError(
             f"scores must name two or more different columns of {data}, one for each arm, got {[*scores]}. Or name "
@@ -81,13 +85,14 @@ def score_table(
         raise ValueError(
             f"'{both[0]}' is a score or a cost, which is known only after the choice. Remove it from features."
         )
-    if not features and (named := encoding.categories + encoding.text):
+    named = encoding.categories + encoding.text
+    if named and not features:
         raise ValueError(f"'{named[0]}' is not among the features: add it, as in features=['{named[0]}']")
 
     table, values, note = _read_scores(table, scores, not_rated)
-    made = table_features(table, features, encoding, True, form) if features else None
-    paid = table.matrix(costs, "costs") if costs else None
-    return replace(ScoreTable.of(scores_of_matrix(values), scores, made, table.note, note), costs=paid)
+    contexts = table_features(table, features, encoding, True, form) if features else None
+    cost_matrix = table.matrix(costs, "costs") if costs else None
+    return replace(ScoreTable.of(scores_of_matrix(values), scores, contexts, table.note, note), costs=cost_matrix)
 
 
 def _read_scores(table: Table, names: Sequence[str], not_rated: float | None) -> tuple[Table, FloatArray, str | None]:
@@ -123,8 +128,8 @@ class Scored(TableRows):
             correctly. A file of LIBSVM or Vowpal Wabbit with several labels, or with costs, needs no other parameter.
         scores: Columns with the score of each arm, such as 1 for a right answer and 0 for a wrong one.
         features: Columns with the context: numbers, lists of numbers, words (one-hot encoded), labels as in
-            "comedy|drama" (multi-hot) or text. They must be known before an arm is chosen. Of a long table: those of
-            the user, whose own column is a category. Beside ``labels`` the default is all.
+            "comedy|drama" (multi-hot) or text. They must be known before an arm is chosen. In a long table they
+            describe the user, and the user column counts as a category. With ``labels`` the default is all columns.
         costs: Cost of choosing each arm, in the order of ``scores``: a number for each, or the column that has it for
             every row. Use null if all are free.
         cost_weight: Points of score that one unit of cost is worth.
@@ -140,9 +145,10 @@ class Scored(TableRows):
         replacement: Draw rows with replacement. If false, each replication passes over them once, in an order of its
             own, and the horizon is at most their number.
         user: In place of ``scores``, the column of a long table with the user. Each round draws one user.
-        item: Its column with the item. Items are the arms, in ascending order; those without a rating are absent.
-        rating: Its column with the score.
-        item_features: Its columns with features of the item. Each arm then has the products of these and the user's.
+        item: The long table's column with the item. Items are the arms, in ascending order; unrated items are absent.
+        rating: The long table's column with the score.
+        item_features: The long table's columns that describe the item. Each arm then has the products of the item's
+            and the user's features.
         labels: In place of ``scores``, one column with the labels of each row, as a list, as "comedy|drama" or as
             indicators such as [0, 0, 1]; or a column of 0 and 1 for each label. Any label of a row scores 1.
         repeated: The rule for several ratings of one item by one user: "refuse" the table, take the "first" or the
@@ -161,7 +167,7 @@ class Scored(TableRows):
 
     @staticmethod
     def differs_between_versions(parameters: Mapping[str, Any]) -> bool:
-        """Whether version 1 may play these parameters otherwise."""
+        """Return whether version 1 may play these parameters differently."""
         features = {*map(match_key, parameters.get("features") or ())}
         has_user_feature = bool(parameters.get("user")) and match_key(parameters["user"]) in features
         has_label_column = len(parameters.get("labels") or ()) == 1
@@ -196,11 +202,11 @@ class Scored(TableRows):
         is_current = self._version > 1
         multi_hot = is_current and splits_label_sets(digest)
         encoding = Encoding(tuple(categories), tuple(text), encoder, embedding, standardise, multi_hot=multi_hot)
-        named = tuple(entry for entry in costs or () if isinstance(entry, str))
+        cost_columns = tuple(entry for entry in costs or () if isinstance(entry, str))
         if data != BUILT_IN and not is_file(data):
             raise ValueError(f"data must be a file, such as answers.csv, or {BUILT_IN}, got '{data}'")
         is_long = bool(user or item or rating or item_features)
-        if bool(scores or named) + bool(labels) + is_long > 1:
+        if bool(scores or cost_columns) + bool(labels) + is_long > 1:
             raise ValueError(
                 "give scores with any columns of costs, or labels, or user, item and rating: only one of these"
             )
@@ -224,7 +230,7 @@ class Scored(TableRows):
             )
         else:
             self._forms = partial(
-                score_table, data, tuple(scores), tuple(features), named, digest, decimal, not_rated, encoding
+                score_table, data, tuple(scores), tuple(features), cost_columns, digest, decimal, not_rated, encoding
             )
         table = self._forms(None)
 
@@ -241,19 +247,22 @@ class Scored(TableRows):
         cost = cost * cost_weight
 
         super().__init__(streams, len(table.scores), table.features, replacement)
-        self._scores = table.scores.subtract_costs(cost) if cost.any() else table.scores  # else batches share them
+        # Without costs, all batches share the cached scores.
+        self._scores = table.scores.subtract_costs(cost) if cost.any() else table.scores
         self._is_complete = isinstance(self._scores, FullScores)
         self.unlisted_reward = 0.0 if table.has_labels and not cost.any() else None
         self.uniform_regret = self._scores.uniform_regret
-        alone = self._scores.arm_means
-        single = int(alone.argmax())
+        arm_means = self._scores.arm_means
+        single = int(arm_means.argmax())
         self._add_to_note(table.note)
         if self._is_complete:
-            self._add_to_note(f"The best single arm is {table.arms[single]}, with {count_text(alone[single])} a round.")
+            self._add_to_note(
+                f"The best single arm is {table.arms[single]}, with {count_text(arm_means[single])} a round."
+            )
         self._single = np.full(streams.size, single)
-        self._gaps = alone[single] - alone
+        self._gaps = arm_means[single] - arm_means
 
-        # any arm can get any score once it is live, also those that it has not got in the table
+        # In production, any arm can get any score, even a score that this arm never has in the table.
         reward_range = float(table.scores.values.min() - cost.max()), float(table.scores.values.max() - cost.min())
         self.problem = Problem(
             n_arms=n_arms,
@@ -271,14 +280,14 @@ class Scored(TableRows):
         self.n_users = len(table.scores)
 
     def user(self, t: int) -> IntArray:
-        """The user of the round that was observed last, from 0 to ``n_users - 1``, shape (B,). Each row is a user."""
+        """Return the user of the last observed round, from 0 to ``n_users - 1``, shape (B,). Each row is a user."""
         return self.row
 
     def _absent_arms(self, t: int) -> BoolArray:
         assert isinstance(self._scores, ListedScores)  # else no arm is ever absent
         return self._scores.mark_absent(self.row)
 
-    def watch(self, agent: Any) -> None:
+    def watch(self, agent: Agent) -> None:
         """Give all arms the same rows, if the agent asks for that."""
         shares = Abilities.of(agent).shares_items
         self._pulls = None
@@ -288,8 +297,8 @@ class Scored(TableRows):
             not shares and supports(agent, SupportsPhases) and supports(agent, SupportsRecommendation)
         )
 
-    def remarks(self, agent: Any) -> list[str]:
-        """Name the better way to spend a fixed budget on a table."""
+    def remarks(self, agent: Agent) -> list[str]:
+        """Recommend `correlated_halving` if a fixed-budget agent compares the arms on different rows."""
         advice = "every pull draws another row. To compare the arms on the same rows, use correlated_halving"
         return [advice] if self._halves_unpaired else []
 
@@ -303,7 +312,7 @@ class Scored(TableRows):
         return Feedback(reward, regret)
 
     def outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
-        """The scores of all arms in the row that was observed last, as means and as rewards; NaN for an absent arm."""
+        """Return all arms' scores in the last observed row, as means and as rewards; NaN for an absent arm."""
         scores = self._scores.take_rows(self.row)
         return scores, scores
 
@@ -311,19 +320,19 @@ class Scored(TableRows):
         return self._one_pass is None and self._pulls is None
 
     def best_action(self, t: int) -> IntArray:
-        """For the oracle: the best arm for the row that was observed last, the lowest of equals, shape (B,)."""
+        """Return the best arm for the last observed row, shape (B,), for the oracle. Ties go to the lowest arm."""
         best: IntArray = np.nanargmax(self._scores.take_rows(self.row), axis=0)
         return best
 
     def best_single_arm(self, t: int) -> IntArray:
-        """The arm with the best mean over all rows, shape (B,); of sleeping arms, the best that is there."""
+        """Return the arm with the best mean over all rows, among the arms that are present, shape (B,)."""
         if self._is_complete:
             return self._single
         best: IntArray = np.where(self._absent_arms(t).T, np.inf, self._gaps).argmin(axis=1)
         return best
 
     def gap_of(self, t: int, action: IntArray) -> FloatArray:
-        """The gap between the best mean over all rows and that of each lane's arm, shape (B,)."""
+        """Return the gap between the best mean over all rows and that of each lane's arm, shape (B,)."""
         gap: FloatArray = self._gaps[action]
         return gap
 

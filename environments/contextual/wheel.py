@@ -76,23 +76,28 @@ class Wheel(BaseEnvironment):
             raise ValueError(f"delta, the inner radius of the rim, must be from 0 to 1, got {delta:g}")
         if not 0 < sigma < math.inf:
             raise ValueError(f"sigma must be positive and finite, got {sigma:g}")
+
         self._streams = streams
         self._delta = float(delta)
         self._sigma = float(sigma)
         self._context = np.ones((2 + intercept, streams.size))
         self._best = np.full(streams.size, SAFE)
-        rim = 1 - delta * delta
-        overall = MEANS + rim / 4 * (LARGE - MEANS) * (np.arange(5) != SAFE)
-        self._single = np.full(streams.size, overall.argmax())
-        self._gaps = overall.max() - overall
-        self.uniform_regret = rim * LARGE + (1 - rim) * float(MEANS[SAFE]) - math.fsum(overall) / 5
+
+        rim_probability = 1 - delta * delta
+        overall_means = MEANS + rim_probability / 4 * (LARGE - MEANS) * (np.arange(5) != SAFE)
+        self._single = np.full(streams.size, overall_means.argmax())
+        self._gaps = overall_means.max() - overall_means
+        self.uniform_regret = (
+            rim_probability * LARGE + (1 - rim_probability) * float(MEANS[SAFE]) - math.fsum(overall_means) / 5
+        )
+
         context = Context(
             n_features=2 + intercept, per_arm=False, feature_norm=math.sqrt(1 + intercept), feature_range=(-1.0, 1.0)
         )
         self.problem = Problem(n_arms=5, noise_sd=np.full(5, sigma), context=context)
 
     def observe(self, t: int) -> FloatArray:
-        """A point on the disc, and perhaps a 1: (d, B)."""
+        """Draw a point on the disc, followed by the intercept if there is one: (d, B)."""
         stream = self._streams.context
         self._best = np.empty(stream.size, np.int64)
         launch(place_on_disc, stream.normals(t, 2), stream.uniform(t), self._delta, self._context, self._best)
@@ -104,7 +109,7 @@ class Wheel(BaseEnvironment):
         return out
 
     def outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
-        """The means and independent rewards of all arms for the context that was observed last, both (K, B)."""
+        """Return the means and independent rewards of all arms for the last observed context, both (K, B)."""
         is_large = (np.arange(MEANS.size)[:, None] == self._best) & (self._best != SAFE)
         means = np.where(is_large, LARGE, MEANS[:, None])
         return means, means + self._sigma * self._streams.reward.normals(t, MEANS.size)
@@ -113,14 +118,14 @@ class Wheel(BaseEnvironment):
         return True
 
     def best_action(self, t: int) -> IntArray:
-        """For the oracle: the best arm for the context that was observed last, shape (B,)."""
+        """Return the best arm for the last observed context, shape (B,), for the oracle."""
         return self._best
 
     def best_single_arm(self, t: int) -> IntArray:
-        """The arm with the best mean over the disc, shape (B,)."""
+        """Return the arm with the best mean over the disc, shape (B,)."""
         return self._single
 
     def gap_of(self, t: int, action: IntArray) -> FloatArray:
-        """The gap between the best mean over the disc and that of each lane's arm, shape (B,)."""
+        """Return the gap between the best mean over the disc and that of each lane's arm, shape (B,)."""
         gap: FloatArray = self._gaps[action]
         return gap

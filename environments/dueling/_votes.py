@@ -23,7 +23,7 @@ EVEN = ("tie", "both", "draw", "equal", "neither", "none")
 
 @lru_cache(maxsize=4)
 def ratings_of_votes(data: str, digest: str | None) -> tuple[list[float], str]:
-    """Ratings of the options in alphabetical order, and a note that names them, from ``model_a, model_b, winner``."""
+    """Fit ratings to a table of ``model_a, model_b, winner``. Return them in alphabetical order, with a note."""
     table = read_table(data, digest)
     names = {name.casefold(): name for name in table.frame.columns}
     pair = next((pair for pair in PAIRS if set(pair) <= names.keys()), None)
@@ -33,11 +33,13 @@ def ratings_of_votes(data: str, digest: str | None) -> tuple[list[float], str]:
             f"{', '.join(map(str, table.frame.columns[:10]))}. Name them model_a and model_b, and the column with the "
             "preferred option winner."
         )
+
     shown = [table.as_written(names[side]).astype(str).to_numpy() for side in pair]
     options, codes = np.unique(np.concatenate(shown), return_inverse=True)
     first, second = codes.reshape(2, -1)
     _check_connected(table.name, options, first, second)
     ratings = bradley_terry(first, second, _share(table, pair, shown, names), len(options))
+
     listed = ", ".join(
         f"{k} {name} {rating:.0f}" for k, (name, rating) in enumerate(zip(options, ratings, strict=True))
     )
@@ -46,14 +48,16 @@ def ratings_of_votes(data: str, digest: str | None) -> tuple[list[float], str]:
 
 
 def _check_connected(name: str, options: Any, first: IntArray, second: IntArray) -> None:
-    """Refuse votes whose comparison graph falls apart: they do not say how the ratings of its parts differ."""
+    """Refuse votes whose comparison graph is disconnected: its components would have no common scale."""
     from scipy.sparse import coo_array
     from scipy.sparse.csgraph import connected_components
 
-    met = coo_array((np.ones(len(first)), (first, second)), shape=(len(options),) * 2)
-    n_parts, part = connected_components(met, directed=False)
+    graph = coo_array((np.ones(len(first)), (first, second)), shape=(len(options),) * 2)
+    n_parts, part = connected_components(graph, directed=False)
     if n_parts > 1:
-        these, others = (some([one_line(str(option)) for option in options[of]], "or") for of in (part == 0, part > 0))
+        these, others = (
+            some([one_line(str(option)) for option in options[mask]], "or") for mask in (part == 0, part > 0)
+        )
         raise ValueError(
             f"{name}: no vote compares {these} with {others}, so their ratings have no common scale. Add such votes, "
             "or keep those of one group"
@@ -61,50 +65,54 @@ def _check_connected(name: str, options: Any, first: IntArray, second: IntArray)
 
 
 def bradley_terry(first: IntArray, second: IntArray, share: FloatArray, n_options: int) -> list[float]:
-    """Elo ratings under which the votes are most likely, to a tenth of a point, with mean 1000.
+    """Fit Elo ratings by maximum likelihood, rounded to a tenth of a point, with mean 1000.
 
-    Each option also ties once with an average one, so that none that always won gets an infinite rating.
+    Each option also gets one tie against an average option, so that an unbeaten option has a finite rating.
 
     Args:
         first: The first option of each vote, (n,).
-        second: The other one, (n,).
+        second: The second option of each vote, (n,).
         share: 1 if the first was preferred, 0 if the second, 0.5 for a tie, (n,).
         n_options: K.
     """
-    met = np.zeros((n_options, n_options))
-    np.add.at(met, (first, second), 1.0)
-    met += met.T
-    won = np.bincount(first, share, n_options) + np.bincount(second, 1.0 - share, n_options)
+    n_duels = np.zeros((n_options, n_options))
+    np.add.at(n_duels, (first, second), 1.0)
+    n_duels += n_duels.T
+    n_wins = np.bincount(first, share, n_options) + np.bincount(second, 1.0 - share, n_options)
+
     strength = np.ones(n_options)
     for _ in range(10_000):  # minorisation and maximisation (Hunter, 2004)
         before = strength
-        strength = (won + 0.5) / ((met / (strength[:, None] + strength)).sum(axis=1) + 1.0 / (strength + 1.0))
+        strength = (n_wins + 0.5) / ((n_duels / (strength[:, None] + strength)).sum(axis=1) + 1.0 / (strength + 1.0))
         if np.abs(strength / before - 1.0).max() < 1e-9:
             break
+
     elo = np.array([400.0 / log(10.0) * log(float(value)) for value in strength])
     rounded: list[float] = np.round(1000.0 + elo - elo.mean(), 1).tolist()
     return rounded
 
 
 def _share(table: Table, pair: Sequence[str], shown: Sequence[Any], names: dict[str, str]) -> FloatArray:
-    """1 where the first option was preferred, 0 where the second was, 0.5 for a tie."""
-    apart = [f"winner_{name}" for name in pair]
-    if set(apart) <= names.keys():  # a column of 0 and 1 for each
-        first, second = (table.numbers(names[name], "votes") for name in apart)
+    """Return 1 where the first option was preferred, 0 where the second was, 0.5 for a tie."""
+    indicator_columns = [f"winner_{name}" for name in pair]
+    if set(indicator_columns) <= names.keys():  # a column of 0 and 1 for each
+        first, second = (table.numbers(names[name], "votes") for name in indicator_columns)
         return (1.0 + first - second) / 2.0
+
     column = next((names[name] for name in WINNERS if name in names), None)
     if column is None:
         raise ValueError(f"{table.name}: no column with the preferred option was found. Name it winner.")
+
     words = [str(cell).strip() for cell in table.as_written(column)]
     sides = [{pair[0], "a", "left", "1", "first"}, {pair[1], "b", "right", "2", "second"}]
     shares = []
     for row, (word, left, right) in enumerate(zip(words, *shown, strict=True)):
-        low = word.casefold()
+        folded = word.casefold()
         if word in (left, right) and left != right:
             shares.append(1.0 if word == left else 0.0)
-        elif low in sides[0] | sides[1]:
-            shares.append(1.0 if low in sides[0] else 0.0)
-        elif any(even in low for even in EVEN):
+        elif folded in sides[0] | sides[1]:
+            shares.append(1.0 if folded in sides[0] else 0.0)
+        elif any(even in folded for even in EVEN):
             shares.append(0.5)
         else:
             raise ValueError(

@@ -36,7 +36,7 @@ __all__ = ["Duels", "condorcet_winner", "dueling_bound", "fewest_duels", "wins_b
 
 
 def wins_by_rating(ratings: FloatArray) -> FloatArray:
-    """Preference matrix from Elo ratings (the Bradley-Terry model): 100 points more win 64 % of the duels.
+    """Convert Elo ratings to a preference matrix (Bradley-Terry): 100 points more win 64 % of the duels.
 
     Args:
         ratings: Shape (K, B).
@@ -49,13 +49,13 @@ def wins_by_rating(ratings: FloatArray) -> FloatArray:
 
 
 def condorcet_winner(wins: FloatArray) -> IntArray:
-    """The option that loses to no other, the lowest of several, or -1 if there is none: (K, K, B) to (B,)."""
+    """Return the lowest option that loses to no other, or -1 if there is none: (K, K, B) to (B,)."""
     unbeaten = (wins >= 0.5).all(axis=1)
     return np.where(unbeaten.any(axis=0), unbeaten.argmax(axis=0), -1)
 
 
 def information(wins: FloatArray) -> FloatArray:
-    """Evidence of a lost duel against an option, ``kl(P[i, j], 1/2)``; 0 unless it is the worse one: (K, K)."""
+    """Return the evidence against i from a duel with j: ``kl(P[i, j], 1/2)`` if i is worse, else 0; (K, K)."""
     with np.errstate(divide="ignore", invalid="ignore"):
         lost = np.where(wins > 0, wins * np.log(2 * wins), 0.0)
         won = np.where(wins < 1, (1 - wins) * np.log(2 * (1 - wins)), 0.0)
@@ -63,7 +63,7 @@ def information(wins: FloatArray) -> FloatArray:
 
 
 def dueling_bound(wins: FloatArray, winner: int) -> float:
-    """Regret per log T of one instance (K, K); infinite if another option is as good as the best."""
+    """Return the lower bound on regret per log T for one instance (K, K); infinite if the best option is tied."""
     gap = wins[winner] - 0.5
     evidence = information(wins)
     cost = np.divide(gap[:, None] + gap, 2 * evidence, out=np.full_like(evidence, np.inf), where=evidence > 0)
@@ -71,12 +71,12 @@ def dueling_bound(wins: FloatArray, winner: int) -> float:
 
 
 def fewest_duels(wins: FloatArray, winner: int, delta: float) -> float:
-    """Lower bound on the sample complexity, in duels, of finding the best option with error probability delta.
+    """Return a lower bound on the number of duels needed to find the best option with error probability delta.
 
     It holds for agents that are correct on every preference matrix. An agent that assumes Elo's formula may need fewer.
 
     An option i would be the best if it won half of each duel that it loses. To exclude that, its duels must carry the
-    information ``kl(delta, 1 - delta)``, and a duel of i and j tells nothing against others than the loser:
+    information ``kl(delta, 1 - delta)``, and a duel of i and j is evidence only against the loser:
 
         sum over i != c of   kl(delta, 1 - delta) / (max over j of kl(P[i, j], 1/2) where i loses)
     """
@@ -121,6 +121,7 @@ class Duels(Arms):
                 "Pass exactly one of ratings=[1200, 1100], wins (a preference matrix), n_options and data (a table of "
                 "votes)."
             )
+
         if data is not None:
             ratings, self.note = ratings_of_votes(data, digest)
         if wins is not None:
@@ -129,6 +130,7 @@ class Duels(Arms):
             self.wins = wins_by_rating(checks.vector("ratings", ratings, "option")[:, None])
         else:
             self.wins = wins_by_rating(_drawn(streams, checks.at_least("n_options", n_options, 1), spread))
+
         k = len(self.wins)
         self.winner = condorcet_winner(self.wins)
         if (self.winner < 0).any():
@@ -136,6 +138,7 @@ class Duels(Arms):
                 "wins has no Condorcet winner: every option loses to another one more often than not. One row must be "
                 "at least 0.5 everywhere."
             )
+
         gap = np.take_along_axis(self.wins, self.winner[None, None], axis=0)[0] - 0.5
         super().__init__(streams, self.wins.reshape(k * k, -1), None)
         self.gaps = ((gap[:, None] + gap) / 2).reshape(k * k, -1)  # the best pair is not the one that wins most often
@@ -143,13 +146,13 @@ class Duels(Arms):
         self.problem = Problem(n_arms=k * k, n_options=k, reward_range=(0.0, 1.0), feedback="preference")
 
     def fewest_samples(self, delta: float) -> float | None:
-        """Lower bound on the mean number of duels of an agent that names the best option; None if instances differ."""
+        """Return the lower bound on the mean number of duels to identify the best option; None if instances differ."""
         if self.wins.shape[2] > 1 or len(self.wins) < 2:
             return None
         return fewest_duels(self.wins[:, :, 0], int(self.winner[0]), delta)
 
     def bound(self) -> Bound | None:
-        """The bound of Komiyama et al. (2015); None if several options are as good as the best."""
+        """Return the bound of Komiyama et al. (2015); None if several options are as good as the best."""
         winners = np.broadcast_to(self.winner, self.wins.shape[2])
         constants = np.array([dueling_bound(self.wins[:, :, b], int(c)) for b, c in enumerate(winners)])
         if np.isinf(constants).any():
@@ -169,7 +172,7 @@ def _probabilities(wins: Sequence[Sequence[float]]) -> FloatArray:
         raise ValueError(f"wins must be a square matrix, such as [[0.5, 0.7], [0.3, 0.5]], got shape {table.shape}")
     if not ((table >= 0) & (table <= 1)).all():
         raise ValueError("wins must hold probabilities, from 0 to 1")
-    wrong = np.argwhere(np.abs(table + table.T - 1) > 1e-6)  # float32 will do
+    wrong = np.argwhere(np.abs(table + table.T - 1) > 1e-6)  # the tolerance admits float32
     if len(wrong):
         i, j = wrong[0]
         raise ValueError(

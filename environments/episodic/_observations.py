@@ -21,7 +21,7 @@ class FiniteStates:
 
     Args:
         lowest: The lowest value of each coordinate of an observation.
-        sizes: Its number of values.
+        sizes: The number of values of each coordinate.
         size: Number of replications B.
 
     Attributes:
@@ -84,7 +84,7 @@ class Vectors:
 
 
 def observations_for(spaces: Any, space: Any, size: int) -> FiniteStates | Vectors:
-    """Return the converter for an observation space; ``spaces`` is that module of Gymnasium."""
+    """Return the converter for an observation space; ``spaces`` is the module ``gymnasium.spaces``."""
     if isinstance(space, spaces.Box):
         return Vectors(math.prod(space.shape))
     if isinstance(space, spaces.MultiDiscrete):
@@ -98,6 +98,6 @@ def observations_for(spaces: Any, space: Any, size: int) -> FiniteStates | Vecto
     )
 
 
-def brief(value: Any) -> str:
-    """Return a value in one short line."""
+def brief(value: object) -> str:
+    """Format a value in one short line."""
     return shortened(" ".join(repr(value).split()), 60)

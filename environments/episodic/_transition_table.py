@@ -23,12 +23,12 @@ class TransitionTable:
         n_arms: Number of actions K.
     """
 
-    def __init__(self, table: Any, state_of: Callable[[Any], int], ended: int, first_action: int, n_arms: int) -> None:
+    def __init__(self, table: Any, to_state: Callable[[Any], int], ended: int, first_action: int, n_arms: int) -> None:
         rows = [
-            (state_of(observation), action - first_action, ended if done else state_of(following), float(reward), p)
+            (to_state(observation), action - first_action, ended if done else to_state(next_state), float(reward), p)
             for observation, actions in table.items()
             for action, outcomes in actions.items()
-            for p, following, reward, done in outcomes
+            for p, next_state, reward, done in outcomes
             if p > 0
         ]
         self._possible = {row[:4] for row in rows}
@@ -38,8 +38,8 @@ class TransitionTable:
         self.reward_range = float(self._reward.min()), float(self._reward.max())
 
     @staticmethod
-    def is_one(table: Any) -> bool:
-        """Whether an attribute has the layout of a transition table."""
+    def has_layout(table: Any) -> bool:
+        """Return whether an attribute has the layout of a transition table."""
         if not isinstance(table, Mapping) or not all(isinstance(actions, Mapping) for actions in table.values()):
             return False
         cells = [outcomes for actions in table.values() for outcomes in actions.values()]
@@ -49,16 +49,16 @@ class TransitionTable:
             for outcomes in cells
         )
 
-    def allows(self, state: int, arm: int, following: int, reward: float) -> bool:
-        """Whether this outcome has a positive probability."""
-        return (state, arm, following, reward) in self._possible
+    def allows(self, state: int, arm: int, next_state: int, reward: float) -> bool:
+        """Return whether this outcome has a positive probability."""
+        return (state, arm, next_state, reward) in self._possible
 
     def best_values(self, episode: int) -> FloatArray:
         """Compute Q* by backward induction, for each round of an episode, state and action: (H, S, K)."""
         values = np.empty((episode, *self._shape))
-        later = np.zeros(self._shape[0])
+        next_values = np.zeros(self._shape[0])
         for h in reversed(range(episode)):
-            terms = self._probability * (self._reward + later[self._following])
+            terms = self._probability * (self._reward + next_values[self._following])
             values[h] = np.bincount(self._pair, terms, minlength=values[h].size).reshape(self._shape)
-            later = values[h].max(axis=1)
+            next_values = values[h].max(axis=1)
         return values

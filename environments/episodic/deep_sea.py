@@ -58,10 +58,12 @@ class DeepSea(MDP):
         checks.within("solved_below", solved_below, "(0, 1]", "it is a share of the episodes", optional=True)
         if per_replication and not shuffled:
             raise ValueError("per_replication=True draws actions, but shuffled=False fixes them: leave one out")
+
         cells = size * size
         right = np.ones(cells, dtype=np.int64)
         if shuffled:
             right = (Streams(streams.seed, cells).instance.uniform(1) < 0.5).astype(np.int64)
+
         transitions = np.zeros((cells, 2, cells))
         rewards = np.zeros((cells, 2))
         for cell in range(cells):
@@ -75,7 +77,7 @@ class DeepSea(MDP):
 
         self._size = size
         self._lane = np.arange(streams.size)
-        # The table has one sea. That of a replication differs from it in the cells where its two actions are swapped.
+        # The MDP has one sea. A replication's sea differs in the cells where the two actions are swapped.
         self._swapped = np.zeros((cells, streams.size), dtype=np.int64)
         if per_replication:
             self._swapped[:] = streams.instance.uniforms(0, cells) < 0.5
@@ -89,19 +91,19 @@ class DeepSea(MDP):
     def step(self, t: int, action: IntArray) -> Feedback:
         action = action ^ self._swapped[self._state, self._lane]
         if self._solved_below is not None and t % self._size == 0:
-            found = (self._state == len(self._swapped) - 1) & (action == self._last_right)
-            self._bad_episodes += ~found
+            finds_treasure = (self._state == len(self._swapped) - 1) & (action == self._last_right)
+            self._bad_episodes += ~finds_treasure
             self._episodes_to_solve += 1 - self._solved
             self._solved[self._bad_episodes / (t // self._size) < self._solved_below] = 1.0
         return super().step(t, action)
 
     def best_action(self, t: int) -> IntArray:
-        """The action of the optimal policy, for the oracle: shape (B,)."""
+        """Return the action of the optimal policy, for the oracle: shape (B,)."""
         best: IntArray = super().best_action(t) ^ self._swapped[self._state, self._lane]
         return best
 
     def log(self, t: int) -> dict[str, FloatArray]:
-        """Columns ``bad_episodes``, ``solved`` (0 or 1) and ``episodes_to_solve``, which counts on until then."""
+        """Return the columns ``bad_episodes``, ``solved`` (0 or 1) and ``episodes_to_solve`` (grows until solved)."""
         if self._solved_below is None:
             return {}
         return {

@@ -4,11 +4,11 @@ Each replication steps its own ``gymnasium.make(id)``, which is reset at the sta
 replication's stream. So all agents meet the same random numbers in an episode. An environment from outside Gymnasium
 also has ``np.random`` and ``random`` to itself, seeded in the same way.
 
-Episodes have a fixed length. One that Gymnasium ends earlier stays in an extra, last state with reward 0 for its
+Episodes have a fixed length. An episode that Gymnasium ends early stays in an extra, last state with reward 0 for the
 remaining rounds. The sum of an episode's rewards is therefore Gymnasium's undiscounted return.
 
-The context is the one-hot state. Of a ``Box``, as in CartPole, it is the observation and a last entry that is 1 once
-the episode has ended.
+The context is the one-hot state. For a ``Box``, as in CartPole, the context is the observation and a last entry that is
+1 once the episode has ended.
 
 Regret is ``V*(s) - Q*(s, a)`` as in `mdp`, if the environment has a transition table ``P``, as most toy-text
 environments do, and no wrapper that could change it. Every step is checked against the table. Else regret is unknown.
@@ -28,7 +28,7 @@ from bandits import checks
 from bandits.errors import PlayError
 from bandits.numerics.global_generators import GlobalGenerators
 from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import Agent, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 from bandits.text.installing import import_of_extra
 
@@ -38,7 +38,7 @@ from ._transition_table import TransitionTable
 
 __all__ = ["FromGymnasium"]
 
-_CHECKED_STEPS = 200  # of the test for unseeded randomness
+_CHECKED_STEPS = 200  # length of the test for unseeded randomness
 
 
 @register_environment("gymnasium", source="Gymnasium, Farama Foundation")
@@ -46,12 +46,12 @@ class FromGymnasium(BaseEnvironment):
     """Gymnasium environment with discrete actions, such as FrozenLake or CartPole; needs the extra ``gymnasium``.
 
     Args:
-        id: Its registered name in Gymnasium, such as "FrozenLake-v1".
-        options: Keyword arguments of its constructor, such as ``{"is_slippery": False}``.
-        episode: Episode length H, in rounds. None: its time limit.
-        reward_range: Lowest and highest reward of a step. None: those of its transition table, or unbounded for
+        id: The registered name in Gymnasium, such as "FrozenLake-v1".
+        options: Keyword arguments of the environment's constructor, such as ``{"is_slippery": False}``.
+        episode: Episode length H, in rounds. None: the environment's time limit.
+        reward_range: Lowest and highest reward of a step. None: taken from the transition table, or unbounded for
             vector observations.
-        use_table: Compute regret from its transition table, if it has one. False if the table is not the whole truth.
+        use_table: Compute regret from the transition table, if there is one. Pass False if the table is incomplete.
     """
 
     examples = ({"id": "FrozenLake-v1", "options": {"desc": ["SF", "HG"]}, "episode": 4},)
@@ -85,11 +85,12 @@ class FromGymnasium(BaseEnvironment):
         self._range = None
         if isinstance(self._states, FiniteStates):
             self._shown = self._states.state
-            if (table := _table_of(gymnasium, [copy.env for copy in self._copies])) is not None:
+            table = _table_of(gymnasium, [copy.env for copy in self._copies])
+            if table is not None:
                 self._table = TransitionTable(table, self._states.read, self._states.ended, self._first_action, n_arms)
         if isinstance(self._states, FiniteStates) or reward_range is not None:  # tabular agents need bounds
             self._range = _reward_range(reward_range, self._table)
-        if not use_table:  # it may still have given the reward range
+        if not use_table:  # the table may still have supplied the reward range
             self._table = None
         self.regret_unknown = self._table is None
         if self._table is not None:
@@ -106,13 +107,14 @@ class FromGymnasium(BaseEnvironment):
     @staticmethod
     def resolve(given: Mapping[str, Any]) -> Mapping[str, Any]:
         """Refuse options that are no dictionary, and an id that imports a module: declarations run no code."""
-        if not isinstance(options := given.get("options"), Mapping | None):
+        options = given.get("options")
+        if not isinstance(options, Mapping | None):
             raise ValueError(f"options must be a dictionary, such as {{'is_slippery': False}}, got {brief(options)}")
         _check_id(given.get("id"))
         return given
 
     def observe(self, t: int) -> FloatArray:
-        """The state, as a one-hot vector or a vector of observations."""
+        """Return the state, as a one-hot vector or a vector of observations."""
         if (t - 1) % self._episode == 0:
             seeds = self._seeds.integers(t, 2**40).tolist()
             self._next = [self._states.read(copy.reset(s)) for copy, s in zip(self._copies, seeds, strict=True)]
@@ -124,16 +126,16 @@ class FromGymnasium(BaseEnvironment):
             if state == self._states.ended:
                 continue
             arm = int(action[b])
-            observation, paid, is_over = self._copies[b].step(arm + self._first_action)
-            following = self._states.ended if is_over else self._states.read(observation)
-            self._check(state, arm, following, float(paid))
-            self._next[b] = following
-            reward[b] = paid
+            observation, step_reward, is_over = self._copies[b].step(arm + self._first_action)
+            next_state = self._states.ended if is_over else self._states.read(observation)
+            self._check(state, arm, next_state, float(step_reward))
+            self._next[b] = next_state
+            reward[b] = step_reward
         if self._table is None:
             return Feedback(reward, np.full(action.size, np.nan))
         return Feedback(reward, self._gaps[(t - 1) % self._episode, self._shown, action])
 
-    def remarks(self, agent: Any) -> list[str]:
+    def remarks(self, agent: Agent) -> list[str]:
         """Warn if two copies with the same seeds play differently: the environment has randomness of its own."""
         if not self._copies[0].is_third_party or self._trial_run() == self._trial_run():
             return []
@@ -150,15 +152,15 @@ class FromGymnasium(BaseEnvironment):
         for t in range(_CHECKED_STEPS):
             if is_over or t % self._episode == 0:
                 outcomes.append((self._states.read(copy.reset(t)), 0.0))
-            observation, paid, is_over = copy.step(t % self.problem.n_arms + self._first_action)
-            outcomes.append((self._states.ended if is_over else self._states.read(observation), float(paid)))
+            observation, step_reward, is_over = copy.step(t % self.problem.n_arms + self._first_action)
+            outcomes.append((self._states.ended if is_over else self._states.read(observation), float(step_reward)))
         return outcomes
 
-    def _check(self, state: Any, arm: int, following: Any, reward: float) -> None:
+    def _check(self, state: Any, arm: int, next_state: Any, reward: float) -> None:
         """Refuse a step that contradicts what regret, or an agent, relies on."""
         if self._range is not None and not self._range[0] <= reward <= self._range[1]:
             raise PlayError(f"the reward {reward:g} lies outside {list(self._range)}: pass a wider reward_range")
-        if self._table is not None and not self._table.allows(state, arm, following, reward):
+        if self._table is not None and not self._table.allows(state, arm, next_state, reward):
             raise PlayError(
                 f"action {arm} in state {state} had an outcome that the transition table P does not list, so regret "
                 "would be wrong: pass use_table=False"
@@ -170,7 +172,7 @@ class FromGymnasium(BaseEnvironment):
 
 
 class _Copy:
-    """The Gymnasium environment of one replication, with global generators of its own unless Gymnasium ships it."""
+    """One replication's Gymnasium environment. Third-party environments get their own global generators."""
 
     def __init__(self, name: str, options: Mapping[str, Any], seed: int) -> None:
         generators = GlobalGenerators(seed)
@@ -200,14 +202,14 @@ class _Copy:
         return observation, reward, terminated or truncated
 
 
-def _check_id(name: Any) -> None:
+def _check_id(name: object) -> None:
     """Refuse an id of the form "module:Env-v0", for which Gymnasium would import the module."""
     if isinstance(name, str) and ":" in name:
         raise ValueError(f"id must not name a module, got {name!r}: import it in your script or plug-in file")
 
 
 def _make(name: str, options: Mapping[str, Any]) -> Any:
-    """One copy, without its time limit and without Gymnasium's checker, which warns for each copy."""
+    """Make one copy, without the time limit and without Gymnasium's checker, which would warn for each copy."""
     gymnasium = import_of_extra("gymnasium", "gymnasium")
     _check_id(name)  # again: a stored default does not pass through `resolve`
     if taken := sorted(options.keys() & {"max_episode_steps", "disable_env_checker"}):
@@ -219,10 +221,10 @@ def _make(name: str, options: Mapping[str, Any]) -> Any:
 
 
 def _table_of(gymnasium: Any, copies: Sequence[Any]) -> Any:
-    """The transition table ``P[state][action]``, if there is one and no wrapper that could change its meaning."""
+    """Return the transition table ``P[state][action]``; None if there is none, or a wrapper could change it."""
     first = copies[0].env if isinstance(copies[0], gymnasium.wrappers.OrderEnforcing) else copies[0]
     table = getattr(first, "P", None)
-    if first is not first.unwrapped or not TransitionTable.is_one(table):
+    if first is not first.unwrapped or not TransitionTable.has_layout(table):
         return None
     if any(table != env.unwrapped.P for env in copies[1:]):
         raise ValueError("draws another transition table each time that it is made, without a seed: fix it in options")
@@ -230,7 +232,7 @@ def _table_of(gymnasium: Any, copies: Sequence[Any]) -> Any:
 
 
 def _reward_range(given: Sequence[float] | None, table: TransitionTable | None) -> tuple[float, float]:
-    """The interval of rewards, with the 0 of an episode that has ended."""
+    """Return the interval of rewards, with the 0 of an episode that has ended."""
     if given is None:
         if table is None:
             raise ValueError("has no transition table to show the rewards of a step: pass reward_range=[low, high]")

@@ -35,10 +35,10 @@ def best_values(transitions: FloatArray, rewards: FloatArray, episode: int) -> F
         episode: Rounds H.
     """
     values = np.empty((episode, *rewards.shape))
-    later = np.zeros(len(rewards))
+    next_values = np.zeros(len(rewards))
     for h in reversed(range(episode)):
-        values[h] = rewards + (transitions * later).sum(axis=2)
-        later = values[h].max(axis=1)
+        values[h] = rewards + (transitions * next_values).sum(axis=2)
+        next_values = values[h].max(axis=1)
     return values
 
 
@@ -81,18 +81,20 @@ class MDP(BaseEnvironment):
         rewards: Sequence[Sequence[float]],
         episode: int = 10,
     ) -> None:
-        moves, means = _checked(transitions, rewards)
+        probabilities, means = _checked(transitions, rewards)
         checks.at_least("episode", episode, 1)
         n_states, n_arms = means.shape
-        values = best_values(moves, means, episode)
+        values = best_values(probabilities, means, episode)
+
         self._streams = streams
         self._means = means
-        self._reached = moves.cumsum(axis=2)
+        self._reached = probabilities.cumsum(axis=2)
         self._best = values.argmax(axis=2)
         self._gaps = values.max(axis=2, keepdims=True) - values
         self._state, self._next = np.zeros((2, streams.size), dtype=np.int64)
         self._seen = np.zeros((n_states, streams.size))
         self._feedback = Feedback(np.empty(streams.size), np.empty(streams.size))
+
         self.problem = Problem(
             n_arms=n_arms,
             reward_range=(0.0, 1.0),
@@ -101,7 +103,7 @@ class MDP(BaseEnvironment):
         )
 
     def observe(self, t: int) -> FloatArray:
-        """The state, as a vector with a single 1."""
+        """Return the state, as a vector with a single 1."""
         self._state[:] = self._next if self._round(t) else 0
         np.equal(np.arange(len(self._seen))[:, None], self._state, out=self._seen)
         return self._seen
@@ -115,30 +117,34 @@ class MDP(BaseEnvironment):
         return out
 
     def best_action(self, t: int) -> IntArray:
-        """The action of the optimal policy, for the oracle: shape (B,)."""
+        """Return the action of the optimal policy, for the oracle: shape (B,)."""
         best: IntArray = self._best[self._round(t), self._state]
         return best
 
     def _round(self, t: int) -> int:
-        """Round of the episode, from 0."""
+        """Return the position of round t in its episode, from 0."""
         return (t - 1) % len(self._best)
 
 
 def _checked(transitions: Any, rewards: Any) -> tuple[FloatArray, FloatArray]:
     """Return transitions and rewards as arrays, after checking that they describe an MDP."""
     try:
-        moves, means = np.array(transitions, dtype=np.float64), np.array(rewards, dtype=np.float64)
+        probabilities, means = np.array(transitions, dtype=np.float64), np.array(rewards, dtype=np.float64)
     except ValueError:
         raise ValueError("transitions and rewards must be rectangular arrays, of shapes (S, K, S) and (S, K)") from None
-    if means.ndim != 2 or not means.size or moves.shape != (*means.shape, len(means)):
+    if means.ndim != 2 or not means.size or probabilities.shape != (*means.shape, len(means)):
         raise ValueError(
             "rewards and transitions must have shapes (S, K) and (S, K, S) for S states and K actions, got "
-            f"{means.shape} and {moves.shape}"
+            f"{means.shape} and {probabilities.shape}"
         )
+
     if not ((means >= 0.0) & (means <= 1.0)).all():
         raise ValueError("rewards must lie in [0, 1]: they are the probability of a reward of 1")
-    wrong = ~((moves >= 0.0).all(axis=2) & (np.abs(moves.sum(axis=2) - 1.0) < 1e-6))  # float32 will do
+    # the tolerance admits float32
+    wrong = ~((probabilities >= 0.0).all(axis=2) & (np.abs(probabilities.sum(axis=2) - 1.0) < 1e-6))
     if wrong.any():
         s, a = np.argwhere(wrong)[0]
-        raise ValueError(f"transitions[{s}][{a}] must be probabilities with the sum 1, got {moves[s, a].tolist()}")
-    return moves, means
+        raise ValueError(
+            f"transitions[{s}][{a}] must be probabilities with the sum 1, got {probabilities[s, a].tolist()}"
+        )
+    return probabilities, means

@@ -8,9 +8,9 @@ of an episode it may query a preference. The first trajectory is preferred with 
 where R1 and R2 are the sums of mean rewards along them. An action is a pair: arm ``i K + j`` is action i in the first
 trajectory and j in the second. The context is the pair of their states.
 
-An episode of the `Problem` has one extra round, for the query. In it, arm 0 does not ask, and any other arm does.
-Without a query, the feedback is 1/2. Regret is the sum over both trajectories, with or without a query. The log counts
-the queries in ``asked``.
+An episode of the `Problem` has one extra round, for the query. In that round, arm 0 does not ask, and any other arm
+does. Without a query, the feedback is 1/2. Regret is the sum over both trajectories, with or without a query. The log
+counts the queries in ``asked``.
 
 Provenance: only the abstract of the paper could be read. The process of pairs is this project's own.
 
@@ -72,13 +72,14 @@ class PreferredEpisodes(MDP):
         if transitions is None or rewards is None:
             transitions, rewards = river(4)
         super().__init__(streams, transitions=transitions, rewards=rewards, episode=episode)
+
         n_states, n_arms = self._means.shape
         self._sharpness = sharpness
         size = streams.size
         self._pair = np.zeros((2, size), dtype=np.int64)
         self._total = np.zeros((2, size))
         self._asked = np.zeros(size)
-        self._after = self._pair, self._total  # of this round
+        self._after = self._pair, self._total  # the states and returns after this round
         self._pairs = np.arange(n_states**2)[:, None]
         self.problem = Problem(
             n_arms=n_arms**2,
@@ -90,7 +91,7 @@ class PreferredEpisodes(MDP):
         )
 
     def observe(self, t: int) -> FloatArray:
-        """The states of both trajectories, as a single one-hot vector."""
+        """Return the states of both trajectories, as a single one-hot vector."""
         self._pair, self._total = self._after
         if self._round(t) == 0:
             self._pair = np.zeros_like(self._pair)
@@ -105,28 +106,30 @@ class PreferredEpisodes(MDP):
         if h == len(self._gaps):
             asks = action > 0
             self._asked += asks
-            likely = 1 / (1 + exponentials(-self._sharpness * (self._total[0] - self._total[1])))
-            won = (self._streams.reward.uniform(t) < likely).astype(np.float64)
+            win_probability = 1 / (1 + exponentials(-self._sharpness * (self._total[0] - self._total[1])))
+            won = (self._streams.reward.uniform(t) < win_probability).astype(np.float64)
             return Feedback(np.where(asks, won, half), np.zeros(action.size))
+
         chosen = np.stack(np.divmod(action, self._means.shape[1]))
         regret = self._gaps[h][self._pair, chosen]
         above = self._streams.context.uniforms(t, 2)[:, :, None] >= self._reached[self._pair, chosen]
-        following = np.minimum(above.sum(axis=2), len(self._means) - 1)
-        self._after = following, self._total + self._means[self._pair, chosen]
+        next_states = np.minimum(above.sum(axis=2), len(self._means) - 1)
+        self._after = next_states, self._total + self._means[self._pair, chosen]
         return Feedback(half, regret[0] + regret[1])
 
     def best_action(self, t: int) -> IntArray:
-        """The optimal pair of actions, for the oracle, which never asks: shape (B,)."""
-        if (h := self._round(t)) == len(self._best):
+        """Return the optimal pair of actions, for the oracle, which never asks: shape (B,)."""
+        h = self._round(t)
+        if h == len(self._best):
             return np.zeros(self._pair.shape[1], dtype=np.int64)
         first, second = self._best[h][self._pair]
         best: IntArray = first * self._means.shape[1] + second
         return best
 
     def log(self, t: int) -> dict[str, FloatArray]:
-        """Column ``asked``: the number of preference queries so far."""
+        """Return the column ``asked``: the number of preference queries so far."""
         return {"asked": self._asked}
 
     def _round(self, t: int) -> int:
-        """Round of the episode, from 0; the last is for the question."""
+        """Return the position of round t in its episode, from 0. The last position is the query."""
         return (t - 1) % (len(self._best) + 1)

@@ -25,7 +25,7 @@ __all__ = ["RiverSwim", "river"]
 
 
 def river(n_states: int) -> tuple[list[list[list[float]]], list[list[float]]]:
-    """Transitions and rewards of a river with so many states, as `MDP` takes them."""
+    """Return the transitions and rewards of a river with ``n_states`` states, as `MDP` takes them."""
     last = n_states - 1
     transitions = np.zeros((n_states, 2, n_states))
     rewards = np.zeros((n_states, 2))
@@ -34,6 +34,7 @@ def river(n_states: int) -> tuple[list[list[list[float]]], list[list[float]]]:
         if 0 < s < last:
             transitions[s, 1, s - 1 : s + 2] = 0.05, 0.6, 0.35
     transitions[0, 1, :2] = transitions[last, 1, -2:] = 0.4, 0.6
+
     rewards[0, 0] = 0.005
     rewards[last, 1] = 1.0
     return transitions.tolist(), rewards.tolist()

@@ -47,7 +47,7 @@ class Budget(BaseEnvironment):
             often cost more, too.
     """
 
-    regret_is_gap = False  # it is measured against a mixture of arms
+    regret_is_gap = False  # regret is measured against a mixture of arms
     examples = (
         {"budget": 20.0, "means": [0.8, 0.5, 0.3], "costs": [0.9, 0.3, 0.1]},
         {"budget": 12.0, "means": [0.8, 0.6, 0.3], "prices": [2.0, 3.0, 4.0]},
@@ -70,6 +70,7 @@ class Budget(BaseEnvironment):
             raise ValueError(f"budget must be at least 1 (a pull consumes one unit at a time), got {budget}")
         if (means is None) == (n_arms is None) or (n_arms is not None and costs is not None):
             raise ValueError("Pass either means=[...], with optional costs, or n_arms=5 to draw both at random.")
+
         if means is None:
             pays, spends = _drawn(streams, checks.at_least("n_arms", n_arms, 1))
         else:
@@ -80,6 +81,7 @@ class Budget(BaseEnvironment):
                 "each resource."
             )
         worth = prices_of(prices, len(pays))
+
         shape = (len(pays) + 1, streams.size)  # the last arm skips the round
         self._pays = np.zeros(shape)
         self._spends = np.zeros((len(budgets), *shape))
@@ -100,28 +102,28 @@ class Budget(BaseEnvironment):
         self._plan_pays = (plan * value).sum(axis=0)
 
     def step(self, t: int, action: IntArray) -> Feedback:
-        """Play one round: ``costs`` (D, B) is what it has spent."""
-        goes_on = (self._left >= 1.0).all(axis=0)
-        chance = np.where(goes_on, self._pays[action, self._lane], 0.0)
-        paid = self._noise.uniform(t) < chance
+        """Play one round. The feedback's ``costs`` (D, B) are the units spent."""
+        has_budget = (self._left >= 1.0).all(axis=0)
+        probability = np.where(has_budget, self._pays[action, self._lane], 0.0)
+        paid = self._noise.uniform(t) < probability
         if self._sells:
             spent = paid[None].astype(np.float64)
         else:
             self._noise.uniforms(t, len(self._left), self._draws)
-            spent = ((self._draws < self._spends[:, action, self._lane]) & goes_on).astype(np.float64)
+            spent = ((self._draws < self._spends[:, action, self._lane]) & has_budget).astype(np.float64)
         self._left -= spent
-        worth = self._worth[action]
-        return Feedback(paid * worth, self._plan_pays - chance * worth, costs=spent)
+        price = self._worth[action]
+        return Feedback(paid * price, self._plan_pays - probability * price, costs=spent)
 
     def log(self, t: int) -> dict[str, FloatArray]:
-        """Column ``budget_left``: the remaining budget, or the smallest one if there are several resources."""
+        """Return the column ``budget_left``: the smallest remaining budget of any resource."""
         return {"budget_left": self._left.min(axis=0)}
 
 
 def _declared(
     means: Sequence[float], costs: Sequence[float] | Sequence[Sequence[float]] | None, n: int
 ) -> tuple[FloatArray, FloatArray]:
-    """Probabilities that an arm pays, (K, 1), and that it spends a unit of each of n resources, (D, K, 1)."""
+    """Validate the probabilities that an arm pays, (K, 1), and spends a unit of each of n resources, (D, K, 1)."""
     pays = probabilities(checks.vector("means", means)[:, None])
     if costs is None:
         if n > 1:
@@ -129,6 +131,7 @@ def _declared(
                 f"budget has {n} entries, but costs is missing. Pass one list for each resource: costs=[[...], [...]]."
             )
         return pays, pays[None]
+
     rows = [*costs] if costs and isinstance(costs[0], Sequence) else [costs]
     spends = np.array(rows, dtype=np.float64) if {len(row) for row in rows} == {len(pays)} else np.empty((0, 0))
     if not spends.size or not ((spends >= 0) & (spends <= 1)).all():
@@ -137,7 +140,7 @@ def _declared(
 
 
 def _drawn(streams: Streams, n_arms: int) -> tuple[FloatArray, FloatArray]:
-    """Random arms, (K, B) and (1, K, B): costs grow with the square of the means, and the best one costs most."""
+    """Draw means (K, B) and costs (1, K, B). Costs grow with the squared mean, and are highest for the best arm."""
     first, second = streams.instance.uniforms(0, 2 * n_arms).reshape(2, n_arms, streams.size)
     pays = 0.1 + 0.8 * first
     spends = np.clip(0.03 + pays * pays + 0.3 * (second - 0.5), 0.03, 1.0)

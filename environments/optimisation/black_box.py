@@ -45,7 +45,7 @@ class Function(NamedTuple):
 
 
 def branin(point: FloatArray) -> FloatArray:
-    """Branin's function of x1 in [-5, 10] and x2 in [0, 15]."""
+    """Evaluate Branin's function of x1 in [-5, 10] and x2 in [0, 15]."""
     x, y = point
     valley = y - 5.1 / (4 * np.pi**2) * x**2 + 5 / np.pi * x - 6
     value: FloatArray = valley**2 + 10 * (1 - 1 / (8 * np.pi)) * np.cos(x) + 10
@@ -65,9 +65,9 @@ CENTRES = np.array([
 
 
 def hartmann6(point: FloatArray) -> FloatArray:
-    """Hartmann's function of six coordinates in [0, 1]: four wells."""
-    away = (WIDTHS[:, :, None] * (point - CENTRES[:, :, None]) ** 2).sum(axis=1)
-    value: FloatArray = -(HEIGHTS[:, None] * np.exp(-away)).sum(axis=0)
+    """Evaluate Hartmann's function of six coordinates in [0, 1]: four wells."""
+    distances = (WIDTHS[:, :, None] * (point - CENTRES[:, :, None]) ** 2).sum(axis=1)
+    value: FloatArray = -(HEIGHTS[:, None] * np.exp(-distances)).sum(axis=0)
     return value
 
 
@@ -97,11 +97,12 @@ class Minimised(BaseEnvironment):
         self._function = function
         self._sd = sd
         self._noise = streams.reward
+
         size = streams.size
         box = np.array(list(function.box.values()), dtype=np.float64)
         start = box.mean(axis=1) if function.best is None else np.array(function.best)
         self._agent: Any = None
-        self._start = np.repeat(start[:, None], size, axis=1)  # played while nobody chooses
+        self._start = np.repeat(start[:, None], size, axis=1)  # evaluated if no agent is watched
         self._least = np.full(size, np.nan) if function.best is None else function.values(self._start)
         self._lowest = np.full(size, np.inf)
         self._best = self._start.copy()
@@ -117,15 +118,16 @@ class Minimised(BaseEnvironment):
         point = self._start if self._agent is None else self._agent.point
         value = self._function.values(point)
         regret = np.maximum(value - self._least, 0.0)
-        seen = value + self._sd * self._noise.normal(t) if self._sd else value
-        better = seen < self._lowest
-        self._lowest = np.where(better, seen, self._lowest)
+        observed = value + self._sd * self._noise.normal(t) if self._sd else value
+
+        better = observed < self._lowest
+        self._lowest = np.where(better, observed, self._lowest)
         self._gap = np.where(better, regret, self._gap)
         self._best = np.where(better, point, self._best)
-        return Feedback(-seen, regret)
+        return Feedback(-observed, regret)
 
     def log(self, t: int) -> dict[str, FloatArray]:
-        """Columns ``lowest`` and ``simple_regret``; for your own functions, ``lowest`` and the best point so far."""
+        """Return the columns ``lowest`` and ``simple_regret``; for a user's function, ``lowest`` and the best point."""
         if self._function.best is not None:
             return {"lowest": self._lowest, "simple_regret": self._gap}
         return {"lowest": self._lowest, **dict(zip(self._function.box, self._best, strict=True))}

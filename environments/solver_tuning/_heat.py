@@ -27,7 +27,7 @@ GOLDEN_STEPS = 10  # narrows the interval of omegas to 1 % of its length
 
 @kernel
 def apply(u: FloatArray, s: float, n: int, out: FloatArray) -> None:
-    """``out = u + s A_0 u``."""
+    """Compute ``out = u + s A_0 u``."""
     for k in range(1, 2 * n):
         first = max(1, k - n + 1)
         last = min(k, n)
@@ -42,7 +42,7 @@ def apply(u: FloatArray, s: float, n: int, out: FloatArray) -> None:
 
 @kernel
 def precondition(r: FloatArray, s: float, omega: float, n: int, z: FloatArray) -> None:
-    """``z = M^-1 r``: forward and backward substitution."""
+    """Compute ``z = M^-1 r`` by forward and backward substitution."""
     diagonal = 1.0 + 4.0 * s
     inverse = 1.0 / diagonal
     share = omega * s / diagonal
@@ -52,6 +52,7 @@ def precondition(r: FloatArray, s: float, omega: float, n: int, z: FloatArray) -
         right = r[k]
         for i in range(max(1, k - n + 1), min(k, n) + 1):
             row[i] = right[i] * inverse + share * (before[i - 1] + before[i])
+
     for k in range(2 * n - 1, 0, -1):
         row = z[k]
         after = z[k + 1]
@@ -61,7 +62,7 @@ def precondition(r: FloatArray, s: float, omega: float, n: int, z: FloatArray) -
 
 @kernel
 def inner(x: FloatArray, y: FloatArray, sums: FloatArray) -> float:
-    """Inner product of two fields, column by column: sums (n + 2,) is scratch."""
+    """Return the inner product of two fields, summed column by column. ``sums`` (n + 2,) is scratch."""
     for i in range(sums.size):
         sums[i] = 0.0
     for k in range(x.shape[0]):
@@ -79,8 +80,8 @@ def conjugate_gradients(
 ) -> int:
     """Solve ``(I + s A_0) x = rhs`` from x, in place, and return the iterations.
 
-    It stops when the norm of the residual is below ``tolerance`` times the first one. A result above ``cap`` means
-    that the cap was met. ``work`` is (5, 2 n + 1, n + 2).
+    The iteration stops when the residual norm is below ``tolerance`` times the initial norm. A result above ``cap``
+    means that the cap was reached. ``work`` is scratch, (5, 2 n + 1, n + 2).
     """
     n = x.shape[1] - 2
     r = work[0]
@@ -88,38 +89,41 @@ def conjugate_gradients(
     p = work[2]
     product = work[3]
     sums = work[4, 0]
+
     work[:] = 0.0
     apply(x, s, n, product)
     for k in range(1, 2 * n):
         for i in range(1, n + 1):
             r[k, i] = rhs[k, i] - product[k, i]
-    first = inner(r, r, sums)
-    if first == 0.0:
+    initial_square = inner(r, r, sums)
+    if initial_square == 0.0:
         return 0
+
     precondition(r, s, omega, n, z)
     copy_matrix(z, p)
-    fit = inner(r, z, sums)
+    rho = inner(r, z, sums)
     for iteration in range(1, cap + 1):
         apply(p, s, n, product)
-        length = fit / inner(p, product, sums)
+        alpha = rho / inner(p, product, sums)
         for k in range(1, 2 * n):
             for i in range(1, n + 1):
-                x[k, i] += length * p[k, i]
-                r[k, i] -= length * product[k, i]
-        if inner(r, r, sums) < tolerance * tolerance * first:
+                x[k, i] += alpha * p[k, i]
+                r[k, i] -= alpha * product[k, i]
+        if inner(r, r, sums) < tolerance * tolerance * initial_square:
             return iteration
+
         precondition(r, s, omega, n, z)
-        before = fit
-        fit = inner(r, z, sums)
-        share = fit / before
+        previous_rho = rho
+        rho = inner(r, z, sums)
+        beta = rho / previous_rho
         for k in range(1, 2 * n):
             for i in range(1, n + 1):
-                p[k, i] = z[k, i] + share * p[k, i]
+                p[k, i] = z[k, i] + beta * p[k, i]
     return cap + 1
 
 
 def skewed(values: FloatArray) -> FloatArray:
-    """Store a field (n, n) skewed."""
+    """Convert a field (n, n) to the skewed layout."""
     n = values.shape[0]
     i, j = np.indices((n, n))
     out = np.zeros((2 * n + 1, n + 2))
@@ -128,13 +132,13 @@ def skewed(values: FloatArray) -> FloatArray:
 
 
 def diffusion(time: float) -> float:
-    """``max(0.1 sin(2 pi t), -10 sin(2 pi t))``, at least 0."""
+    """Return the diffusion coefficient ``max(0.1 sin(2 pi t), -10 sin(2 pi t))``, at least 0."""
     wave = float(np.sin(2.0 * np.pi * time))
     return max(0.1 * wave, -10.0 * wave, 0.0)
 
 
 def bump(points: int, x: float, y: float, radius: float) -> FloatArray:
-    """``exp(1 - 1 / (1 - |.|^2 / radius^2))`` around (x, y) on the grid, 0 outside the radius: shape (n, n)."""
+    """Return the bump ``exp(1 - 1 / (1 - |.|^2 / radius^2))`` around (x, y) on the grid (n, n), and 0 outside."""
     at = np.arange(1, points + 1) / (points + 1)
     square = ((at[:, None] - x) ** 2 + (at[None, :] - y) ** 2) / radius**2
     inside = square < 1.0
@@ -142,16 +146,16 @@ def bump(points: int, x: float, y: float, radius: float) -> FloatArray:
 
 
 def source(points: int, time: float) -> FloatArray:
-    """32 times a bump of radius 1/8 that circles the centre at a distance of 1/4, eight times a unit of time."""
+    """Return the source: 32 times a bump of radius 1/8 that circles the centre at distance 1/4, with period 1/8."""
     angle = 16.0 * np.pi * time
     return 32.0 * bump(points, 0.5 + 0.25 * float(np.cos(angle)), 0.5 + 0.25 * float(np.sin(angle)), 0.125)
 
 
 class HeatCosts:
-    """Iterations of every omega in every time step, computed as far as they are asked for.
+    """The iteration counts of every omega in every time step, computed on demand.
 
-    The state of the equation goes on with the solution of omega = 1, whoever plays: solutions of other omegas agree
-    with it to the tolerance, and costs depend on the step alone.
+    The equation always advances with the solution for omega = 1, whichever arm is played. The solutions for other
+    omegas agree with it within the tolerance, and so costs depend on the time step alone.
 
     Attributes:
         field: The temperature after the last step known so far, skewed.
@@ -185,9 +189,10 @@ class HeatCosts:
         rhs = np.zeros_like(self.field)
         apply(self.field, -half * diffusion(before), n, rhs)
         rhs += skewed(0.5 * dt * (source(n, before) + source(n, after)))
+
         s = half * diffusion(after)
         self.costs.append([self._solve(rhs, s, omega)[0] for omega in self.omegas])
-        self.others.append((self._solve(rhs, s, 0.0)[0], self._golden(rhs, s)))
+        self.others.append((self._solve(rhs, s, 0.0)[0], self._search_golden_section(rhs, s)))
         self.field = self._solve(rhs, s, 1.0)[1]
         self.context.append(diffusion(after))
 
@@ -195,14 +200,15 @@ class HeatCosts:
         x = self.field.copy()
         return int(conjugate_gradients(rhs, x, s, omega, self.tolerance, self.cap, self._work)), x
 
-    def _golden(self, rhs: FloatArray, s: float) -> int:
-        """Least iterations that a golden-section search over omega in (0, 2) comes across."""
+    def _search_golden_section(self, rhs: FloatArray, s: float) -> int:
+        """Return the fewest iterations that a golden-section search over omega in (0, 2) finds."""
         low, high = 0.0, 2.0
         left = high - GOLDEN * (high - low)
         right = low + GOLDEN * (high - low)
         cost_left = self._solve(rhs, s, left)[0]
         cost_right = self._solve(rhs, s, right)[0]
         least = min(cost_left, cost_right)
+
         for _ in range(GOLDEN_STEPS - 2):
             if cost_left <= cost_right:
                 high = right
@@ -222,5 +228,5 @@ class HeatCosts:
 
 @functools.lru_cache(maxsize=8)
 def heat_costs(points: int, omegas: tuple[float, ...], dt: float, tolerance: float, cap: int) -> HeatCosts:
-    """The costs of these parameters, a function of them alone: shared by all that ask within a process."""
+    """Return the cost table for these parameters, which is deterministic and so is shared within a process."""
     return HeatCosts(points, omegas, dt, tolerance, cap)

@@ -10,10 +10,9 @@ Here x is never formed: the step ``delta`` of one iteration gives the residual a
 
     delta <- (r + delta_above + delta_left) omega / (4 + c),
 
-with the zeros of a frame around the grid for neighbours that are not there. That is half of the arithmetic. 32 systems
-are swept side by side, a vector instruction for eight of them, and the next one takes the slot of one that has
-finished; the last few are finished one by one. Every system is computed on its own, so neither order nor company
-changes a bit.
+with a frame of zeros around the grid for missing neighbours. This halves the arithmetic. 32 systems are swept side by
+side, eight in each vector instruction. When a system finishes, the next system takes its slot; the last few systems
+are finished one by one. Every system is computed independently, so neither the order nor the other slots change a bit.
 """
 
 from __future__ import annotations
@@ -27,7 +26,7 @@ from bandits.protocol import FloatArray, IntArray
 __all__ = ["SorBatch"]
 
 SLOTS = 32  # systems side by side; a constant, so that the compiler knows how far apart neighbours lie
-FEW = 6  # so many systems are faster one by one
+FEW = 6  # this many systems, or fewer, are faster one by one
 NEVER = 2**62
 
 
@@ -35,7 +34,7 @@ NEVER = 2**62
 def sweep(
     delta: FloatArray, keep: FloatArray, step: FloatArray, squares: FloatArray, partial: FloatArray, norm: FloatArray
 ) -> None:
-    """Replace the steps of all slots by the next ones; norm (SLOTS,) is the squared residual between the two.
+    """Advance the step of every slot by one iteration, and write the squared residual norms to ``norm`` (SLOTS,).
 
     ``delta`` is (n + 2, (n + 2) SLOTS), the slot running fastest; ``keep`` is kappa and ``step`` omega / (4 + c), once
     for each point of a row; ``squares`` and ``partial`` are scratch of the same shape (n SLOTS,).
@@ -55,6 +54,7 @@ def sweep(
             partial[q] = residual + above[q]
         for q in range(SLOTS, n + SLOTS):
             line[q] = (partial[q - SLOTS] + line[q - SLOTS]) * step[q - SLOTS]
+
     for s in range(SLOTS):
         norm[s] = squares[s]
     for q in range(SLOTS, n, SLOTS):
@@ -64,7 +64,7 @@ def sweep(
 
 @inline
 def load(delta: FloatArray, row: FloatArray, s: int, rhs: FloatArray, diagonal: float, omega: float) -> float:
-    """Put a system into slot s with its first step, from x = 0; the squared norm of its right-hand side (n n,)."""
+    """Load a system into slot s with its first step from x = 0. Return the squared norm of ``rhs`` (n n,)."""
     keep, step = row[0], row[1]
     n = delta.shape[0] - 2
     total = 0.0
@@ -74,6 +74,7 @@ def load(delta: FloatArray, row: FloatArray, s: int, rhs: FloatArray, diagonal: 
             total += r * r
             near = delta[i, (j + 1) * SLOTS + s] + delta[i + 1, j * SLOTS + s]
             delta[i + 1, (j + 1) * SLOTS + s] = (r + near) * (omega / diagonal)
+
     for j in range(n):
         keep[j * SLOTS + s] = diagonal * (1.0 / omega - 1.0)
         step[j * SLOTS + s] = omega / diagonal
@@ -84,7 +85,7 @@ def load(delta: FloatArray, row: FloatArray, s: int, rhs: FloatArray, diagonal: 
 def finish(
     delta: FloatArray, s: int, keep: float, step: float, target: float, done: int, last: int, alone: FloatArray
 ) -> tuple[int, bool]:
-    """Go on with slot s alone, to the same bits as `sweep`: iterations, and whether the target was reached by ``last``.
+    """Finish slot s alone, bit for bit like `sweep`. Return the iterations, and whether it converged by ``last``.
 
     ``alone`` (n + 3, n + 2) is scratch; its last row gathers the squares.
     """
@@ -93,6 +94,7 @@ def finish(
     for i in range(n + 2):
         for j in range(n + 2):
             alone[i, j] = delta[i, j * SLOTS + s]
+
     while True:
         squares[:] = 0.0
         for i in range(1, n + 1):
@@ -120,9 +122,9 @@ def count_iterations(
     best_only: bool,
     scratch: tuple[FloatArray, FloatArray, FloatArray],
 ) -> tuple[IntArray, IntArray, IntArray]:
-    """Iterations from x = 0 of every system: omega (K, B) on rhs (n n, B) with ``4 + c`` = diagonal (B,).
+    """Count the iterations from x = 0 for each omega (K, B), with rhs (n n, B) and diagonal ``4 + c`` (B,).
 
-    Returns their ``cost`` and ``solved``, (K, B), and the least cost of each lane, (B,). A system that is not solved by
+    Returns the ``cost`` and ``solved``, (K, B), and the least cost of each lane, (B,). A system that is not solved by
     the cap costs the cap, and ``solved`` 0. With ``best_only``, a system may be given up once it has taken more
     iterations than another of its lane: its cost is then some number above the least. Scratch: delta as in `sweep`,
     four rows of n SLOTS numbers, and two of SLOTS.
@@ -134,6 +136,7 @@ def count_iterations(
     squares = row[2]
     partial = row[3]
     norm, target = slot[0], slot[1]
+
     lane = np.full(SLOTS, -1)
     arm = np.full(SLOTS, -1)
     done = np.full(SLOTS, 0)
@@ -143,6 +146,7 @@ def count_iterations(
     least = np.full(size, cap)
     delta[:] = 0.0
     row[:] = 0.0
+
     waiting, active = 0, 0
     while True:
         for s in range(SLOTS):
@@ -162,12 +166,14 @@ def count_iterations(
                 last[s] = NEVER
         if active <= FEW:
             break
+
         over = 0
         while over == 0:
             sweep(delta, keep, step, squares, partial, norm)
             for s in range(SLOTS):
                 done[s] += 1
                 over += (norm[s] < target[s]) | (done[s] >= last[s])
+
         for s in range(SLOTS):
             finished = norm[s] < target[s]
             if finished or done[s] >= last[s]:
@@ -184,6 +190,7 @@ def count_iterations(
                     if best_only:
                         for other in range(SLOTS):
                             last[other] = done[s] if lane[other] == b else last[other]
+
     alone = np.empty((len(delta) + 1, len(delta)))
     for s in range(SLOTS):
         if arm[s] >= 0:
@@ -202,7 +209,7 @@ class SorBatch:
 
     Args:
         points: Grid points n on a side.
-        tolerance: Norm of the residual at which to stop, in units of the first one.
+        tolerance: Norm of the residual at which to stop, relative to the initial norm.
         cap: Most iterations.
     """
 
@@ -212,7 +219,7 @@ class SorBatch:
         self._scratch = empty((points + 2, (points + 2) * SLOTS)), empty((4, points * SLOTS)), empty((2, SLOTS))
 
     def count(self, rhs: FloatArray, diagonal: FloatArray, omega: FloatArray) -> tuple[IntArray, IntArray]:
-        """Iterations of each system, and 1 where it was solved within the cap, else 0: int64 (K, B).
+        """Return each system's iterations, and 1 if it was solved within the cap, else 0: both int64 (K, B).
 
         Args:
             rhs: Right-hand sides, shape (n n, B).
@@ -223,6 +230,6 @@ class SorBatch:
         return cost, solved
 
     def best(self, rhs: FloatArray, diagonal: FloatArray, omega: FloatArray) -> tuple[IntArray, IntArray]:
-        """Least count of each lane, and the lowest row of omega that attains it: int64 (B,)."""
+        """Return each lane's fewest iterations, and the lowest row of omega that attains them: both int64 (B,)."""
         cost, _, least = count_iterations(rhs, diagonal, omega, self.tolerance, self.cap, True, self._scratch)
         return least, cost.argmin(axis=0)

@@ -19,18 +19,18 @@ __all__ = ["best_omega", "jacobi_radius", "sor_radius"]
 
 
 def jacobi_radius(shift: FloatArray | float, points: int = 10) -> FloatArray:
-    """Spectral radius of Jacobi's iteration, ``4 cos(pi / (n + 1)) / (4 + shift)``: the shape of ``shift``."""
+    """Return the spectral radius of Jacobi's iteration, ``4 cos(pi / (n + 1)) / (4 + shift)``, for each shift."""
     return np.asarray(4.0 * np.cos(np.pi / (points + 1)) / (4.0 + np.asarray(shift, dtype=np.float64)))
 
 
 def best_omega(beta: FloatArray) -> FloatArray:
-    """Young's ``1 + (beta / (1 + sqrt(1 - beta^2)))^2``, for a Jacobi radius below 1 [1]."""
+    """Return Young's optimal omega, ``1 + (beta / (1 + sqrt(1 - beta^2)))^2``, for a Jacobi radius below 1 [1]."""
     ratio = beta / (1.0 + np.sqrt(1.0 - beta * beta))
     return np.asarray(1.0 + ratio * ratio)
 
 
 def sor_radius(omega: FloatArray | float, beta: FloatArray | float) -> FloatArray:
-    """Spectral radius of SOR from Young's theory [1].
+    """Return the spectral radius of SOR from Young's theory [1].
 
     It is omega - 1 from `best_omega` on, and ``((omega beta + sqrt(omega^2 beta^2 - 4 (omega - 1))) / 2)^2`` below.
     """

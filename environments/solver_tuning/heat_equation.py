@@ -81,6 +81,7 @@ class HeatEquation(BaseEnvironment):
             raise ValueError(f"dt must be positive, got {dt:g}")
         checks.whole("offset", offset, 0, 2**31)
         check_stopping(tolerance, cap)
+
         self._parameters = (points, tuple(arms.tolist()), float(dt), float(tolerance), cap)
         self._first = streams.instance.integers(0, offset + 1)
         self._cap = cap
@@ -88,6 +89,7 @@ class HeatEquation(BaseEnvironment):
         self._others = np.empty((2, streams.size), dtype=np.int64)
         self._context = np.empty((1, streams.size))
         self._plain, self._golden, self._unsolved = np.zeros((3, streams.size))
+
         self.problem = Problem(
             n_arms=arms.size,
             reward_range=(-float(cap), -1.0),
@@ -96,7 +98,7 @@ class HeatEquation(BaseEnvironment):
         )
 
     def observe(self, t: int) -> FloatArray:
-        """Diffusion at the end of the round's time step, shape (1, B)."""
+        """Return the diffusion at the end of the round's time step, shape (1, B)."""
         steps = (self._first + t - 1).tolist()
         table = heat_costs(*self._parameters)
         table.ensure(max(steps) + 1)
@@ -114,14 +116,14 @@ class HeatEquation(BaseEnvironment):
         return Feedback(reward=-cost, regret=cost - np.minimum(self._cost.min(axis=0), self._cap))
 
     def outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
-        """Minus the iterations that each arm takes on this round's system, as means and as rewards, (K, B)."""
+        """Return minus each arm's iterations on this round's system, as means and as rewards, (K, B)."""
         rewards = -np.ascontiguousarray(np.minimum(self._cost, self._cap), dtype=np.float64)
         return rewards, rewards
 
     def best_action(self, t: int) -> IntArray:
-        """For the oracle: the arm that solves this round's system soonest, the lowest of equals, shape (B,)."""
+        """Return the fastest arm for this round's system, shape (B,), for the oracle. Ties go to the lowest arm."""
         return np.asarray(self._cost.argmin(axis=0), dtype=np.int64)
 
     def log(self, t: int) -> dict[str, FloatArray]:
-        """Columns ``plain_iterations``, ``golden_iterations`` and ``unsolved``, all totals."""
+        """Return the columns ``plain_iterations``, ``golden_iterations`` and ``unsolved``, all totals."""
         return {"plain_iterations": self._plain, "golden_iterations": self._golden, "unsolved": self._unsolved}

@@ -58,6 +58,7 @@ def redraw_long(key: Key, t: int, out: FloatArray) -> None:
     for i in range(n):
         for b in range(size):
             norm[b] += out[i, b] * out[i, b]
+
     for b in range(size):
         attempt = 1
         while norm[b] > n:
@@ -121,17 +122,19 @@ class Relaxation(BaseEnvironment):
                 raise ValueError(f"omega must lie in (0, 2), got {omega:g}: SOR diverges elsewhere")
         check_stopping(tolerance, cap)
         checks.at_least("spread", spread, 0)
-        least = 4.0 - 4.0 * float(np.cos(np.pi / (points + 1)))  # eigenvalue of A_0
-        if not lowest + least > 1e-12:
+
+        min_eigenvalue = 4.0 - 4.0 * float(np.cos(np.pi / (points + 1)))  # of A_0
+        if not lowest + min_eigenvalue > 1e-12:
             raise ValueError(
                 f"lowest: the shift {lowest:g} makes the {points} x {points} system singular or indefinite: "
-                f"it must be greater than {-least:.6g}"
+                f"it must be greater than {-min_eigenvalue:.6g}"
             )
         if len(interval) != 2 or not interval[0] <= lowest <= lowest + spread <= interval[1]:
             raise ValueError(
                 f"interval must be [low, high] and contain the shifts [{lowest:g}, {lowest + spread:g}], got "
                 f"{interval!r}"
             )
+
         size = streams.size
         self._context_stream = streams.context
         self._noise = streams.reward
@@ -146,6 +149,7 @@ class Relaxation(BaseEnvironment):
         self._best: tuple[IntArray, IntArray] | None = None
         self._optimal_iterations = np.zeros(size)
         self._unsolved = np.zeros(size)
+
         self.problem = Problem(
             n_arms=arms.size,
             reward_range=(-float(cap), -1.0),
@@ -170,30 +174,30 @@ class Relaxation(BaseEnvironment):
         return Feedback(reward=-cost, regret=cost - self._least()[0])
 
     def outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
-        """Minus the iterations that each arm takes on this round's system, as means and as rewards, (K, B)."""
+        """Return minus each arm's iterations on this round's system, as means and as rewards, (K, B)."""
         iterations, _ = self._solver.count(self.rhs, 4.0 + self.context[0], self._omegas)
         rewards = -iterations.astype(np.float64)
         return rewards, rewards
 
     def optimal_omega(self) -> FloatArray:
-        """Young's omega*(c) of each lane's matrix, shape (B,)."""
+        """Return Young's omega*(c) of each lane's matrix, shape (B,)."""
         return best_omega(jacobi_radius(self.context[0], self.points))
 
     def best_action(self, t: int) -> IntArray:
-        """For the oracle: the arm that solves this round's system soonest, the lowest of equals, shape (B,)."""
+        """Return the fastest arm for this round's system, shape (B,), for the oracle. Ties go to the lowest arm."""
         return self._least()[1]
 
     def informed_action(self, t: int) -> IntArray:
-        """For the oracle that knows c but not b: the arm of the least spectral radius, the lowest of equals, (B,)."""
+        """Return the lowest arm with the least spectral radius, (B,), for the oracle that knows c but not b."""
         radius = sor_radius(self._omegas, jacobi_radius(self.context[0], self.points))
         return np.asarray(radius.argmin(axis=0), dtype=np.int64)
 
     def log(self, t: int) -> dict[str, FloatArray]:
-        """Columns ``optimal_iterations``, the total cost of omega*(c), and ``unsolved``, systems that met the cap."""
+        """Return the columns ``optimal_iterations``, the total cost of omega*(c), and ``unsolved``, a count."""
         return {"optimal_iterations": self._optimal_iterations, "unsolved": self._unsolved}
 
     def _least(self) -> tuple[IntArray, IntArray]:
-        """Least cost of the round on the grid, and the arm: computed once a round."""
+        """Return this round's least cost on the grid, and the arm that attains it; computed once in each round."""
         if self._best is None:
             self._best = self._solver.best(self.rhs, 4.0 + self.context[0], self._omegas)
         return self._best

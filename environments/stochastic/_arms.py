@@ -45,7 +45,7 @@ def gaussian_round(
     reward: FloatArray,
     regret: FloatArray,
 ) -> None:
-    """Reward ``mean + sd * noise`` and gap of each lane's action; means and gaps are (K, 1) or (K, B)."""
+    """Write the reward ``mean + sd * noise`` and the gap of each lane's action; means and gaps are (K, 1) or (K, B)."""
     stride = 0 if means.shape[1] == 1 else 1  # 0 if all replications share one column
     for b in range(action.size):
         a = unsigned(action[b])
@@ -62,7 +62,7 @@ def bernoulli_round(
     reward: FloatArray,
     regret: FloatArray,
 ) -> None:
-    """Reward 1 where the uniform lies below the action's mean, else 0; means and gaps are (K, 1) or (K, B)."""
+    """Write a reward of 1 if the uniform is below the action's mean, else 0; means and gaps are (K, 1) or (K, B)."""
     stride = 0 if means.shape[1] == 1 else 1  # 0 if all replications share one column
     for b in range(action.size):
         a = unsigned(action[b])
@@ -133,15 +133,15 @@ class Arms:
             self.set_means(np.asarray(self.means, dtype=np.float64).reshape(len(means), -1))
 
     def observe(self, t: int) -> FloatArray | None:
-        """There is no context."""
+        """Return None: there is no context."""
 
     def best_action(self, t: int) -> IntArray:
-        """For the oracle: best arm of round t, the lowest of equals, shape (B,)."""
+        """Return the best arm of round t, shape (B,), for the oracle. Ties go to the lowest arm."""
         self._follow_means()
         return self._best
 
     def gap_of(self, t: int, action: IntArray) -> FloatArray:
-        """The gap of each replication's arm to the best mean of round t, (B,)."""
+        """Return the gap of each replication's arm to the best mean of round t, (B,)."""
         self._follow_means()
         instance = np.arange(action.size) if self.gaps.shape[1] > 1 else 0
         gaps: FloatArray = self.gaps[action, instance]
@@ -159,7 +159,7 @@ class Arms:
         return out
 
     def outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
-        """The means and independent rewards of all arms in round t, both (K, B)."""
+        """Return the means and independent rewards of all arms in round t, both (K, B)."""
         self._follow_means()
         n_arms = len(self.means)
         means = np.broadcast_to(self.means, (n_arms, self._noise.size))

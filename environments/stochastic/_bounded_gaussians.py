@@ -24,14 +24,14 @@ _SIMPSON = np.array([1.0, *[4.0, 2.0] * 4095, 4.0, 1.0])
 
 @inline
 def _window(a: float, b: float) -> tuple[float, float, float]:
-    """The part of [a, b] that has the mass of a standard normal distribution on it, and the peak of its density."""
+    """Return the subinterval of [a, b] that holds nearly all its standard normal mass, and the mode on [a, b]."""
     peak = min(max(a, 0.0), b)
     reach = np.sqrt(peak * peak + 2.0 * _DEPTH)
     return max(a, -reach), min(b, reach), peak
 
 
 def _piece(a: float, b: float) -> tuple[float, float]:
-    """Of a standard normal Z: ``log P(a < Z < b)`` plus a constant, and the mean of Z there."""
+    """Return ``log P(a < Z < b)`` plus a constant, and the mean of Z given a < Z < b, for a standard normal Z."""
     a, b, peak = _window(a, b)
     z = a + (b - a) / (_SIMPSON.size - 1) * np.arange(_SIMPSON.size)
     weights = _SIMPSON * exponentials(0.5 * (peak - z) * (peak + z))
@@ -50,7 +50,7 @@ class _Bounded(Distributions):
         self._log_mass, self._inside = np.array([_piece(a, b) for a, b in self._ends]).T
 
     def _log_ratio(self, best: int) -> FloatArray:
-        """Mean of the log ratio of each arm's Gaussian density to the best arm's, given that it is in the interval."""
+        """Return the mean log ratio of each arm's Gaussian density to the best arm's, conditioned on the interval."""
         shift = (self._centres[best] - self._centres) / self._sd
         ratio: FloatArray = shift * (0.5 * shift - self._inside)
         return ratio
@@ -58,7 +58,7 @@ class _Bounded(Distributions):
 
 @kernel
 def _reject(ends: FloatArray, key: Key, t: int, action: IntArray, out: FloatArray) -> None:
-    """Truncated standard normals by rejection from uniform ones, of which at least 1 in 37 is accepted."""
+    """Draw truncated standard normals by rejection from uniform proposals, of which at least 1 in 37 is accepted."""
     for b in range(action.size):
         low, high, peak = _window(ends[action[b], 0], ends[action[b], 1])
         attempt, accepted = 0, False

@@ -35,21 +35,21 @@ class Distributions(ABC):
 
     @abstractmethod
     def draw(self, stream: Stream, t: int, action: IntArray) -> FloatArray:
-        """The reward of each replication's arm in round t, (B,)."""
+        """Draw the reward of each replication's arm in round t, (B,)."""
 
     def divergences(self, best: int) -> FloatArray | None:
-        """KL divergence of each arm from the best one, (K,), if they are of a family with one parameter."""
+        """Return each arm's KL divergence from the best arm, (K,); None unless the family has one parameter."""
         return None
 
 
 def _excess(x: FloatArray, y: FloatArray) -> FloatArray:
-    """``r - 1 - log(r)`` of r = x / y, accurate near 1: the divergence of exponentials with the means x and y."""
+    """Return the KL divergence of exponentials with means x and y: ``r - 1 - log(r)``, accurate near r = x / y = 1."""
     d = (x - y) / y
     return np.where(np.abs(d) < 1e-5, d * d * (0.5 - d / 3.0), d - np.log(x / y))
 
 
 class Gamma(Distributions):
-    """Gamma distributions of one shape; exponential ones if that is 1."""
+    """Gamma distributions with a common shape; shape 1 gives exponential distributions."""
 
     def __init__(self, means: FloatArray, shape: float) -> None:
         self.means = means
@@ -71,7 +71,7 @@ class Gamma(Distributions):
 
 
 class Pareto(Distributions):
-    """Pareto distributions, ``P(X > x) = (minimum / x)^shape``, with one minimum or, if that is given, one shape."""
+    """Pareto distributions, ``P(X > x) = (minimum / x)^shape``, with a common minimum, or a common shape if given."""
 
     def __init__(self, means: FloatArray, minimum: float, shape: float | None) -> None:
         self.means = means
@@ -91,7 +91,7 @@ class Pareto(Distributions):
 
 @kernel
 def _invert(cdf: FloatArray, ends: IntArray, action: IntArray, uniform: FloatArray, out: IntArray) -> None:
-    """By bisection, the first entry of the arm's part of ``cdf``, ``ends[a]`` to ``ends[a + 1]``, above the uniform."""
+    """Find by bisection the first entry above the uniform in arm a's part ``cdf[ends[a] : ends[a + 1]]``."""
     for b in range(action.size):
         low = ends[action[b]]
         high = ends[action[b] + 1] - 1
@@ -152,12 +152,13 @@ _TAILS = np.array([0.5, 1e-2, 1e-4])  # probabilities; further out, numerical qu
 
 
 def _obeys_markov(mean: float, quantile: Any, low: float, high: float) -> bool:
-    """Whether a stated mean agrees with Markov's inequality, ``mean - low >= p (quantile(1 - p) - low)``.
+    """Return whether a stated mean agrees with Markov's inequality, ``mean - low >= p (quantile(1 - p) - low)``.
 
     Some formulas of SciPy return a number where the mean is infinite, such as that of the Frechet distribution.
     """
     if math.isfinite(low) == math.isfinite(high):  # bounded, so the mean exists; or without an end to measure from
         return True
+
     sign = 1.0 if math.isfinite(low) else -1.0  # the direction of the unbounded tail
     end, levels = (low, 1.0 - _TAILS) if sign > 0 else (high, _TAILS)
     try:
@@ -174,10 +175,13 @@ class Quantiles(Distributions):
     def __init__(self, distributions: Sequence[Any]) -> None:
         if not len(distributions):
             raise ValueError("distributions is empty: there must be at least one arm")
-        self._quantiles = [getattr(one, "ppf", None) or getattr(one, "icdf", None) for one in distributions]
-        for k, one in enumerate(distributions):
+
+        self._quantiles = [
+            getattr(distribution, "ppf", None) or getattr(distribution, "icdf", None) for distribution in distributions
+        ]
+        for k, distribution in enumerate(distributions):
             try:
-                mean = one.mean() if self._quantiles[k] else None
+                mean = distribution.mean() if self._quantiles[k] else None
             except TypeError:  # it lacks its parameters
                 mean = None
             if mean is None or np.ndim(mean):
@@ -186,13 +190,14 @@ class Quantiles(Distributions):
                 raise ValueError(
                     f"distributions[{k}] has the mean {mean}, so regret is undefined: check its parameters"
                 )
-            if not _obeys_markov(float(mean), self._quantiles[k], *one.support()):
+            if not _obeys_markov(float(mean), self._quantiles[k], *distribution.support()):
                 raise ValueError(
                     f"distributions[{k}] has no finite mean, so regret is undefined: its quantiles contradict the "
                     f"{mean:.3g} that SciPy gives. Choose parameters with a lighter tail"
                 )
-        self.means = np.array([one.mean() for one in distributions], dtype=np.float64)
-        lows, highs = zip(*(one.support() for one in distributions), strict=True)
+
+        self.means = np.array([distribution.mean() for distribution in distributions], dtype=np.float64)
+        lows, highs = zip(*(distribution.support() for distribution in distributions), strict=True)
         self.support = (float(min(lows)), float(max(highs)))
 
     def draw(self, stream: Stream, t: int, action: IntArray) -> FloatArray:

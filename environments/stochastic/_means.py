@@ -65,11 +65,13 @@ def build_means(
         if n_arms is not None and n_arms != len(means):
             raise ValueError(f"n_arms is {n_arms} but {list_name} has {len(means)} entries: leave n_arms out")
         return _check_means(means)
+
     if n_arms is None or n_arms < 1:
         raise ValueError(f"n_arms must be at least 1, got {n_arms}")
     if prior is not None:
         draw, parameters = _parse_prior(prior, priors)
         return draw(streams.instance, n_arms, *parameters)
+
     if best is None or gap is None:
         raise ValueError(
             f"best and gap are both required, got best={best} and gap={gap}. Example: best=0.5, gap=0.1, n_arms=10"
@@ -115,6 +117,7 @@ def _parse_prior(text: str, priors: Mapping[str, Prior]) -> tuple[Callable[..., 
         return draw, defaults
     if not defaults:
         raise ValueError(f"prior {name} takes no numbers, got '{text}'")
+
     try:
         parameters = tuple(float(number) for number in numbers.split(","))
     except ValueError:
@@ -141,5 +144,5 @@ def draw_smooth_means(stream: Stream, n_arms: int, length: float) -> FloatArray:
 
 
 def is_smooth(prior: str | None) -> bool:
-    """Whether the prior correlates the arms. Lower bounds for independent arms do not hold then."""
+    """Return whether the prior correlates the arms. Lower bounds for independent arms do not hold then."""
     return prior is not None and prior.startswith("smooth")

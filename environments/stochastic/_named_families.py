@@ -49,6 +49,7 @@ def build_family(
     if family == "poisson":
         _check_range("means", values, 0.0, _LARGEST_POISSON_MEAN)
         return Poisson(values)
+
     _check_range("means", values, _SMALLEST_MEAN, _LARGEST_MEAN)
     if family == "exponential":
         return Gamma(values, 1.0)

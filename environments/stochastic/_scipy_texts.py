@@ -17,7 +17,7 @@ def format_distribution(frozen: Any) -> str:
     """Write a frozen distribution as text for `parse_distribution`. A text is returned as it is.
 
     Raises:
-        ValueError: It is not one of the named distributions of `scipy.stats`.
+        ValueError: The object is not one of the named distributions of `scipy.stats`.
     """
     if isinstance(frozen, str):
         return frozen
@@ -28,6 +28,7 @@ def format_distribution(frozen: Any) -> str:
             f"distributions must be named ones of scipy.stats with their parameters, such as stats.gamma(a=2), got a "
             f"{type(frozen).__name__}. For other objects, use register_arms(name, distributions)"
         )
+
     parameters = dict(zip(_list_parameters(family), frozen.args, strict=False)) | frozen.kwds
     arguments = ", ".join(f"{key}={_format_number(plain(value))}" for key, value in parameters.items())
     return f"{name}({arguments})"
@@ -43,9 +44,11 @@ def parse_distribution(text: str) -> Any:
         name, parameters = read_call(text)
     except ValueError:
         raise ValueError(f"a distribution is a name with keywords, such as gamma(a=2), got '{text:.60}'") from None
+
     families = _find_families()
     if name not in families:
         raise ValueError(f"scipy.stats has no distribution '{name}'.{did_you_mean(name, families)}")
+
     try:
         # Indexing by () turns an array without axes into a number, and leaves other arrays as they are.
         numbers = {key: np.asarray(value, dtype=np.float64)[()] for key, value in parameters.items()}

@@ -63,22 +63,22 @@ class _Stationary(BaseEnvironment):
         return Feedback(self._arms.draw(self._noise, t, action), self._gaps[action])
 
     def outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
-        """The means and independent rewards of all arms in round t, both (K, B)."""
+        """Return the means and independent rewards of all arms in round t, both (K, B)."""
         rewards = np.empty((len(self.means), self._noise.size))
         for arm in range(len(rewards)):
             rewards[arm] = self._arms.draw(self._noise.substream(f"arm {arm}"), t, np.full(self._noise.size, arm))
         return np.broadcast_to(self.means, rewards.shape), rewards
 
     def best_action(self, t: int) -> IntArray:
-        """For the oracle: the arm with the largest mean, the lowest of equals, (B,)."""
+        """Return the arm with the largest mean, (B,), for the oracle. Ties go to the lowest arm."""
         return self._best
 
     def gap_of(self, t: int, action: IntArray) -> FloatArray:
-        """The gap of each replication's arm to the best mean, (B,)."""
+        """Return the gap of each replication's arm to the best mean, (B,)."""
         return self._gaps[action]
 
     def bound(self) -> Bound | None:
-        """Lai-Robbins, for agents that know the family: ``sum of gap / KL(arm, best arm)``, times log T."""
+        """Return the Lai-Robbins bound for a known family: ``sum of gap / KL(arm, best arm)``, times log T."""
         divergences = self._arms.divergences(int(self._best[0]))
         if divergences is None:
             return None
@@ -102,7 +102,7 @@ class AnyArms(_Stationary):
             other objects, such as a histogram, see `register_arms`.
         data: A file or data frame with one column of samples per arm, which are drawn with replacement. Empty cells
             are left out.
-        columns: Its columns with the samples. Default: all.
+        columns: The columns with the samples. Default: all.
         interval: The range of rewards that agents are told. Default: [0, 1] for the Gaussians and wherever that holds
             the rewards, else their own range.
         digest: Hash of the file's content, filled in when the environment is declared.
@@ -132,6 +132,7 @@ class AnyArms(_Stationary):
         for name, value in given.items():
             if value is not None and name not in _PARAMETERS[way]:
                 raise ValueError(f"{name} does not go with {way}: leave it out")
+
         arms: Distributions
         if family is not None:
             ends = None if interval is None else tuple(interval)

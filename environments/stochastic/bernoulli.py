@@ -18,14 +18,14 @@ __all__ = ["Bernoulli", "bernoulli_lai_robbins"]
 
 
 def beta_means(stream: Stream, n_arms: int, a: float, b: float) -> FloatArray:
-    """Means (K, B) from a Beta distribution."""
+    """Draw means (K, B) from a Beta distribution."""
     if not (0.01 <= a <= 1e12 and 0.01 <= b <= 1e12):
         raise ValueError(f"prior beta takes two numbers in [0.01, 1e12], got beta:{a:g},{b:g}")
     return stream.betas(0, np.full((n_arms, stream.size), a), np.full((n_arms, stream.size), b))
 
 
 def smooth_rates(stream: Stream, n_arms: int, low: float, high: float, length: float) -> FloatArray:
-    """Means (K, B) between two numbers, about uniform, that change smoothly from arm to arm."""
+    """Draw means (K, B) that are about uniform between two numbers, and change smoothly from arm to arm."""
     if low > high:
         raise ValueError(f"prior smooth takes the lower rate first, got smooth:{low:g},{high:g},{length:g}")
     shares = draw_smooth_means(stream, n_arms, length)
@@ -35,7 +35,7 @@ def smooth_rates(stream: Stream, n_arms: int, low: float, high: float, length: f
 
 @kernel
 def to_shares(normals: FloatArray) -> None:
-    """Turn standard normal numbers (K, B) into such as are uniform on (0, 1), within 0.01."""
+    """Map standard normals (K, B) to uniforms on (0, 1), by a logistic curve within 0.01 of the normal CDF."""
     for k in range(normals.shape[0]):
         for b in range(normals.shape[1]):
             normals[k, b] = 1.0 / (1.0 + exp(-1.702 * normals[k, b]))
@@ -83,14 +83,14 @@ class Bernoulli(SteadyArms):
         self.problem = Problem(n_arms=values.shape[0], reward_range=(0.0, 1.0))
 
     def bound(self) -> Bound | None:
-        """Lai-Robbins: ``sum of gap / kl(mean, best mean)`` of suboptimal arms, times log T; None for similar arms."""
+        """Return the Lai-Robbins bound, ``sum of gap / kl(mean, best mean)`` times log T; None for a smooth prior."""
         if self._smooth:
             return None
         return lai_robbins_bound(bernoulli_lai_robbins(self.means), self.means)
 
 
 def probabilities(means: FloatArray) -> FloatArray:
-    """Return ``means`` (K, B) if each is a probability, else say which is not."""
+    """Check that all ``means`` (K, B) are probabilities, and return them."""
     bad = (means < 0) | (means > 1)
     if bad.any():
         a = int(np.argwhere(bad)[0][0])
@@ -101,7 +101,7 @@ def probabilities(means: FloatArray) -> FloatArray:
 
 
 def bernoulli_lai_robbins(means: FloatArray) -> FloatArray:
-    """Regret per log T of each arm, ``gap / kl(mean, best mean)``, in the bound of Lai and Robbins (1985, Theorem 1).
+    """Return each arm's regret per log T, ``gap / kl(mean, best mean)``, by Lai and Robbins (1985, Theorem 1).
 
     Args:
         means: Probabilities, shape (K, 1) or (K, B).
@@ -110,7 +110,7 @@ def bernoulli_lai_robbins(means: FloatArray) -> FloatArray:
         Shape of ``means``, 0 for the best arm; their sum over the arms is the constant.
     """
     best = means.max(axis=0)
-    gaps = np.where(best - means > 4 * np.spacing(best), best - means, 0.0)  # no more is rounding
+    gaps = np.where(best - means > 4 * np.spacing(best), best - means, 0.0)  # smaller gaps are rounding errors
     with np.errstate(divide="ignore", invalid="ignore"):
         success = np.where(means > 0, means * np.log1p(-gaps / best), 0.0)
         failure = np.where(means < 1, (1 - means) * np.log1p(gaps / (1 - best)), 0.0)

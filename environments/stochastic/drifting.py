@@ -45,6 +45,7 @@ class Drifting(Arms):
             raise ValueError(f"n_arms must be at least 1, got {n_arms}")
         if not 0.0 <= volatility <= 0.5:
             raise ValueError(f"volatility must lie in [0, 0.5], got {volatility:g}: it is a mean's change per round")
+
         self._stream = streams.instance
         self._volatility = volatility
         super().__init__(streams, self._stream.uniforms(0, n_arms).copy(), None)
@@ -56,4 +57,4 @@ class Drifting(Arms):
         self.set_means(self.means)
 
     def bound(self) -> None:
-        """None is known."""
+        """Return None: no lower bound is known."""

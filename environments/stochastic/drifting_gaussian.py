@@ -53,6 +53,7 @@ class DriftingGaussian(Arms):
         if means is None:
             n_arms = 10 if n_arms is None else n_arms
             prior = prior or "normal:0,0"
+
         start = build_means(streams, PRIORS, means=means, n_arms=n_arms, prior=prior)
         levels = noise_levels(sd, len(start))
         self._stream = streams.instance
@@ -65,4 +66,4 @@ class DriftingGaussian(Arms):
         self.set_means(self.means + self._volatility * self._stream.normals(t, self.problem.n_arms))
 
     def bound(self) -> None:
-        """None is known."""
+        """Return None: no lower bound is known."""

@@ -59,14 +59,14 @@ class Gaussian(SteadyArms):
         self.problem = Problem(n_arms=values.shape[0], noise_sd=self._levels.copy())
 
     def bound(self) -> Bound | None:
-        """Lai-Robbins: ``sum of 2 sd^2 / gap`` over the suboptimal arms, times log T; None where arms are similar."""
+        """Return the Lai-Robbins bound, ``sum of 2 sd^2 / gap`` times log T; None for a smooth prior."""
         if self._smooth:
             return None
         return lai_robbins_bound(gaussian_lai_robbins(self.means, self._levels), self.means)
 
 
 def noise_levels(sd: float | Sequence[float], n_arms: int) -> FloatArray:
-    """One noise level per arm, shape (K,), checked."""
+    """Validate ``sd``, and return one noise level per arm, shape (K,)."""
     levels = np.asarray(sd, dtype=np.float64)
     if levels.ndim and levels.shape != (n_arms,):
         raise ValueError(f"sd has {levels.size} entries, expected one number or one for each of the {n_arms} arms")
@@ -76,7 +76,7 @@ def noise_levels(sd: float | Sequence[float], n_arms: int) -> FloatArray:
 
 
 def gaussian_lai_robbins(means: FloatArray, sd: FloatArray) -> FloatArray:
-    """Regret per log T of each arm in the Lai-Robbins bound (Lai and Robbins 1985, Theorem 1), known variances.
+    """Return each arm's regret per log T for known variances, by Lai and Robbins (1985, Theorem 1).
 
     ``regret / KL`` of arm a is ``gap / (gap^2 / (2 sd^2))``, with the sd of arm a.
 

@@ -41,6 +41,7 @@ class Jumping(Arms):
             raise ValueError(f"every must be at least 1 round, got {every:g}")
         if not 0.0 <= low <= high <= 1.0:
             raise ValueError(f"low and high must lie in [0, 1], the lower number first, got {low:g} and {high:g}")
+
         self._when = streams.context
         self._drawn = streams.instance
         self._range = (low, high)
@@ -57,4 +58,4 @@ class Jumping(Arms):
             self.set_means(np.where(jumps, new, self.means))
 
     def bound(self) -> None:
-        """None is known."""
+        """Return None: no lower bound is known."""

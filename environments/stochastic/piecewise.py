@@ -53,6 +53,7 @@ class Piecewise(Arms):
         starts = tuple(starts)
         if len(starts) != len(means) or starts[0] != 1 or any(b <= a for a, b in pairwise(starts)):
             raise ValueError(f"starts must be {len(means)} increasing rounds, the first one 1, got {list(starts)}")
+
         n_arms = len(means[0])
         self._starts = starts
         noise = noise_levels(sd, n_arms) if rewards == "gaussian" else None
@@ -81,10 +82,10 @@ class Piecewise(Arms):
         return super().gap_of(t, action)
 
     def bound(self) -> Bound:
-        """Lai-Robbins within each segment, started afresh at every change.
+        """Return the Lai-Robbins bound within each segment, started afresh at every change.
 
-        It is what a policy pays that is told the change points and is consistent on every segment; a policy
-        that exploits knowledge of the sequence may pay less.
+        The bound applies to a policy that is told the change points and is consistent on every segment. A policy that
+        exploits knowledge of the sequence may have less regret.
         """
         if self.sd is None:
             terms = [bernoulli_lai_robbins(segment) for segment in self._segments]
@@ -93,7 +94,7 @@ class Piecewise(Arms):
         return Bound("Lai-Robbins, per segment", np.array([np.cumsum(term)[-1] for term in terms]), self._starts)
 
     def _enter_segment(self, t: int) -> None:
-        """Make the means those of the segment that holds round t."""
+        """Switch to the means of the segment that contains round t."""
         current = self._current
         while current + 1 < len(self._starts) and t >= self._starts[current + 1]:
             current += 1

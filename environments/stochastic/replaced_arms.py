@@ -44,6 +44,7 @@ class ReplacedArms(Arms):
         for name, value in (("a", a), ("b", b)):
             if not 0.01 <= value <= 1e12:
                 raise ValueError(f"{name} must lie in [0.01, 1e12], got {value:g}: Beta(1, 1) is uniform")
+
         self._when = streams.context
         self._drawn = streams.instance
         self._replaced = replaced
@@ -59,15 +60,16 @@ class ReplacedArms(Arms):
         retires = uniform < self._replaced
         self._new = None
         if retires.any():
-            arm = (uniform / self._replaced * self.problem.n_arms).astype(np.int64)  # uniform, too, where one retires
+            # Given that an arm retires, ``uniform / replaced`` is uniform, too.
+            arm = (uniform / self._replaced * self.problem.n_arms).astype(np.int64)
             self._new = np.where(retires, arm, -1)
             newcomers = self._drawn.betas(t, self._a[:1], self._b[:1])
             is_new = np.arange(self.problem.n_arms)[:, None] == self._new
             self.set_means(np.where(is_new, newcomers, self.means))
 
     def renewed(self, t: int) -> IntArray | None:
-        """The arm that is new in this round, -1 where none is; None if none is anywhere."""
+        """Return each lane's new arm in this round, or -1; None if no lane has a new arm."""
         return self._new
 
     def bound(self) -> None:
-        """None is known."""
+        """Return None: no lower bound is known."""
