@@ -28,7 +28,7 @@ from bandits.applications.active_learning.patterns import groups_of, links_betwe
 from bandits.io.tables.files import is_file, read_table
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, IntArray, Problem
-from bandits.registry import former_version, register_environment
+from bandits.registry import register_environment
 
 from .._base import FromTable
 from .._identifiers import columns_with_identifiers, has_default_features, with_identifier_digest
@@ -130,10 +130,3 @@ class Failures(FromTable):
             patterns = self.patterns[b % len(self.patterns)]
             n_found[b] = sum(self._checked[pattern, b].sum() >= FEWEST for pattern in patterns)
         return {"patterns": n_found}
-
-
-@former_version(0, last_release="0.3.0")
-class _Version0(Failures):
-    """Identifiers and row numbers were features."""
-
-    _keeps_identifiers = True

@@ -28,7 +28,7 @@ from bandits.io.tables.files import is_file, read_table
 from bandits.io.tables.identifiers import without_identifiers
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
-from bandits.registry import former_version, register_environment
+from bandits.registry import register_environment
 
 from .._base import FromTable
 from .._identifiers import columns_with_identifiers, has_default_features, with_identifier_digest
@@ -147,10 +147,3 @@ class Labels(FromTable):
             return {"error": self._unknown}
         residual = self._agent.estimate() - self._labels[:, None]
         return {"error": (residual**2).sum(axis=0) / (self._labels**2).sum()}
-
-
-@former_version(0, last_release="0.3.0")
-class _Version0(Labels):
-    """Identifiers and row numbers were features."""
-
-    _keeps_identifiers = True

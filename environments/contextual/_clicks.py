@@ -201,8 +201,8 @@ def log_of_table(
     floor = min(FLOOR, 0.1 / len(arms))
     if period is not None and probabilities.min() < 0.99 * floor:
         notes.append(
-            f"The logging policy changed over time, and propensities fall to {probabilities.min():.2g}, so the log says "
-            f"little about the arms that it dropped. Show each arm with a probability of at least {floor:.2g}."
+            f"The logging policy changed over time, and propensities fall to {probabilities.min():.2g}, so the log "
+            f"says little about the arms that it dropped. Show each arm with a probability of at least {floor:.2g}."
         )
 
     contexts = None

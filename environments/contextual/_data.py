@@ -207,7 +207,7 @@ def _choices(table: Table, label: str) -> tuple[list[Any], IntArray]:
 
 
 def _are_propensities(column: FloatArray, shown: IntArray) -> bool:
-    """Return whether the sum of 1 / column over the rows of each arm is about the number of all rows, as for propensities.
+    """Return whether 1 / column sums to about the table's length over each arm's rows, as for propensities.
 
     As a share of all rows, that sum estimates the share of the visitors who could have been shown the arm.
     """

@@ -70,9 +70,9 @@ def rating_table(
 
     pairs, counts, values = _merge_repeated(user * len(items) + item, ratings[is_rated], columns.repeated)
     if counts.max() > 1 and columns.repeated == "refuse":
-        repeated_pair = divmod(pairs[counts.argmax()], len(items))
+        i, k = divmod(pairs[counts.argmax()], len(items))
         raise ValueError(
-            f"{data}: user {quoted(users[repeated_pair[0]])} has {counts.max()} ratings of item {quoted(arms[repeated_pair[1]])}, "
+            f"{data}: user {quoted(users[i])} has {counts.max()} ratings of item {quoted(arms[k])}, "
             "expected at most one: pass repeated='last', 'first', 'mean', 'sum' or 'max'"
         )
     rated = ListedScores.of((len(users), len(items)), pairs // len(items), pairs % len(items), values)

@@ -28,7 +28,7 @@ from bandits.numerics.capture import launch
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
-from bandits.registry import former_version, register_environment
+from bandits.registry import register_environment
 from bandits.text.wording import some
 
 from .._identifiers import columns_with_identifiers, has_default_features
@@ -182,10 +182,3 @@ class Classification(TableRows):
         """Return the gap between the best mean over all rows and that of each lane's arm, shape (B,)."""
         gap: FloatArray = self._gaps[action]
         return gap
-
-
-@former_version(0, last_release="0.3.0")
-class _Version0(Classification):
-    """Identifiers and row numbers were features."""
-
-    _keeps_identifiers = True

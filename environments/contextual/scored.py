@@ -29,7 +29,7 @@ from bandits.io.tables.files import is_file, read_table
 from bandits.io.tables.table import Table, match_key
 from bandits.numerics.streams import Streams
 from bandits.protocol import Abilities, Agent, BoolArray, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import former_version, register_environment
+from bandits.registry import register_environment
 from bandits.text.numbers import count_text
 
 from ._features import Encoding, Standardise
@@ -335,10 +335,3 @@ class Scored(TableRows):
         """Return the gap between the best mean over all rows and that of each lane's arm, shape (B,)."""
         gap: FloatArray = self._gaps[action]
         return gap
-
-
-@former_version(1, last_release="0.5.0")
-class _Version1(Scored):
-    """Absent items had features, ids were quantities, "a|b" was one category, and [0, 0, 1] had the labels 0 and 1."""
-
-    _version = 1

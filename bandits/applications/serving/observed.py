@@ -129,8 +129,8 @@ def observed(problem: Problem, arm: Any, observations: ArrayLike | None) -> Floa
         low, high = problem.reward_range or (-np.inf, np.inf)
         if values.shape != (slate_size,) or ((values < low) | (values > high)).any() or np.isinf(values).any():
             raise BadParameter(
-                f"observations must have one entry for each of {slate_size} positions, in [{low:g}, {high:g}] or None, got "
-                f"{observations!r:.80}"
+                f"observations must have one entry for each of {slate_size} positions, in [{low:g}, {high:g}] or None, "
+                f"got {observations!r:.80}"
             )
         return np.where(np.array(arm) >= 0, values, np.nan)  # an empty position is not examined
 

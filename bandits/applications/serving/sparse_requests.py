@@ -129,7 +129,7 @@ def _parts(declared: Context, request: Any) -> tuple[Named, list[Named]]:
 
 
 def _features(declared: Context, given: Any) -> Named:
-    """Return the features of a dict, of a row of a matrix, of a line of Vowpal Wabbit, or of an environment's context."""
+    """Read the features of a dict, a matrix row, a line of Vowpal Wabbit, or an environment's context."""
     if isinstance(given, str) and "|" in given:
         if "\n" in given.strip():
             raise BadParameter(f"each part of a pair must be one line, got {_brief(given)}: give each arm its own")

@@ -164,8 +164,8 @@ def match_arms(label: str, other: Problem, problem: Problem) -> IntArray | None:
             "environment with as many"
         )
     raise BadParameter(
-        f"'{moved[0]}' is arm {other_names.index(moved[0])} of {label}, and arm {number[moved[0]]} of the policy: train it "
-        "on an environment with the same arms in the same order"
+        f"'{moved[0]}' is arm {other_names.index(moved[0])} of {label}, and arm {number[moved[0]]} of the policy: "
+        "train it on an environment with the same arms in the same order"
     )
 
 

@@ -91,12 +91,12 @@ def cleaned(
     remarks: list[str] = []
     numeric: dict[str, _Numbers] = {}
     for name in [name for name in frame.columns if is_words(frame[name])]:
-        frame[name], numbers, near_duplicates = _read(frame[name])
+        frame[name], numbers, similar = _read(frame[name])
         if numbers is not None and not (typed and numbers.plain.all() and all(map(str.isdecimal, numbers.read))):
             numeric[name] = numbers
-        elif near_duplicates is not None:
+        elif similar is not None:
             remarks.append(
-                f"column {quoted(name)} has {quoted(near_duplicates[0])} and {quoted(near_duplicates[1])}, which count as two"
+                f"column {quoted(name)} has {quoted(similar[0])} and {quoted(similar[1])}, which count as two"
             )
 
     marks = {numbers.mark for numbers in numeric.values()} - {None}
