@@ -13,7 +13,7 @@ from bandits.io.tables.identifiers import is_identifier
 from bandits.io.tables.revisions import REVISED, is_former
 from bandits.io.tables.sparse_files import read_labelled
 
-__all__ = ["columns_with_identifiers", "has_default_features", "with_identifier_digest"]
+__all__ = ["add_identifier_digest", "has_default_features", "list_former_features"]
 
 
 def has_default_features(parameters: Mapping[str, Any]) -> bool:
@@ -21,7 +21,7 @@ def has_default_features(parameters: Mapping[str, Any]) -> bool:
     return is_file(parameters["data"]) and not parameters.get("features")
 
 
-def with_identifier_digest(parameters: Mapping[str, Any]) -> dict[str, Any]:
+def add_identifier_digest(parameters: Mapping[str, Any]) -> dict[str, Any]:
     """Add the table's digest, marked as revised if identifiers will be left out of the features."""
     resolved = with_digest(parameters)
     digest = resolved.get("digest")
@@ -36,7 +36,7 @@ def with_identifier_digest(parameters: Mapping[str, Any]) -> dict[str, Any]:
     return resolved
 
 
-def columns_with_identifiers(
+def list_former_features(
     data: str, digest: str | None, decimal: str | None, *roles: str | None, words: bool = True
 ) -> tuple[str, ...] | None:
     """Return the default features of release 0.3.0: all columns but the ``roles``; text columns only if ``words``.

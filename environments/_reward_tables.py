@@ -19,10 +19,10 @@ from bandits.io.tables.table import Table
 from bandits.protocol import FloatArray
 from bandits.text.wording import shortened
 
-__all__ = ["checked_interval", "reward_columns", "reward_range", "with_reward_table"]
+__all__ = ["read_reward_columns", "resolve_reward_table", "reward_range", "validate_interval"]
 
 
-def with_reward_table(parameters: Mapping[str, Any]) -> dict[str, Any]:
+def resolve_reward_table(parameters: Mapping[str, Any]) -> dict[str, Any]:
     """Fill in the digest of ``data``. The index of a data frame, such as the users of a pivot table, is no arm."""
     data: Any = parameters.get("data")
     if hasattr(data, "iloc") and data.ndim == 2 and not parameters.get("columns"):
@@ -33,7 +33,7 @@ def with_reward_table(parameters: Mapping[str, Any]) -> dict[str, Any]:
         return resolved
 
     if not is_former(digest):
-        _ask_about_first_line(resolved["data"])
+        _refuse_ambiguous_first_line(resolved["data"])
         return resolved
     with suppress(BadParameter):  # a bad table is reported later, when the environment is built
         table = read_table(resolved["data"], digest, resolved.get("decimal"))
@@ -42,7 +42,7 @@ def with_reward_table(parameters: Mapping[str, Any]) -> dict[str, Any]:
     return resolved
 
 
-def _ask_about_first_line(path: str) -> None:
+def _refuse_ambiguous_first_line(path: str) -> None:
     """Refuse a first line that is like the rewards below it, but also like a list of prices or doses."""
     names = find_doubtful_names(content_of(path))
     if looks_like_prices(names):
@@ -53,7 +53,7 @@ def _ask_about_first_line(path: str) -> None:
 
 
 @lru_cache(maxsize=4)
-def reward_columns(
+def read_reward_columns(
     data: str, columns: tuple[str, ...], digest: str | None, decimal: str | None, empty: float | None = None
 ) -> tuple[FloatArray, str]:
     """Read the named columns, or all, as rewards (n, K), with a note on the arms. ``empty`` fills empty cells."""
@@ -81,7 +81,7 @@ def _may_number_rows(table: Table, name: str, digest: str | None) -> bool:
     return numbers_rows(column) or counts_up(column) or is_identifier(table, name)
 
 
-def checked_interval(interval: Sequence[float]) -> tuple[float, float]:
+def validate_interval(interval: Sequence[float]) -> tuple[float, float]:
     """Check that an interval is two finite, increasing numbers, and return them as floats."""
     if len(interval) != 2 or not -np.inf < interval[0] < interval[1] < np.inf:
         raise ValueError(f"interval must be two finite numbers, the lower one first, got {[*interval[:3]]}")
@@ -91,7 +91,7 @@ def checked_interval(interval: Sequence[float]) -> tuple[float, float]:
 def reward_range(low: float, high: float, interval: Sequence[float] | None) -> tuple[float, float] | None:
     """Choose `Problem.reward_range`: ``interval``, else [0, 1] if that contains the rewards, else [low, high]."""
     if interval is not None:
-        least, most = checked_interval(interval)
+        least, most = validate_interval(interval)
         if low < least or high > most:
             raise ValueError(f"interval is [{least:g}, {most:g}], but rewards range from {low:g} to {high:g}: widen it")
         return least, most

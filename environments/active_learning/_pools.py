@@ -15,8 +15,8 @@ from ..contextual._data import labelled
 __all__ = ["Pool", "digits", "made"]
 
 GROUPS = 24
-OF_EACH = 25
-FAILING = 4
+GROUP_SIZE = 25
+FAILING_GROUPS = 4
 SIMILAR = 100  # similar images of a digit that are withheld from the classifier of "digits"
 
 
@@ -36,12 +36,12 @@ class Pool(NamedTuple):
 
 def made(streams: Streams) -> Pool:
     """Draw groups of similar items. The classifier fails on a few groups, which differ between replications."""
-    n = GROUPS * OF_EACH
+    n = GROUPS * GROUP_SIZE
     centres = Streams(streams.seed, GROUPS).instance
     group = np.arange(n) % GROUPS
     features = centres.normals(1, 5)[:, group] + 0.25 * Streams(streams.seed, n).instance.normals(2, 5)
 
-    failing = streams.instance.permutation(3, GROUPS)[:FAILING]
+    failing = streams.instance.permutation(3, GROUPS)[:FAILING_GROUPS]
     fails = (group[:, None, None] == failing).any(axis=1)
     wrong = streams.instance.uniforms(4, n) < np.where(fails, 0.9, 0.02)
     return Pool(np.ascontiguousarray(features.T), wrong)
@@ -65,6 +65,6 @@ def digits(seed: int) -> Pool:
 
     half = len(order) // 2
     training_rows = order[:half][~unseen[order[:half]]]
-    pool = order[half:][: GROUPS * OF_EACH]
+    pool = order[half:][: GROUPS * GROUP_SIZE]
     guesses = labels[training_rows[cdist(images[pool], images[training_rows], "sqeuclidean").argmin(axis=1)]]
     return Pool(images[pool], (guesses != labels[pool])[:, None], guesses.astype(np.int64))

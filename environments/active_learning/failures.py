@@ -31,16 +31,16 @@ from bandits.protocol import BoolArray, Feedback, IntArray, Problem
 from bandits.registry import register_environment
 
 from .._base import FromTable
-from .._identifiers import columns_with_identifiers, has_default_features, with_identifier_digest
+from .._identifiers import add_identifier_digest, has_default_features, list_former_features
 from ._pools import digits, made
 
 __all__ = ["Failures"]
 
-FEWEST = 10  # errors that make a pattern
+MIN_PATTERN_SIZE = 10  # errors that make a pattern
 
 
 @lru_cache(maxsize=4)
-def _guesses(data: str, digest: str | None, decimal: str | None, *columns: Any) -> Guesses:
+def _load_guesses(data: str, digest: str | None, decimal: str | None, *columns: Any) -> Guesses:
     return read_guesses(read_table(data, digest, decimal), *columns)
 
 
@@ -63,7 +63,7 @@ class Failures(FromTable):
 
     examples = ({},)
     regret_unknown = True  # what counts is how many errors are found
-    resolve = staticmethod(with_identifier_digest)
+    resolve = staticmethod(add_identifier_digest)
     differs_between_versions = staticmethod(has_default_features)
     _keeps_identifiers = False
 
@@ -85,8 +85,8 @@ class Failures(FromTable):
         if is_file(data):
             names = None if features is None else tuple(features)
             if self._keeps_identifiers and names is None:
-                names = columns_with_identifiers(data, digest, decimal, label, guess, right, words=False)
-            table = _guesses(data, digest, decimal, label, guess, right, names)
+                names = list_former_features(data, digest, decimal, label, guess, right, words=False)
+            table = _load_guesses(data, digest, decimal, label, guess, right, names)
             checked = table.checked
             self.note = table.note
             items = table.features[checked]
@@ -102,7 +102,9 @@ class Failures(FromTable):
             items, wrong, guesses = made(streams) if data == "made" else digits(streams.seed)
 
         links = links_between(items, neighbours)
-        self.patterns = [[group for group in groups_of(links, errors) if len(group) >= FEWEST] for errors in wrong.T]
+        self.patterns = [
+            [group for group in groups_of(links, errors) if len(group) >= MIN_PATTERN_SIZE] for errors in wrong.T
+        ]
         self.wrong = np.ascontiguousarray(np.broadcast_to(wrong, (len(wrong), streams.size)))
 
         self._checked = np.zeros(self.wrong.shape, dtype=np.bool_)
@@ -128,5 +130,5 @@ class Failures(FromTable):
         n_found = np.zeros(self._lane.size, dtype=np.int64)
         for b in self._lane:
             patterns = self.patterns[b % len(self.patterns)]
-            n_found[b] = sum(self._checked[pattern, b].sum() >= FEWEST for pattern in patterns)
+            n_found[b] = sum(self._checked[pattern, b].sum() >= MIN_PATTERN_SIZE for pattern in patterns)
         return {"patterns": n_found}

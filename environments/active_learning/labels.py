@@ -31,13 +31,13 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
 from .._base import FromTable
-from .._identifiers import columns_with_identifiers, has_default_features, with_identifier_digest
+from .._identifiers import add_identifier_digest, has_default_features, list_former_features
 
 __all__ = ["Labels"]
 
 
 @lru_cache(maxsize=4)
-def spring(side: int) -> tuple[FloatArray, FloatArray]:
+def simulate_springs(side: int) -> tuple[FloatArray, FloatArray]:
     """Return a grid of oscillators, (side^2, 2), and their labels, integrated by the classical Runge-Kutta method."""
     k, w = (grid.ravel() for grid in np.meshgrid(np.linspace(1, 3, side), np.linspace(0, 2, side), indexing="ij"))
     state = np.stack([np.full(k.size, 0.5), np.zeros(k.size)])
@@ -59,7 +59,7 @@ def spring(side: int) -> tuple[FloatArray, FloatArray]:
 
 
 @lru_cache(maxsize=4)
-def of_table(
+def read_pool(
     data: str, label: str | None, features: tuple[str, ...] | None, digest: str | None, decimal: str | None
 ) -> tuple[FloatArray, FloatArray, str | None]:
     """Read the items and labels of a table, with a note on what was assumed."""
@@ -92,7 +92,7 @@ class Labels(FromTable):
     regret_unknown = True  # there is nothing to gain by a label itself
     leading_metric = "error"
     note = "labels: error is the squared error of the model, as a share of the squared labels."
-    resolve = staticmethod(with_identifier_digest)
+    resolve = staticmethod(add_identifier_digest)
     differs_between_versions = staticmethod(has_default_features)
     _keeps_identifiers = False
 
@@ -112,11 +112,11 @@ class Labels(FromTable):
         if is_file(data):
             names = None if features is None else tuple(features)
             if self._keeps_identifiers and names is None:
-                names = columns_with_identifiers(data, digest, decimal, label)
-            items, self._labels, table_note = of_table(data, label, names, digest, decimal)
+                names = list_former_features(data, digest, decimal, label)
+            items, self._labels, table_note = read_pool(data, label, names, digest, decimal)
             self._add_to_note(table_note)
         elif data == "spring" and side >= 1:
-            items, self._labels = spring(side)
+            items, self._labels = simulate_springs(side)
         else:
             raise ValueError(f"data must be spring (with side at least 1) or a file, got data='{data}' and side={side}")
 

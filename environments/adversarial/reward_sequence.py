@@ -23,14 +23,14 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
 from .._base import BaseEnvironment
-from .._reward_tables import checked_interval, reward_columns, reward_range, with_reward_table
+from .._reward_tables import read_reward_columns, resolve_reward_table, reward_range, validate_interval
 
 __all__ = ["RewardSequence", "register_adversary"]
 
 F = TypeVar("F", bound=Callable[..., Any])
 
 
-def _gain(before: FloatArray, rewards: FloatArray) -> FloatArray:
+def _compute_best_gain(before: FloatArray, rewards: FloatArray) -> FloatArray:
     """Return how much the largest total grows when rewards are added to the totals ``before``: (K, n) to (n,).
 
     While one arm stays ahead, this is its reward to the last bit, and its regret is exactly 0.
@@ -95,7 +95,7 @@ class RewardSequence(_Adversary):
         decimal: str | None = None,
     ) -> None:
         if data is not None and rewards is None:
-            table, self.note = reward_columns(data, tuple(columns), digest, decimal)
+            table, self.note = read_reward_columns(data, tuple(columns), digest, decimal)
         elif rewards is not None and data is None and not columns:
             table = checks.matrix("rewards", rewards, "round", "arm")
         else:
@@ -106,7 +106,7 @@ class RewardSequence(_Adversary):
         self._table = table
         self.most_rounds = len(table)
         self._totals = np.cumsum(np.vstack([np.zeros(table.shape[1]), table]), axis=0)  # after 0, 1, ... rounds
-        self._gains = _gain(self._totals[:-1].T, table.T)
+        self._gains = _compute_best_gain(self._totals[:-1].T, table.T)
         self._best = np.full(streams.size, self._totals[-1].argmax())
 
     @staticmethod
@@ -116,7 +116,7 @@ class RewardSequence(_Adversary):
             raise ValueError("rewards is a function: make it an environment with @register_adversary(name, n_arms=...)")
         if isinstance(parameters.get("data"), np.ndarray | list):
             raise ValueError("data is for a file or a data frame: pass an array as rewards=")
-        return with_reward_table(parameters)
+        return resolve_reward_table(parameters)
 
     def begin(self, horizon: int) -> None:
         """Find the best fixed arm for this horizon."""
@@ -152,7 +152,7 @@ class _Adaptive(_Adversary):
 
     def step(self, t: int, action: IntArray) -> Feedback:
         rewards = self._ask_adversary(t)
-        gain = _gain(self._totals, rewards)
+        gain = _compute_best_gain(self._totals, rewards)
         self._totals += rewards
         self._actions[:, t - 1] = action
         return self._feedback(t, rewards[action, self._lane], gain)
@@ -209,7 +209,7 @@ def register_adversary(name: str, *, n_arms: int, interval: Sequence[float] = (0
         except TypeError as error:
             raise BadParameter(f"the adversary '{name}' must be a function of (t, actions): {error}") from error
         attributes = {
-            "declared": (function, int(n_arms), checked_interval(interval)),
+            "declared": (function, int(n_arms), validate_interval(interval)),
             "__doc__": inspect.getdoc(function) or f"{name}, an adaptive adversary.",
             "__module__": function.__module__,
         }

@@ -17,9 +17,9 @@ from bandits.io.tables.files import is_file, read_table
 from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray
 
-from ..contextual._clicks import ClickLog, click_log
+from ..contextual._clicks import ClickLog, read_click_log
 
-__all__ = ["BUILT_IN", "LIMITS", "PageLog", "page_log"]
+__all__ = ["BUILT_IN", "LIMITS", "PageLog", "read_page_log"]
 
 BUILT_IN = "shop_like"
 
@@ -72,25 +72,27 @@ class PageLog:
 
 
 @lru_cache(maxsize=4)
-def page_log(
+def read_page_log(
     data: str, action: str, reward: str, propensity: str | None, position: str, digest: str | None, decimal: str | None
 ) -> PageLog:
     """Read a log; the arguments are those of `LoggedPages`."""
     if data == BUILT_IN:
-        return shop_like()
+        return draw_shop_log()
     if not is_file(data):
         raise ValueError(f"data must be a file with a row for each position of a slate, or {BUILT_IN}, got '{data}'")
-    log = click_log(data, action, reward, propensity, (position,), digest, decimal)  # checks propensities in each place
+    log = read_click_log(
+        data, action, reward, propensity, (position,), digest, decimal
+    )  # checks propensities in each place
     names, place = read_table(data, digest, decimal).choices(position, "place")
     if not 2 <= len(names) <= len(log.arms):
         raise ValueError(
             f"{data}: column '{position}' has {len(names)} positions for {len(log.arms)} arms, expected at least 2 "
             "positions, and no more positions than arms"
         )
-    return _with_places(log, place, position, tuple(map(str, names)))
+    return _add_positions(log, place, position, tuple(map(str, names)))
 
 
-def _with_places(log: ClickLog, place: IntArray, position: str, places: tuple[str, ...]) -> PageLog:
+def _add_positions(log: ClickLog, place: IntArray, position: str, places: tuple[str, ...]) -> PageLog:
     share = np.bincount(place) / len(place)
     pairs = dataclasses.replace(
         log, features=None, action=place * len(log.arms) + log.action, propensity=log.propensity * share[place]
@@ -98,7 +100,7 @@ def _with_places(log: ClickLog, place: IntArray, position: str, places: tuple[st
     return PageLog(log, place, position, places, pairs)
 
 
-def shop_like(n_rows: int = 30_000, seed: int = 0x5409) -> PageLog:
+def draw_shop_log(n_rows: int = 30_000, seed: int = 0x5409) -> PageLog:
     """Draw the synthetic log of a shop: 8 articles in slates of 3, whose lower positions are examined less often.
 
     The shop has shown some articles more often than others, and its best article rarely.
@@ -111,4 +113,4 @@ def shop_like(n_rows: int = 30_000, seed: int = 0x5409) -> PageLog:
     clicked = rows.bernoulli(2, attraction[shown] * np.array([1.0, 0.6, 0.4])[place]).astype(np.float64)
     articles = ("belt", "boots", "cap", "gloves", "jacket", "jeans", "scarf", "shirt")
     log = ClickLog(BUILT_IN, None, shown, clicked, shares[shown], articles, columns=("article", "click"))
-    return _with_places(log, place, "place", ("top", "middle", "bottom"))
+    return _add_positions(log, place, "place", ("top", "middle", "bottom"))

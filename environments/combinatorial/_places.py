@@ -15,12 +15,12 @@ from ..stochastic.bernoulli import PRIORS, bernoulli_lai_robbins, probabilities
 
 __all__ = [
     "Lists",
-    "at_places",
     "bernoulli_means",
-    "information_terms",
+    "compute_information_terms",
+    "look_up_slate",
     "multiple_plays_bound",
-    "prices_of",
     "uniforms_of_places",
+    "validate_prices",
 ]
 
 
@@ -49,7 +49,7 @@ def bernoulli_means(
     return np.ascontiguousarray(np.broadcast_to(values, (len(values), streams.size)))
 
 
-def at_places(values: FloatArray, action: IntArray) -> FloatArray:
+def look_up_slate(values: FloatArray, action: IntArray) -> FloatArray:
     """Look up ``values`` (K, B) for the arms of slates (M, B), with 0 at empty positions."""
     return np.where(action >= 0, np.take_along_axis(values, action, axis=0), 0.0)
 
@@ -62,7 +62,7 @@ def uniforms_of_places(stream: Stream, t: int, out: FloatArray) -> FloatArray:
     return out
 
 
-def information_terms(means: FloatArray, n_places: int) -> FloatArray:
+def compute_information_terms(means: FloatArray, n_places: int) -> FloatArray:
     """Return ``(worst - mean) / kl(mean, worst)`` for each arm outside the best slate, (K - M,).
 
     ``worst`` is the smallest mean in the best slate.
@@ -75,10 +75,12 @@ def multiple_plays_bound(means: FloatArray, n_places: int) -> Bound | None:
     """Return the regret lower bound for multiple plays; None if the means (K, B) differ between replications."""
     if (means != means[:, :1]).any():
         return None
-    return Bound("Anantharam-Varaiya-Walrand bound", information_terms(means[:, 0], n_places).sum(keepdims=True))
+    return Bound(
+        "Anantharam-Varaiya-Walrand bound", compute_information_terms(means[:, 0], n_places).sum(keepdims=True)
+    )
 
 
-def prices_of(prices: Sequence[float] | None, n_arms: int, arm: str = "arm") -> FloatArray:
+def validate_prices(prices: Sequence[float] | None, n_arms: int, arm: str = "arm") -> FloatArray:
     """Validate and return the price of each arm, (K,); 1 by default."""
     values = np.ones(n_arms) if prices is None else np.array(prices, dtype=np.float64)
     if values.shape != (n_arms,) or not ((values > 0) & np.isfinite(values)).all():

@@ -24,7 +24,7 @@ from bandits.theory.assortment import best_assortment
 
 from ..stochastic._means import build_means
 from ..stochastic.bernoulli import PRIORS
-from ._places import Lists, at_places, prices_of
+from ._places import Lists, look_up_slate, validate_prices
 
 __all__ = ["Assortment"]
 
@@ -60,7 +60,7 @@ class Assortment(Lists):
                 f"attraction must be from 0 to 1 (the no-purchase option has 1), got {[*(attraction or [])]}"
             )
         checks.whole("n_places", n_places, 1, len(values), "a slate cannot repeat an article")
-        price_array = prices_of(prices, len(values), "article")
+        price_array = validate_prices(prices, len(values), "article")
 
         self._attraction = np.ascontiguousarray(np.broadcast_to(values, (len(values), streams.size)))
         self._prices = price_array
@@ -71,7 +71,7 @@ class Assortment(Lists):
 
     def _purchase_probabilities(self, action: IntArray) -> FloatArray:
         """Return the purchase probability of each article in a slate, (M, B); 0 at empty positions."""
-        offered = at_places(self._attraction, action)
+        offered = look_up_slate(self._attraction, action)
         probabilities: FloatArray = offered / (1.0 + offered.sum(axis=0))
         return probabilities
 

@@ -27,7 +27,7 @@ from bandits.registry import register_environment
 
 from .._base import FromTable
 from ..contextual._replay import Replay
-from ._pages import LIMITS, page_log
+from ._pages import LIMITS, read_page_log
 
 __all__ = ["LoggedPages"]
 
@@ -67,7 +67,7 @@ class LoggedPages(FromTable):
         digest: str | None = None,
         decimal: str | None = None,
     ) -> None:
-        self._log = log = page_log(data, action, reward, propensity, position, digest, decimal)
+        self._log = log = read_page_log(data, action, reward, propensity, position, digest, decimal)
         self._add_to_note(log.arms.note)
         n_places = len(log.places)
         n_arms = len(log.arms.arms)

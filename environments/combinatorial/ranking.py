@@ -28,7 +28,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Bound, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
-from ._places import Lists, at_places, bernoulli_means, information_terms, uniforms_of_places
+from ._places import Lists, bernoulli_means, compute_information_terms, look_up_slate, uniforms_of_places
 
 __all__ = ["Ranking"]
 
@@ -75,9 +75,9 @@ class Ranking(Lists):
                 )
 
         self._clicks = clicks
-        self._looks = _by_place("looks", looks, n_places)
+        self._looks = _validate_position_probabilities("looks", looks, n_places)
         leaves = np.ones(n_places) if stays is None else 1.0 - np.array(stays, dtype=np.float64)
-        self._leaves = _by_place("1 - stays", leaves.tolist(), n_places)
+        self._leaves = _validate_position_probabilities("1 - stays", leaves.tolist(), n_places)
         self._best = best_arms(self.means, n_places)
         self._most = self._value(self._best)
 
@@ -92,7 +92,7 @@ class Ranking(Lists):
 
     def _value(self, action: IntArray) -> FloatArray:
         """Return the expected reward (B,) of slates (M, B)."""
-        attractive = at_places(self.means, action)
+        attractive = look_up_slate(self.means, action)
         if self._clicks == "anywhere":
             value: FloatArray = (self._looks[:, None] * attractive).sum(axis=0)
             return value
@@ -106,7 +106,7 @@ class Ranking(Lists):
         """Show a slate (M, B); ``observations`` is 1 for a click, and NaN at positions not known to be examined."""
         draws = uniforms_of_places(self._noise, t, self._draws)
         n = len(action)
-        attractive = draws[:n] < at_places(self.means, action)
+        attractive = draws[:n] < look_up_slate(self.means, action)
         if self._clicks == "anywhere":
             shown = (attractive & (draws[n:] < self._looks[:, None])).astype(np.float64)
             return self._feedback(action, self._value(action), shown.sum(axis=0), shown)
@@ -131,7 +131,7 @@ class Ranking(Lists):
         descending = np.sort(self.means[:, 0])[::-1]
         n = len(self._best)
         if self._clicks == "first":
-            terms = np.prod(1.0 - descending[: n - 1]) * information_terms(descending, n)
+            terms = np.prod(1.0 - descending[: n - 1]) * compute_information_terms(descending, n)
             return Bound("cascade bound", terms.sum(keepdims=True))
 
         total = 0.0
@@ -140,12 +140,12 @@ class Ranking(Lists):
             for place, look in enumerate(self._looks):
                 shown = np.insert(descending[: n - 1], place, other)
                 regret = (self._looks * (descending[:n] - shown)).sum()
-                costs.append(regret * _per_information(look * other, look * descending[n - 1]))
+                costs.append(regret * _compute_reciprocal_kl(look * other, look * descending[n - 1]))
             total += min(costs)
         return Bound("position bound", np.array([total]))
 
 
-def _by_place(name: str, values: Sequence[float] | None, n_places: int) -> FloatArray:
+def _validate_position_probabilities(name: str, values: Sequence[float] | None, n_places: int) -> FloatArray:
     """Validate a non-increasing probability for each position, (M,); 1 everywhere by default."""
     probabilities = np.ones(n_places) if values is None else np.array(values, dtype=np.float64)
     if (
@@ -160,7 +160,7 @@ def _by_place(name: str, values: Sequence[float] | None, n_places: int) -> Float
     return probabilities
 
 
-def _per_information(p: float, q: float) -> float:
+def _compute_reciprocal_kl(p: float, q: float) -> float:
     """Return ``1 / kl(p, q)`` for two click rates p < q."""
     no_click_term = (1.0 - p) * np.log((1.0 - p) / (1.0 - q)) if q < 1.0 else np.inf
     click_term = p * np.log(p / q) if p > 0 else 0.0

@@ -20,7 +20,7 @@ from bandits.problem import lists_of
 from bandits.protocol import Bound, Feedback, IntArray, Problem
 from bandits.registry import register_environment
 
-from ._places import Lists, at_places, bernoulli_means, multiple_plays_bound, uniforms_of_places
+from ._places import Lists, bernoulli_means, look_up_slate, multiple_plays_bound, uniforms_of_places
 
 __all__ = ["SeveralArms"]
 
@@ -71,13 +71,13 @@ class SeveralArms(Lists):
 
         self.problem = Problem(n_arms=len(self.means), n_places=slate_size, lists=allowed, reward_range=(0.0, 1.0))
         self._best = self.problem.best_list(self.means)
-        self._most = at_places(self.means, self._best).sum(axis=0)
+        self._most = look_up_slate(self.means, self._best).sum(axis=0)
         self._noise = streams.reward
         self._draws = empty((slate_size, streams.size))
 
     def step(self, t: int, action: IntArray) -> Feedback:
         """Play a slate (M, B). The reward is the sum of the rewards of its arms."""
-        mean = at_places(self.means, action)
+        mean = look_up_slate(self.means, action)
         shown = (uniforms_of_places(self._noise, t, self._draws) < mean).astype(np.float64)
         return self._feedback(action, mean.sum(axis=0), shown.sum(axis=0), shown)
 

@@ -10,19 +10,19 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from bandits.io.tables.alignment import aligned, index_of, is_default, is_reordering
+from bandits.io.tables.alignment import aligned, index_of, is_default_index, is_reordering
 from bandits.io.tables.columns import is_number
 from bandits.io.tables.frames import is_frame, pandas_frame
 from bandits.io.tables.hashing import HASHING
-from bandits.io.tables.named_features import RowBuilder, named_in_dict
-from bandits.io.tables.sparse_files import keep_rows
+from bandits.io.tables.named_features import RowBuilder, name_dict_features
+from bandits.io.tables.sparse_files import cache_sparse_rows
 from bandits.numerics.sparse_rows import MOST_FEATURES, SparseRows, is_scipy
 from bandits.text.wording import one_line
 
 if TYPE_CHECKING:
     import pandas as pd
 
-__all__ = ["MOST_CELLS", "MOST_COLUMNS", "as_frame"]
+__all__ = ["MOST_CELLS", "MOST_COLUMNS", "convert_arrays"]
 
 # A sparse matrix with up to this many columns becomes a dense table. Linear agents then need 400 MB for each arm.
 MOST_COLUMNS = 5000
@@ -31,7 +31,7 @@ MOST_CELLS = 2**25
 _WIDEST_FRAME = 2**16  # a data frame of more columns takes too long to prepare
 
 
-def as_frame(parameters: dict[str, Any]) -> dict[str, Any]:
+def convert_arrays(parameters: dict[str, Any]) -> dict[str, Any]:
     """Replace arrays, given as ``data=(X, y)`` or as ``X`` and ``y``, by a data frame and its ``label``, or a file."""
     if "X" in parameters and "data" not in parameters:
         parameters["data"] = parameters.pop("X"), parameters.pop("y", None)
@@ -47,12 +47,12 @@ def as_frame(parameters: dict[str, Any]) -> dict[str, Any]:
     import pandas as pd
 
     features = data[0]
-    labels = np.asarray(_in_order_of(features, data[1]))
+    labels = np.asarray(_align_labels(features, data[1]))
     if (rows := _as_sparse_rows(features, parameters)) is not None:
         _check_labels(labels, len(rows))
         if (missing := np.flatnonzero(pd.isna(labels))).size:
             raise ValueError(f"y is empty in row {missing[0] + 1}, expected a class: leave such rows out")
-        name, digest = keep_rows(rows, labels.ravel())
+        name, digest = cache_sparse_rows(rows, labels.ravel())
         return parameters | {"data": name, "digest": digest}
 
     if hasattr(features, "toarray"):  # a sparse matrix
@@ -108,7 +108,7 @@ def _as_sparse_rows(features: Any, parameters: Mapping[str, Any]) -> SparseRows 
     if hashing and isinstance(features, list | tuple) and all(isinstance(row, Mapping) for row in features):
         builder = RowBuilder()
         for row in features:
-            builder.add(named_in_dict(row))
+            builder.add(name_dict_features(row))
         return builder.rows()
     return None
 
@@ -128,13 +128,13 @@ def _check_labels(labels: Any, n_rows: int) -> None:
         raise ValueError(f"y must have one class for each of the {n_rows:,} rows of X, got shape {labels.shape}")
 
 
-def _in_order_of(features: Any, labels: Any) -> Any:
+def _align_labels(features: Any, labels: Any) -> Any:
     """Match ``y`` to the rows of ``X``: by index if both have a non-default index, else by position."""
     rows = index_of(features)
     label_index = index_of(labels)
     if rows is None or label_index is None:
         return labels
-    if not is_default(rows) and not is_default(label_index):
+    if not is_default_index(rows) and not is_default_index(label_index):
         return aligned(labels, rows, "y", "X")
     if is_reordering(label_index, rows):  # X or y was shuffled, or both were and one index was reset
         warnings.warn(

@@ -47,7 +47,7 @@ class ClassRewards:
         if rewards is None:
             return
 
-        rows = [_outcomes(name, row) for name, row in zip(classes, _in_order(rewards, classes), strict=True)]
+        rows = [_read_outcomes(name, row) for name, row in zip(classes, _order_by_class(rewards, classes), strict=True)]
         widths = {len(row) for row in rows}
         if len(widths) > 1 or min(widths) < 2:
             raise ValueError(
@@ -66,7 +66,7 @@ class ClassRewards:
         launch(pick_outcomes, self._outcomes, self._counts, labels, row, action, uniform, reward)
 
 
-def _in_order(rewards: Any, classes: Sequence[str]) -> Sequence[Any]:
+def _order_by_class(rewards: Any, classes: Sequence[str]) -> Sequence[Any]:
     if isinstance(rewards, Mapping) and set(rewards) == set(classes):
         return [rewards[name] for name in classes]
     if isinstance(rewards, list | tuple) and len(rewards) == len(classes):
@@ -78,7 +78,7 @@ def _in_order(rewards: Any, classes: Sequence[str]) -> Sequence[Any]:
     )
 
 
-def _outcomes(name: str, row: Any) -> list[list[float]]:
+def _read_outcomes(name: str, row: Any) -> list[list[float]]:
     """Return the equally likely rewards of each arm on one class."""
     entries: list[list[Any]] = [[]]  # which is refused below
     if isinstance(row, list):

@@ -10,20 +10,20 @@ import numpy as np
 
 from bandits.io.tables.columns import is_lists, is_number
 from bandits.io.tables.files import is_file, read_sparse_table
-from bandits.io.tables.identifiers import numeric_ids
+from bandits.io.tables.identifiers import find_numeric_ids
 from bandits.io.tables.table import Table
 from bandits.io.tables.times import UnreadableTimes, clock, times_in
 from bandits.problem import Preparation, Source
 from bandits.protocol import FloatArray
 from bandits.text.wording import count, some
 
-from ._data import OUTCOME, PROPENSITY, snake_case
-from ._rows import imputed, preparation_of
+from ._data import OUTCOME, PROPENSITY, to_snake_case
+from ._rows import impute_mean, record_preparation
 
 if TYPE_CHECKING:
     import pandas as pd
 
-__all__ = ["as_numbers", "described", "imputation_note", "reason_to_leave_out", "standard_columns"]
+__all__ = ["describe_imputation", "described", "encode_column", "explain_exclusion", "standardise_log_columns"]
 
 MOST_WORDS = 20  # distinct values of a categorical feature
 YEAR = 360  # days
@@ -42,12 +42,12 @@ def described(
     names = rest if asked is None else map(log.find, asked)
     for name in names:
         column = log.column(name)
-        reason = reason_to_leave_out(log, name, reward) if asked is None else None
+        reason = explain_exclusion(log, name, reward) if asked is None else None
         if reason is not None:
             left_out.append(f"{name} ({reason})")
             continue
 
-        numbers = as_numbers(log, name, column)
+        numbers = encode_column(log, name, column)
         varying = {feature: [part for part in parts.values() if _varies(part)] for feature, parts in numbers.items()}
         varying = {feature: parts for feature, parts in varying.items() if parts}
         if not varying:
@@ -60,7 +60,7 @@ def described(
     return columns, left_out
 
 
-def imputation_note(log: Table, used: Iterable[str]) -> str | None:
+def describe_imputation(log: Table, used: Iterable[str]) -> str | None:
     """Return a note that names the features with missing numbers; None if no number is missing."""
     columns = [name for name in used if name in log.frame.columns and is_number(log.frame[name])]
     if with_gaps := [name for name in columns if log.frame[name].isna().any()]:
@@ -68,38 +68,38 @@ def imputation_note(log: Table, used: Iterable[str]) -> str | None:
     return None
 
 
-def standard_columns(columns: Sequence[FloatArray] | FloatArray) -> FloatArray:
+def standardise_log_columns(columns: Sequence[FloatArray] | FloatArray) -> FloatArray:
     """Standardise varying columns to mean 0 and standard deviation 1, and append an intercept: (n, d).
 
     The moments are rounded, so that they are equal on every machine; logs are too long for exact sums.
     """
     table = np.empty((len(columns[0]), len(columns) + 1))
     for i, column in enumerate(columns):
-        mean, sd = _rounded_moments(column)
+        mean, sd = _compute_rounded_moments(column)
         table[:, i] = (column - mean) / sd
     table[:, -1] = 1.0
     return table
 
 
-def log_preparation(
+def make_lazy_preparation(
     data: str, digest: str | None, decimal: str | None, used: tuple[str, ...]
 ) -> Callable[[], Preparation] | None:
     """Return the `Problem.preparation` of a log, as a function that reads the file again only when called."""
     if not used or not is_file(data):
         return None
-    return partial(_preparation, data, digest, decimal, used)
+    return partial(_read_preparation, data, digest, decimal, used)
 
 
 @lru_cache(maxsize=4)
-def _preparation(data: str, digest: str | None, decimal: str | None, used: tuple[str, ...]) -> Preparation:
+def _read_preparation(data: str, digest: str | None, decimal: str | None, used: tuple[str, ...]) -> Preparation:
     log = read_sparse_table(data, digest, decimal)
     numbers: dict[str, dict[Source, FloatArray]] = {}
     # A feature is a column, or a part of its times, such as "hour of visited_at".
     columns = [feature if feature in log.columns else feature.partition(" of ")[2] for feature in used]
     for name in dict.fromkeys(columns):
-        numbers |= as_numbers(log, name, log.column(name))
-    return preparation_of(
-        (part for feature in used for part in numbers[feature].items()), _rounded_moments, keeps=_varies
+        numbers |= encode_column(log, name, log.column(name))
+    return record_preparation(
+        (part for feature in used for part in numbers[feature].items()), _compute_rounded_moments, keeps=_varies
     )
 
 
@@ -107,11 +107,11 @@ def _varies(column: FloatArray) -> bool:
     return bool(column.std() > 0)
 
 
-def _rounded_moments(column: FloatArray) -> tuple[float, float]:
+def _compute_rounded_moments(column: FloatArray) -> tuple[float, float]:
     return float(f"{column.mean():.10g}"), float(f"{column.std():.10g}")
 
 
-def as_numbers(log: Table, name: str, column: pd.Series) -> dict[str, dict[Source, FloatArray]]:
+def encode_column(log: Table, name: str, column: pd.Series) -> dict[str, dict[Source, FloatArray]]:
     """Encode a column of numbers, lists, times or words. Return the numeric columns, grouped by feature name."""
     if is_lists(column):
         return {name: {Source(name, "list", i): x for i, x in enumerate(np.ascontiguousarray(log.vectors(name).T))}}
@@ -128,7 +128,7 @@ def as_numbers(log: Table, name: str, column: pd.Series) -> dict[str, dict[Sourc
         }
 
     if is_number(column):
-        return {name: imputed(name, log.numbers(name, empty=np.nan))}
+        return {name: impute_mean(name, log.numbers(name, empty=np.nan))}
 
     texts = column.astype(object).where(column.notna(), "").astype(str).to_numpy(dtype=object)
     words = sorted(set(texts))
@@ -140,23 +140,23 @@ def as_numbers(log: Table, name: str, column: pd.Series) -> dict[str, dict[Sourc
     return {name: {Source(name, "word", word): (texts == word).astype(np.float64) for word in words}}
 
 
-def reason_to_leave_out(log: Table, name: str, reward: FloatArray, *, hashing: bool = False) -> str | None:
+def explain_exclusion(log: Table, name: str, reward: FloatArray, *, hashing: bool = False) -> str | None:
     """Return why a column cannot be a feature, or None. With ``hashing``, any number of categories is allowed."""
     column = log.column(name)
-    if snake_case(name) in OUTCOME | PROPENSITY:
+    if to_snake_case(name) in OUTCOME | PROPENSITY:
         return "known only afterwards, by its name"
     if column.isna().all():
         return "empty"
     if is_lists(column):
         return "a list in every row: name it with --features to use its numbers"
-    if _follows_clicks(column, reward):
+    if _leaks_reward(column, reward):
         return "known only afterwards: it changes only with a click"
 
     try:
         has_times = times_in(column) is not None
     except UnreadableTimes as error:
         return error.reason
-    if hashing and not has_times and (not is_number(column) or numeric_ids(log, [name])):
+    if hashing and not has_times and (not is_number(column) or find_numeric_ids(log, [name])):
         return None
 
     missing = int(column.isna().sum())
@@ -174,7 +174,7 @@ def reason_to_leave_out(log: Table, name: str, reward: FloatArray, *, hashing: b
     return None
 
 
-def _follows_clicks(column: pd.Series, reward: FloatArray) -> bool:
+def _leaks_reward(column: pd.Series, reward: FloatArray) -> bool:
     """Return whether a column, such as the revenue, leaks the reward: it departs from one value only on clicks.
 
     If the column were known beforehand, n departures would all fall on clicks with probability (click rate) ** n.

@@ -100,10 +100,10 @@ def check_propensities(
     sampled_arms = shown[sample]
     sampled_propensities = propensity[sample]
     bet_on = partial(
-        _bet, shown=sampled_arms, propensity=sampled_propensities, n_arms=n_arms, two_sided=not changing_pool
+        _place_bets, shown=sampled_arms, propensity=sampled_propensities, n_arms=n_arms, two_sided=not changing_pool
     )
     bets = [bet_on(None, np.zeros(len(sample), dtype=np.int64))]
-    bets += [bet_on(name, _groups(part)) for name in features for part in features[name]]
+    bets += [bet_on(name, _group_by_quartile(part)) for name in features for part in features[name]]
     # the mean wealth is at least the largest divided by the number of bets
     if max(bet.wealth for bet in bets) < math.log(LEAST_WEALTH * len(bets)):
         return
@@ -121,7 +121,7 @@ def check_propensities(
             "visit, leave it out with --features"
         )
     if equal:
-        shares = [f"{name!r} to {_percent(rows[k] / n)}" for k, name in enumerate(arms[:MOST_NAMED])]
+        shares = [f"{name!r} to {_format_percent(rows[k] / n)}" for k, name in enumerate(arms[:MOST_NAMED])]
         more = f" and {n_arms - MOST_NAMED} more" if n_arms > MOST_NAMED else ""
         raise ValueError(
             f"{path}: the arms were not shown equally often: {', '.join(shares)}{more} of {n:,} visitors. If these "
@@ -136,12 +136,12 @@ def check_propensities(
     )
 
 
-def _percent(share: float) -> str:
+def _format_percent(share: float) -> str:
     decimals = 0 if share >= 0.1 else 1
     return f"{100 * share:.{decimals}f} %"
 
 
-def _groups(column: FloatArray) -> IntArray:
+def _group_by_quartile(column: FloatArray) -> IntArray:
     """Assign visitors to up to four groups: by quartile, or by the two values of a binary column."""
     group: IntArray = np.searchsorted(np.unique(np.quantile(column, (0.25, 0.5, 0.75))), column, side="left")
     if group.any():
@@ -149,7 +149,7 @@ def _groups(column: FloatArray) -> IntArray:
     return np.asarray(column > column.min(), dtype=np.int64)
 
 
-def _bet(
+def _place_bets(
     name: str | None, group: IntArray, shown: IntArray, propensity: FloatArray, n_arms: int, two_sided: bool = True
 ) -> _Bet:
     """Bet with many stakes on every arm in every group: that it was shown too often, or also too rarely."""

@@ -16,13 +16,13 @@ from bandits.protocol import FloatArray, IntArray
 
 from ._clicks import ClickLog
 
-__all__ = ["features_of", "fit_rates", "held_out_rates"]
+__all__ = ["fit_rates", "get_features", "predict_held_out_rates"]
 
-PULL = 4.0  # shrinkage of an arm's coefficients towards the shared model: a prior with standard deviation 1/2
-WEAK = 1e-3  # shrinkage of the shared coefficients towards 0
+ARM_PENALTY = 4.0  # shrinkage of an arm's coefficients towards the shared model: a prior with standard deviation 1/2
+SHARED_PENALTY = 1e-3  # shrinkage of the shared coefficients towards 0
 
 
-def features_of(log: ClickLog) -> FloatArray:
+def get_features(log: ClickLog) -> FloatArray:
     """Return the features (n, d) of a log, or only an intercept if the log has no features."""
     return np.ones((len(log.action), 1)) if log.features is None else log.features
 
@@ -30,36 +30,36 @@ def features_of(log: ClickLog) -> FloatArray:
 @lru_cache(maxsize=4)
 def fit_rates(log: ClickLog, first: int = 0, every: int = 1) -> FloatArray:
     """Fit coefficients (K, d) to fold ``first`` of ``every`` folds. Rounding makes them equal on all machines."""
-    rows = _rows_of(log, first, every)
-    x = features_of(log)[rows]
+    rows = _select_fold(log, first, every)
+    x = get_features(log)[rows]
     action = log.action[rows]
     reward = log.reward[rows]
     weight = 1 / log.propensity[rows]
 
     d = x.shape[1]
-    shared = logistic_regression(x, reward, weight / weight.mean(), np.zeros(d), WEAK)
+    shared = logistic_regression(x, reward, weight / weight.mean(), np.zeros(d), SHARED_PENALTY)
     theta = np.tile(shared, (len(log.arms), 1))
     for k in range(len(log.arms)):
         of_arm = action == k
         if of_arm.any():
             theta[k] = logistic_regression(
-                x[of_arm], reward[of_arm], weight[of_arm] / weight[of_arm].mean(), shared, PULL
+                x[of_arm], reward[of_arm], weight[of_arm] / weight[of_arm].mean(), shared, ARM_PENALTY
             )
     return theta.round(6)
 
 
 @lru_cache(maxsize=4)
-def held_out_rates(log: ClickLog) -> FloatArray:
+def predict_held_out_rates(log: ClickLog) -> FloatArray:
     """Return the cross-fitted click rate of each row's arm, (n,), from a model fitted to the other half of the log."""
-    x = features_of(log)
+    x = get_features(log)
     rates = np.empty(len(log.action))
     for half in (0, 1):
         theta = fit_rates(log, 1 - half, 2)
-        held_out = _rows_of(log, half, 2)
+        held_out = _select_fold(log, half, 2)
         rates[held_out] = 1 / (1 + np.exp(-(x[held_out] * theta[log.action[held_out]]).sum(axis=1)))
     return rates.round(9)
 
 
-def _rows_of(log: ClickLog, first: int, every: int) -> IntArray:
+def _select_fold(log: ClickLog, first: int, every: int) -> IntArray:
     """Select every ``every``-th row of each arm. Plain row order would fail if a site showed its arms in rotation."""
     return np.sort(np.argsort(log.action, kind="stable")[first::every])

@@ -26,7 +26,7 @@ from bandits.text.wording import listed
 
 from ._click_features import MOST_WORDS
 
-__all__ = ["best_rule"]
+__all__ = ["find_best_rule"]
 
 LEVEL = 0.025  # probability of reporting a rule where none exists, over all features together
 HOURS = 4  # length of a part of the day: shops and offices open and close near these boundaries
@@ -73,7 +73,7 @@ class Groups:
         return " or ".join(phrases)
 
 
-def best_rule(
+def find_best_rule(
     log: Table, features: Iterable[str], shown: IntArray, reward: FloatArray, propensity: FloatArray,
     arms: Sequence[str], period: IntArray | None = None,
 ) -> dict[str, Any] | None:  # fmt: skip  # arguments in rows that belong together
@@ -85,7 +85,7 @@ def best_rule(
     """
     from scipy.special import ndtr
 
-    candidates = {name: _groups(log, name) for name in features}
+    candidates = {name: _group_visitors(log, name) for name in features}
     grouped = {name: groups for name, groups in candidates.items() if groups is not None}
     half = np.random.default_rng(0).permutation(len(shown)) % 2 == 0
     rule: dict[str, Any] | None = None
@@ -99,7 +99,7 @@ def best_rule(
             level = (np.bincount(cell, reward) / np.bincount(cell))[cell]
 
         for train in (half, ~half):
-            group_means, arm_means, mean = _means(group, shown, reward, 1 / propensity, train, shape)
+            group_means, arm_means, mean = _estimate_means(group, shown, reward, 1 / propensity, train, shape)
             test = ~train
             baseline = mean if level is None else level[test]
             follows = shown[test] == group_means.argmax(axis=1)[group[test]]
@@ -116,7 +116,7 @@ def best_rule(
         # Noise on which the halves agree is a gain in both: without any pattern, the variance is up to twice as large.
         if ndtr(-z / np.sqrt(2)) * len(grouped) < LEVEL and (rule is None or p < rule["p"]):
             all_rows = np.ones(len(shown), dtype=np.bool_)
-            best = _means(group, shown, reward, 1 / propensity, all_rows, shape)[0].argmax(axis=1)
+            best = _estimate_means(group, shown, reward, 1 / propensity, all_rows, shape)[0].argmax(axis=1)
             show = [[arms[k], groups.describe(best == k)] for k in dict.fromkeys(best.tolist())]
             rule = {"feature": name, "show": show, "mean": float(value.mean()), "p": p}
             rule["error"] = float(value.std() / np.sqrt(len(value)))
@@ -126,7 +126,7 @@ def best_rule(
     return rule
 
 
-def _means(
+def _estimate_means(
     group: IntArray, shown: IntArray, reward: FloatArray, weight: FloatArray, rows: BoolArray, shape: tuple[int, int]
 ) -> tuple[FloatArray, FloatArray, float]:
     """Return weighted mean rewards: by group and arm (G, K), by arm (K,), and overall; -inf where there is no row."""
@@ -142,18 +142,18 @@ def _means(
     return means, arm_means, float(total.sum() / weights.sum())
 
 
-def _groups(log: Table, name: str) -> Groups | None:
+def _group_visitors(log: Table, name: str) -> Groups | None:
     """Group visitors by a column, or by a part of a time; None if the column gives no groups that can be named."""
     if name not in log.frame.columns:
         part, _, column = name.partition(" of ")
-        return _time_groups(part, log.times(column).dt)
+        return _group_times(part, log.times(column).dt)
 
     column = log.frame[name]
     if is_number(column):
         values = log.numbers(name, empty=np.nan)
         if np.isnan(values).any():
-            return _with_missing(values)
-        return _number_groups(values)
+            return _group_with_missing(values)
+        return _group_numbers(values)
 
     try:
         codes, words = column.astype(object).where(column.notna(), "missing").astype(str).factorize(sort=True)
@@ -164,7 +164,7 @@ def _groups(log: Table, name: str) -> Groups | None:
     return Groups(codes, list(words))
 
 
-def _number_groups(values: FloatArray) -> Groups:
+def _group_numbers(values: FloatArray) -> Groups:
     """Return a group for each of few values, or else quartiles."""
     distinct = np.unique(values)
     if len(distinct) <= 4:
@@ -173,16 +173,16 @@ def _number_groups(values: FloatArray) -> Groups:
     return Groups(np.searchsorted(ends, values, side="left"), ends=[f"{end:,.6g}" for end in ends])
 
 
-def _with_missing(values: FloatArray) -> Groups:
+def _group_with_missing(values: FloatArray) -> Groups:
     """Group the numbers that are not NaN, and add a group for the missing values."""
     known = ~np.isnan(values)
-    groups = _number_groups(values[known])
+    groups = _group_numbers(values[known])
     code = np.full(len(values), len(groups))
     code[known] = groups.code
     return Groups(code, [*map(groups.describe, np.eye(len(groups), dtype=np.bool_)), "missing"])
 
 
-def _time_groups(part: str, times: Any) -> Groups:
+def _group_times(part: str, times: Any) -> Groups:
     if part == "hour":
         ends = [f"{hour}:00" for hour in range(HOURS, 24, HOURS)]
         return Groups(times.hour.to_numpy() // HOURS, ends=ends, scale=("before {1}", "{0} to {1}", "{0} or later"))

@@ -50,7 +50,7 @@ def periods(
     """
     from scipy.special import chdtrc
 
-    if not _uneven(shown, propensity).any():
+    if not _find_uneven_arms(shown, propensity).any():
         return None
 
     n = len(shown)
@@ -92,8 +92,8 @@ def arm_values(
         size in a comparison with the best arm, from which the error of the levels cancels.
     """
     weight = 1 / propensity
-    plain = _fit(np.zeros_like(shown), shown, reward, weight)
-    fit = plain if period is None else _fit(period, shown, reward, weight)
+    plain = _fit_effects(np.zeros_like(shown), shown, reward, weight)
+    fit = plain if period is None else _fit_effects(period, shown, reward, weight)
     if not (np.abs(fit.missed) <= FAR * np.sqrt(plain.variance(plain.kish))).all():
         fit = plain  # the effects change over time, or the arms have no period in common
 
@@ -102,7 +102,7 @@ def arm_values(
             shown, weight**4
         )  # rows that decide the variance
         unusual_share = np.bincount(shown, reward != np.median(reward)) / np.bincount(shown)
-        needs_floor = _uneven(shown, propensity) & (n_heavy_rows * unusual_share < ENOUGH_REWARDS)
+        needs_floor = _find_uneven_arms(shown, propensity) & (n_heavy_rows * unusual_share < ENOUGH_REWARDS)
     else:
         needs_floor = np.ones(len(fit.mean), dtype=np.bool_)
 
@@ -161,7 +161,7 @@ class _Fit:
         return np.maximum(self.sandwich, self.noise / size)
 
 
-def _fit(period: IntArray, shown: IntArray, reward: FloatArray, weight: FloatArray) -> _Fit:
+def _fit_effects(period: IntArray, shown: IntArray, reward: FloatArray, weight: FloatArray) -> _Fit:
     """Fit level(t) + effect(a) to the SNIPS estimates of the cells (T, K). With one period, that is SNIPS itself."""
     rows = _sums(period, shown, np.ones(len(shown)))
     total = _sums(period, shown, weight)
@@ -219,7 +219,7 @@ def _sums(period: IntArray, shown: IntArray, values: FloatArray) -> FloatArray:
     return np.asarray(sums, dtype=np.float64).reshape(n_periods, n_arms)
 
 
-def _uneven(shown: IntArray, propensity: FloatArray) -> BoolArray:
+def _find_uneven_arms(shown: IntArray, propensity: FloatArray) -> BoolArray:
     """Return whether each arm's propensities differ by more than the factor `UNEVEN`, (K,).
 
     Very small propensities leave no rows in a log. They are detected when the sum of the arm's weights is far below n.

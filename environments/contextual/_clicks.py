@@ -21,14 +21,14 @@ from bandits.numerics.kernels import exponentials
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, FloatArray, IntArray
 
-from ._click_features import described, imputation_note, standard_columns
+from ._click_features import describe_imputation, described, standardise_log_columns
 from ._click_propensities import EQUAL, FLOOR, SHARES, check_propensities, propensities
-from ._click_rules import best_rule
+from ._click_rules import find_best_rule
 from ._click_values import arm_values, periods
-from ._data import OUTCOME, PROPENSITY, SHOWN, snake_case
+from ._data import OUTCOME, PROPENSITY, SHOWN, to_snake_case
 from ._rows import context_of
 
-__all__ = ["BUILT_IN", "ClickLog", "click_log", "log_of_table", "news_like", "roles_of"]
+__all__ = ["BUILT_IN", "ClickLog", "build_click_log", "draw_news_log", "find_roles", "read_click_log"]
 
 BUILT_IN = "news_like"
 ARM = SHOWN | {"item_id", "page"}  # usual names of the column with the arms
@@ -54,7 +54,7 @@ class ClickLog:
         left_out: Names of other columns, with the reason.
         note: What was assumed while the file was read; None if nothing was.
         columns: Names of the columns with the arms and the rewards.
-        rule: The best targeting rule: see `best_rule`.
+        rule: The best targeting rule: see `find_best_rule`.
         period: Period of each row, (n,), if the logging policy changed much over time, as a bandit does; else None.
         propensity_column: Name of the column with the propensities; None if they are not from a column.
     """
@@ -139,7 +139,7 @@ class ClickLog:
 
 
 @lru_cache(maxsize=4)
-def click_log(
+def read_click_log(
     data: str,
     action: str,
     reward: str,
@@ -151,29 +151,29 @@ def click_log(
 ) -> ClickLog:
     """Read a log; the arguments are those of `Logged`."""
     if data == BUILT_IN:
-        return news_like()
+        return draw_news_log()
     if not is_file(data):
         raise ValueError(f"data must be a file, such as visits.csv, or {BUILT_IN}, got '{data}'")
     table = read_log_table(data, digest, decimal, features)
-    return log_of_table(table, action, reward, propensity, features, changing_pool)
+    return build_click_log(table, action, reward, propensity, features, changing_pool)
 
 
-def roles_of(log: Table, action: str, reward: str, propensity: str | None) -> tuple[str, str, str | None]:
+def find_roles(log: Table, action: str, reward: str, propensity: str | None) -> tuple[str, str, str | None]:
     """Return the columns of the action, the reward and the propensity: as they were named, or by their usual names."""
     return (
-        _column_for_role(log, action, "action", ARM),
-        _column_for_role(log, reward, "reward", OUTCOME | SOLD, EARNED),
-        _column_for_role(log, propensity, None, PROPENSITY),
+        _find_role_column(log, action, "action", ARM),
+        _find_role_column(log, reward, "reward", OUTCOME | SOLD, EARNED),
+        _find_role_column(log, propensity, None, PROPENSITY),
     )
 
 
-def log_of_table(
+def build_click_log(
     log: Table, action: str, reward: str, propensity: str | None, features: tuple[str, ...] | None, changing_pool: bool
 ) -> ClickLog:
     """Check a table, and take its columns as a log; the other arguments are those of `Logged`."""
     data = log.name
     asked = action, reward, propensity
-    action, reward, propensity = roles_of(log, *asked)
+    action, reward, propensity = find_roles(log, *asked)
     roles = zip(("what was shown", "the reward", "its probability"), asked, (action, reward, propensity), strict=True)
     guessed = [f"'{name}' is {role}" for role, before, name in roles if name not in (before, "propensity")]
     notes = [log.note]
@@ -191,13 +191,13 @@ def log_of_table(
 
     others = log.others(action, reward, propensity)
     columns, left_out = described(log, others, features, rewards)
-    if imputation := imputation_note(log, columns):
+    if imputation := describe_imputation(log, columns):
         notes.append(imputation)
     equal = propensity == EQUAL and propensity not in log.frame.columns
     check_propensities(shown, probabilities, columns, arms, data, equal, changing_pool)
 
     names = tuple(map(str, arms))
-    period = periods(shown, rewards, probabilities, _times(log, others))
+    period = periods(shown, rewards, probabilities, _rank_time_columns(log, others))
     floor = min(FLOOR, 0.1 / len(arms))
     if period is not None and probabilities.min() < 0.99 * floor:
         notes.append(
@@ -207,7 +207,7 @@ def log_of_table(
 
     contexts = None
     if columns:
-        contexts = standard_columns([part for parts in columns.values() for part in parts])
+        contexts = standardise_log_columns([part for parts in columns.values() for part in parts])
     return ClickLog(
         name=data,
         features=contexts,
@@ -219,13 +219,13 @@ def log_of_table(
         left_out=tuple(left_out),
         note=" ".join(filter(None, notes)) or None,
         columns=(action, reward),
-        rule=best_rule(log, columns, shown, rewards, probabilities, names, period),
+        rule=find_best_rule(log, columns, shown, rewards, probabilities, names, period),
         period=period,
         propensity_column=None if is_keyword else propensity,
     )
 
 
-def _times(log: Table, names: Iterable[str]) -> Iterator[FloatArray]:
+def _rank_time_columns(log: Table, names: Iterable[str]) -> Iterator[FloatArray]:
     """Yield the columns that hold a time in every row, as ranks (n,)."""
     for name in names:
         with suppress(ValueError):  # `described` names the columns that cannot be read
@@ -234,41 +234,41 @@ def _times(log: Table, names: Iterable[str]) -> Iterator[FloatArray]:
                 yield times.rank().to_numpy()
 
 
-def _column_for_role(log: Table, name: T, default: T, *usual: set[str]) -> T | str:
+def _find_role_column(log: Table, name: T, default: T, *usual: set[str]) -> T | str:
     """Return the column that the user named, or else the only column with a usual name."""
     if name != default or default in log.frame.columns:
         return name
     for names in usual:
-        if columns := [column for column in log.frame.columns if snake_case(column) in names]:
+        if columns := [column for column in log.frame.columns if to_snake_case(column) in names]:
             return str(columns[0]) if len(columns) == 1 else name
     return name
 
 
-def news_like(n_rows: int = 50_000, seed: int = 0xC11C) -> ClickLog:
+def draw_news_log(n_rows: int = 50_000, seed: int = 0xC11C) -> ClickLog:
     """Draw the synthetic log of a news site: 5 articles, 4 features of each visitor, 8 % clicks.
 
-    Three articles each appeal to one kind of reader. `click_rates` gives the true rates.
+    Three articles each appeal to one kind of reader. `compute_click_rates` gives the true rates.
     """
     rows = Streams(seed, n_rows).instance  # a lane per row
     x = rows.normals(0, 4)
-    propensity = _old_policy(x)
+    propensity = _compute_logging_policy(x)
     action = rows.categorical(1, propensity)
     lane = np.arange(n_rows)
-    reward = rows.bernoulli(2, click_rates(x)[action, lane]).astype(np.float64)
+    reward = rows.bernoulli(2, compute_click_rates(x)[action, lane]).astype(np.float64)
     arms = ("sport", "culture", "science", "local", "weather")
     used = tuple(f"x{i}" for i in range(4))
-    return ClickLog(BUILT_IN, standard_columns(x), action, reward, propensity[action, lane], arms, used)
+    return ClickLog(BUILT_IN, standardise_log_columns(x), action, reward, propensity[action, lane], arms, used)
 
 
-def click_rates(x: FloatArray) -> FloatArray:
-    """Return each article's click probability (5, n), given the features (4, n) of `news_like`."""
+def compute_click_rates(x: FloatArray) -> FloatArray:
+    """Return each article's click probability (5, n), given the features (4, n) of `draw_news_log`."""
     tastes = np.array([[0.9, 0, 0, 0], [0, 0.9, 0, 0], [0, 0, 0.9, 0], [-0.5, -0.5, 0, 0], [0, 0, 0, 0]])
     base = np.array([-3.2, -3.2, -3.2, -2.9, -2.7])
     rates: FloatArray = 1 / (1 + exponentials(-(np.einsum("kd,dn->kn", tastes, x) + base[:, None])))
     return rates
 
 
-def _old_policy(x: FloatArray) -> FloatArray:
+def _compute_logging_policy(x: FloatArray) -> FloatArray:
     """Return the logging policy: probabilities (5, n) of the articles, which depend on the features."""
     likes = np.array([[0.7, 0, 0, 0], [0.7, 0, 0, 0], [0, 0, 0, 0.7], [0, 0, 0, 0], [0, 0.7, 0, 0]])
     odds = exponentials(np.einsum("kd,dn->kn", likes, x))

@@ -11,7 +11,7 @@ from typing import Any
 
 import numpy as np
 
-from bandits.io.tables.files import is_file, read_sparse_table, with_path
+from bandits.io.tables.files import is_file, read_sparse_table, resolve_data_path
 from bandits.io.tables.label_sets import split_labels
 from bandits.io.tables.libsvm import LABEL
 from bandits.io.tables.sparse_files import SparseFile, read_labelled
@@ -21,15 +21,15 @@ from bandits.problem import Preparation
 from bandits.protocol import Context, FloatArray, IntArray
 from bandits.text.installing import install_command
 
-from .._identifiers import with_identifier_digest
-from ._arrays import as_frame
-from ._features import NUMBERS, Encoding, with_embedding
-from ._forms import column_features, feature_columns, table_features
+from .._identifiers import add_identifier_digest
+from ._arrays import convert_arrays
+from ._features import NUMBERS, Encoding, add_embedding
+from ._forms import choose_feature_columns, make_array_features, make_table_features
 from ._multi_hot import mark_label_sets
-from ._sparse_data import file_features
+from ._sparse_data import make_file_features
 from .linear import longest
 
-__all__ = ["OUTCOME", "PROPENSITY", "SHOWN", "Labelled", "labelled", "snake_case", "with_arrays"]
+__all__ = ["OUTCOME", "PROPENSITY", "SHOWN", "Labelled", "labelled", "to_snake_case", "with_arrays"]
 
 BUILT_IN = ("digits", "breast_cancer", "covertype_like")
 
@@ -42,7 +42,7 @@ OUTCOME = {"reward", "click", "clicked", "clicks", "is_click", "is_clicked", "co
 PROPENSITY = {"propensity", "propensity_score", "pscore", "action_prob", "action_probability"}
 
 
-def snake_case(column: str) -> str:
+def to_snake_case(column: str) -> str:
     """Return the name of a column as the sets above spell it."""
     return column.strip().lower().replace(" ", "_")
 
@@ -70,11 +70,11 @@ class Labelled:
 
 def with_arrays(parameters: Mapping[str, Any]) -> dict[str, Any]:
     """Resolve the parameters of `classification`: convert arrays and a frame of rewards, and add the digests."""
-    resolved = with_path(as_frame(dict(parameters)), BUILT_IN)
+    resolved = resolve_data_path(convert_arrays(dict(parameters)), BUILT_IN)
     matrix: Any = resolved.get("rewards")
     if hasattr(matrix, "iterrows") and matrix.index.tolist() != [*range(len(matrix))]:
         resolved["rewards"] = {as_text(name): row.tolist() for name, row in matrix.iterrows()}
-    return with_embedding(mark_label_sets(with_identifier_digest(resolved), parameters))
+    return add_embedding(mark_label_sets(add_identifier_digest(resolved), parameters))
 
 
 @lru_cache(maxsize=6)
@@ -95,8 +95,8 @@ def labelled(
         if label is not None or digest is not None:
             raise ValueError(f"label and digest apply only to a file, but '{data}' is built in: leave them out")
         _refuse_columns(data, features, encoding)
-        numbers, labels = covertype_like() if data == "covertype_like" else _from_scikit_learn(data)
-        contexts = column_features(data, numbers, encoding, intercept, form)
+        numbers, labels = draw_covertype_like() if data == "covertype_like" else _read_scikit_learn_data(data)
+        contexts = make_array_features(data, numbers, encoding, intercept, form)
         classes = list(range(labels.max() + 1))
     elif not is_file(data):
         raise ValueError(f"data must be {', '.join(BUILT_IN)} or a file, such as flowers.csv, got '{data}'")
@@ -107,15 +107,15 @@ def labelled(
                 "data=...), which rewards any of the labels"
             )
         _refuse_columns(data, features, encoding)
-        classes, labels = _choices(file.table, file.table.label_column(label, "classes"))
-        contexts = file_features(data, file, encoding, intercept, form)
+        classes, labels = _read_classes(file.table, file.table.label_column(label, "classes"))
+        contexts = make_file_features(data, file, encoding, intercept, form)
     else:
         table = read_sparse_table(data, digest, decimal)
         label = table.label_column(label, "classes")
-        names, left_out = feature_columns(table, [table.find(label)], features, encoding)
-        classes, labels = _classes(table, label, names)
-        notes += [table.note, left_out, _note_on_several_labels(table.find(label), classes)]
-        contexts = table_features(table, names, encoding, intercept, form)
+        names, left_out = choose_feature_columns(table, [table.find(label)], features, encoding)
+        classes, labels = _read_checked_classes(table, label, names)
+        notes += [table.note, left_out, _remark_on_several_labels(table.find(label), classes)]
+        contexts = make_table_features(table, names, encoding, intercept, form)
 
     context = contexts.context
     if encoding.shape and form is None and context.shape is None:
@@ -139,7 +139,7 @@ def _is_read_as_table(
     return file.is_libsvm and bool(features or encoding.categories or label not in (None, LABEL) or has_gaps)
 
 
-def _note_on_several_labels(label: str, classes: list[Any]) -> str | None:
+def _remark_on_several_labels(label: str, classes: list[Any]) -> str | None:
     """Point to `scored` if the classes are combinations of fewer labels, such as "comedy|drama"."""
     labels = split_labels([*map(str, classes)])
     if max(map(len, labels)) < 2 or len({name for row in labels for name in row}) >= len(classes):
@@ -149,7 +149,7 @@ def _note_on_several_labels(label: str, classes: list[Any]) -> str | None:
     )
 
 
-def _from_scikit_learn(name: str) -> tuple[FloatArray, IntArray]:
+def _read_scikit_learn_data(name: str) -> tuple[FloatArray, IntArray]:
     """Read a data file of scikit-learn without importing the package, which takes seconds."""
     package = find_spec("sklearn")
     if package is None or not package.submodule_search_locations:
@@ -166,7 +166,7 @@ def _from_scikit_learn(name: str) -> tuple[FloatArray, IntArray]:
     return np.ascontiguousarray(table[:, :-1]), table[:, -1].astype(np.int64)
 
 
-def covertype_like(n_rows: int = 10_000) -> tuple[FloatArray, IntArray]:
+def draw_covertype_like(n_rows: int = 10_000) -> tuple[FloatArray, IntArray]:
     """Draw data shaped like UCI's Covertype: 7 classes as unbalanced, 10 numbers, 4 areas and 40 soils.
 
     Given its class, the numbers of a row are normal around a mean of the class, and its area and soil are drawn with
@@ -187,11 +187,11 @@ def covertype_like(n_rows: int = 10_000) -> tuple[FloatArray, IntArray]:
     return np.concatenate([numbers.T, one_hot], axis=1), labels
 
 
-def _classes(table: Table, label: str, names: list[str]) -> tuple[list[Any], IntArray]:
+def _read_checked_classes(table: Table, label: str, names: list[str]) -> tuple[list[Any], IntArray]:
     """Return the classes and the class of each row, after checking the label against the features ``names``."""
     if not names:
         raise ValueError(f"{table.name} has no column but '{label}'. Add at least one feature column.")
-    classes, labels = _choices(table, label)
+    classes, labels = _read_classes(table, label)
     numeric = (
         table.frame[[name for name in names if name not in table.sparse]].select_dtypes("number").to_numpy(np.float64)
     )
@@ -199,7 +199,7 @@ def _classes(table: Table, label: str, names: list[str]) -> tuple[list[Any], Int
     return classes, labels
 
 
-def _choices(table: Table, label: str) -> tuple[list[Any], IntArray]:
+def _read_classes(table: Table, label: str) -> tuple[list[Any], IntArray]:
     classes, labels = table.choices(label, "class")
     if len(classes) < 2:
         raise ValueError(f"{table.name}: column '{label}' holds one class, {classes[0]!r:.60}, expected at least two")
@@ -228,14 +228,14 @@ def _refuse_log(path: str, label: str, names: list[str], has_propensities: bool)
 
     Ordinary features sometimes look like propensities, so ``has_propensities`` counts only with an outcome column.
     """
-    kind = snake_case(label)
+    kind = to_snake_case(label)
     companions: set[str] = set()  # column names that, together with this label, indicate a log
     if kind in OUTCOME:
         companions = SHOWN
     elif kind in SHOWN or has_propensities:
         companions = OUTCOME
 
-    signs = [name for words in (PROPENSITY, companions) for name in names if snake_case(name) in words]
+    signs = [name for words in (PROPENSITY, companions) for name in names if to_snake_case(name) in words]
     if signs:
         raise ValueError(
             f"{path} looks like a log of shown arms (columns '{label}' and '{signs[0]}'), with bandit feedback, but "

@@ -19,16 +19,16 @@ import numpy as np
 from bandits.errors import BadParameter
 from bandits.io.store.cache import cache_folder, write_whole
 from bandits.io.store.driver_files import read_on_driver
-from bandits.io.tables.encoders import PROBES, Encode, files_of, load, name_of, truncation_warning
+from bandits.io.tables.encoders import PROBES, Encode, describe_truncation, files_of, load, name_of
 from bandits.io.tables.frames import digest_of
 from bandits.protocol import FloatArray
 
-__all__ = ["embed", "embeddings"]
+__all__ = ["embed_texts", "load_embeddings"]
 
 
-def embed(encoder: Any, texts: Sequence[str]) -> tuple[str, str]:
+def embed_texts(encoder: Any, texts: Sequence[str]) -> tuple[str, str]:
     """Embed texts, unless the same model files have done so before; return the encoder's name and the digest."""
-    entry = _index_entry(str(encoder), texts) if isinstance(encoder, str | Path) else None
+    entry = _read_index(str(encoder), texts) if isinstance(encoder, str | Path) else None
     if entry:
         digest, _, warning = entry.decode().partition("\n")
         if warning:  # repeat the warning from when the texts were embedded
@@ -36,28 +36,28 @@ def embed(encoder: Any, texts: Sequence[str]) -> tuple[str, str]:
         return name_of(encoder), digest
 
     encode = load(encoder)
-    digest = _store(_computed(encode, texts))
-    if index := _index(encoder, texts):  # a model from the hub has files by now
-        write_whole(index, f"{digest}\n{truncation_warning(encode, texts) or ''}".encode())
+    digest = _write_cached(_compute_embeddings(encode, texts))
+    if index := _find_index_path(encoder, texts):  # a model from the hub has files by now
+        write_whole(index, f"{digest}\n{describe_truncation(encode, texts) or ''}".encode())
     return name_of(encoder, digest[:8]), digest
 
 
-def embeddings(encoder: str, texts: Sequence[str], digest: str) -> tuple[FloatArray, FloatArray]:
+def load_embeddings(encoder: str, texts: Sequence[str], digest: str) -> tuple[FloatArray, FloatArray]:
     """Load the embeddings of the probes and of the texts from the cache, or recompute them if they are missing."""
-    if (content := _stored(digest)) is None:
-        remedy = f"copy {_path(digest).name} to {_path(digest).parent}, or declare the environment again"
+    if (content := _read_cached(digest)) is None:
+        remedy = f"copy {_get_path(digest).name} to {_get_path(digest).parent}, or declare the environment again"
         try:
-            content = _computed(load(encoder), texts)
+            content = _compute_embeddings(load(encoder), texts)
         except BadParameter as error:
             raise BadParameter(f"the embeddings by '{encoder}' are not in the cache: {remedy}") from error
-        if _store(content) != digest:
+        if _write_cached(content) != digest:
             raise BadParameter(f"encoder '{encoder}' gives other embeddings than when it was declared: {remedy}")
 
     vectors = np.load(io.BytesIO(content), allow_pickle=False).astype(np.float64)
     return vectors[: len(PROBES)], vectors[len(PROBES) :]
 
 
-def _computed(encode: Encode, texts: Sequence[str]) -> bytes:
+def _compute_embeddings(encode: Encode, texts: Sequence[str]) -> bytes:
     """Embed the probes and the texts, as the content of an .npy file."""
     file = io.BytesIO()
     probes, vectors = encode(PROBES), encode(texts)
@@ -71,17 +71,17 @@ def _computed(encode: Encode, texts: Sequence[str]) -> bytes:
 
 
 @read_on_driver
-def _index_entry(encoder: str, texts: Sequence[str]) -> bytes | None:
+def _read_index(encoder: str, texts: Sequence[str]) -> bytes | None:
     """Read the index file for an encoder and texts; None if the file or its embeddings are not cached."""
-    if index := _index(encoder, texts):
+    if index := _find_index_path(encoder, texts):
         with suppress(OSError):
             entry = index.read_bytes()
-            if _stored(entry.decode().partition("\n")[0]):
+            if _read_cached(entry.decode().partition("\n")[0]):
                 return entry
     return None
 
 
-def _index(encoder: Any, texts: Sequence[str]) -> Path | None:
+def _find_index_path(encoder: Any, texts: Sequence[str]) -> Path | None:
     """Return the path of the index file for these texts and a model's current files; None for a function.
 
     The index file holds the digest of the embeddings, and any warning.
@@ -89,26 +89,26 @@ def _index(encoder: Any, texts: Sequence[str]) -> Path | None:
     files = files_of(str(encoder)) if isinstance(encoder, str | Path) else None
     if files is None:
         return None
-    return _path(digest_of(json.dumps([files, texts]).encode())).with_suffix(".txt")
+    return _get_path(digest_of(json.dumps([files, texts]).encode())).with_suffix(".txt")
 
 
-def _store(content: bytes) -> str:
+def _write_cached(content: bytes) -> str:
     digest = digest_of(content)
-    path = _path(digest)
+    path = _get_path(digest)
     path.parent.mkdir(parents=True, exist_ok=True)
     write_whole(path, content)
     return digest
 
 
 @read_on_driver
-def _stored(digest: str) -> bytes | None:
+def _read_cached(digest: str) -> bytes | None:
     """Return the file with this digest; None if it is missing or damaged."""
     with suppress(OSError):
-        content = _path(digest).read_bytes()
+        content = _get_path(digest).read_bytes()
         if digest_of(content) == digest:
             return content
     return None
 
 
-def _path(digest: str) -> Path:
+def _get_path(digest: str) -> Path:
     return cache_folder() / "embeddings" / f"{digest}.npy"

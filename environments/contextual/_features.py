@@ -29,29 +29,29 @@ from bandits.io.tables.columns import MOST_CHOICES, is_lists, is_words
 from bandits.io.tables.encoders import PROBES, load
 from bandits.io.tables.files import is_file, read_table, with_digest
 from bandits.io.tables.frames import digest_of
-from bandits.io.tables.hashing import BUCKETS, HASHING, bucket_of, hashed_texts
-from bandits.io.tables.identifiers import numeric_ids
+from bandits.io.tables.hashing import BUCKETS, HASHING, hash_texts, hash_to_bucket
+from bandits.io.tables.identifiers import find_numeric_ids
 from bandits.io.tables.label_sets import find_separator, read_labels, split_cell
 from bandits.io.tables.table import YES, Table, as_text, standardised
 from bandits.problem import INDICATORS, Preparation, Source
 from bandits.protocol import FloatArray
 from bandits.text.wording import some
 
-from ._embeddings import embed, embeddings
-from ._rows import exact_moments, imputed, preparation_of
+from ._embeddings import embed_texts, load_embeddings
+from ._rows import compute_exact_moments, impute_mean, record_preparation
 
 __all__ = [
     "NUMBERS",
     "Encoding",
     "Standardise",
-    "assembled",
+    "add_embedding",
+    "assemble_contexts",
+    "find_categorical_columns",
     "find_separators",
-    "labels_of",
-    "numbers_of",
-    "prepared",
-    "text_columns",
-    "with_embedding",
-    "word_columns",
+    "find_text_columns",
+    "prepare_contexts",
+    "read_label_sets",
+    "read_numeric_features",
     "words_of",
 ]
 
@@ -78,7 +78,7 @@ class Encoding:
 NUMBERS = Encoding()
 
 
-def with_embedding(parameters: Mapping[str, Any]) -> dict[str, Any]:
+def add_embedding(parameters: Mapping[str, Any]) -> dict[str, Any]:
     """Add ``digest``, and with an ``encoder`` also ``embedding``, to the parameters of `classification` or `scored`.
 
     ``embedding`` has two parts: a hash of the parameters on which it depends, and the digest of the embeddings.
@@ -88,7 +88,7 @@ def with_embedding(parameters: Mapping[str, Any]) -> dict[str, Any]:
     encoder = resolved.get("encoder")
     if encoder is None or (isinstance(encoder, str) and encoder == HASHING):
         return resolved
-    if isinstance(encoder, str) and str(known).startswith(_parameters_hash(resolved)):
+    if isinstance(encoder, str) and str(known).startswith(_hash_parameters(resolved)):
         return resolved | {"embedding": known}
 
     if not isinstance(encoder, str | Path):
@@ -97,32 +97,32 @@ def with_embedding(parameters: Mapping[str, Any]) -> dict[str, Any]:
         raise BadParameter("encoder needs a table with a column of text: give a file or a data frame as data")
 
     table = read_table(resolved["data"], resolved["digest"], resolved.get("decimal"))
-    features, categories, text = (_names(resolved, name) for name in ("features", "categories", "text"))
+    features, categories, text = (_get_column_names(resolved, name) for name in ("features", "categories", "text"))
     names = [*map(table.find, features)]
     if not names and "label" in resolved:
         names = table.others(resolved["label"])
     elif not names and resolved.get("labels"):
-        names = table.others(*_names(resolved, "labels"))
-    columns = text_columns(table, names, Encoding(categories, text))
-    resolved["encoder"], digest = embed(encoder, _texts(table, columns))
-    return resolved | {"embedding": _parameters_hash(resolved) + digest}
+        names = table.others(*_get_column_names(resolved, "labels"))
+    columns = find_text_columns(table, names, Encoding(categories, text))
+    resolved["encoder"], digest = embed_texts(encoder, _list_distinct_texts(table, columns))
+    return resolved | {"embedding": _hash_parameters(resolved) + digest}
 
 
-def _names(resolved: Mapping[str, Any], parameter: str) -> tuple[str, ...]:
+def _get_column_names(resolved: Mapping[str, Any], parameter: str) -> tuple[str, ...]:
     names = resolved.get(parameter, ())
     if isinstance(names, str) or names is None:
         raise BadParameter(f"{parameter} must be a list of columns, such as [{names or 'a, b'}], got {names!r}")
     return tuple(names)
 
 
-def _parameters_hash(resolved: Mapping[str, Any]) -> str:
+def _hash_parameters(resolved: Mapping[str, Any]) -> str:
     """Hash the parameters that an embedding depends on."""
     inputs = [resolved.get(name) for name in ("encoder", "digest", "label")]
-    inputs += [_names(resolved, name) for name in ("features", "categories", "text")]
+    inputs += [_get_column_names(resolved, name) for name in ("features", "categories", "text")]
     return digest_of(json.dumps(inputs, default=str).encode())[:6] + "-"
 
 
-def prepared(
+def prepare_contexts(
     table: Table, names: Sequence[str], encoding: Encoding, *, intercept: bool = True
 ) -> tuple[FloatArray, Preparation, str | None]:
     """Return the contexts (n, d) from these columns, their `Preparation`, and a note on how columns were encoded."""
@@ -130,31 +130,31 @@ def prepared(
     texts: dict[str, FloatArray] = {}
     if encoding.encoder is not None:
         _check_named_columns(table, names, encoding)
-        columns = text_columns(table, names, encoding)
-        distinct = _texts(table, columns)
+        columns = find_text_columns(table, names, encoding)
+        distinct = _list_distinct_texts(table, columns)
         if encoding.encoder == HASHING:
-            probe, vectors = hashed_texts(PROBES), hashed_texts(distinct)
+            probe, vectors = hash_texts(PROBES), hash_texts(distinct)
         else:
-            probe, vectors = embeddings(encoding.encoder, distinct, str(encoding.embedding).partition("-")[2])
+            probe, vectors = load_embeddings(encoding.encoder, distinct, str(encoding.embedding).partition("-")[2])
         positions = {text: i for i, text in enumerate(distinct)}
         texts = {name: vectors[[positions[text] for text in words_of(table, name)]] for name in columns}
 
     named = {*map(table.find, encoding.categories), *table.schema.categories}
-    words = word_columns(table, names, encoding, texts)
+    words = find_categorical_columns(table, names, encoding, texts)
     separators = find_separators(table, words, encoding)
     raw: list[tuple[Source, FloatArray]] = []
     for name in names:
         if name in separators:
-            raw += _mark_labels(name, labels_of(table, name, separators[name]))
+            raw += _mark_labels(name, read_label_sets(table, name, separators[name]))
         elif name in words:
-            raw += _indicators(table, name, name in named or encoding.encoder == HASHING)
+            raw += _encode_categories(table, name, name in named or encoding.encoder == HASHING)
         elif name in texts:
             raw += ((Source(name, "text", i), column) for i, column in enumerate(texts[name].T))
         else:
-            raw += numbers_of(table, name)
+            raw += read_numeric_features(table, name)
 
-    contexts, preparation = assembled(table.name, raw, encoding.standardise, intercept=intercept)
-    note = _treatments(names, [source for source, _ in raw], separators)
+    contexts, preparation = assemble_contexts(table.name, raw, encoding.standardise, intercept=intercept)
+    note = _describe_treatments(names, [source for source, _ in raw], separators)
     preparation = replace(preparation, encoder=encoding.encoder, probe=probe.ravel().tolist(), separators=separators)
     if not note:
         return contexts, preparation, None
@@ -171,12 +171,14 @@ def _check_named_columns(table: Table, names: Sequence[str], encoding: Encoding)
         raise BadParameter("text needs an encoder, such as encoder='sentence-transformers/all-MiniLM-L6-v2'")
 
 
-def word_columns(table: Table, names: Sequence[str], encoding: Encoding, texts: Collection[str]) -> list[str]:
+def find_categorical_columns(
+    table: Table, names: Sequence[str], encoding: Encoding, texts: Collection[str]
+) -> list[str]:
     """Return the categorical columns: the declared categories, and the columns of words that are not in ``texts``."""
     _check_named_columns(table, names, encoding)
     named = {*map(table.find, encoding.categories), *table.schema.categories}
     if encoding.encoder == HASHING:
-        named.update(numeric_ids(table, names))
+        named.update(find_numeric_ids(table, names))
     named.update(find_separators(table, [name for name in names if name not in texts], encoding))
 
     words = [
@@ -197,21 +199,21 @@ def find_separators(table: Table, names: Sequence[str], encoding: Encoding) -> d
     return {name: separator for name in names if name not in named and (separator := find_separator(table, name))}
 
 
-def labels_of(table: Table, name: str, separator: str) -> list[list[str]]:
+def read_label_sets(table: Table, name: str, separator: str) -> list[list[str]]:
     """Return the different labels in each cell of a multi-label column."""
     if is_lists(table.column(name)):
         return [sorted({label.strip() for label in labels}) for labels in read_labels(table, name)]
     return [sorted({*split_cell(cell, separator)}) for cell in words_of(table, name)]
 
 
-def numbers_of(table: Table, name: str) -> list[tuple[Source, FloatArray]]:
+def read_numeric_features(table: Table, name: str) -> list[tuple[Source, FloatArray]]:
     """Return the raw features, each (n,), of a column of numbers or of lists of them."""
     if is_lists(table.column(name)):
         return [(Source(name, "list", i), column) for i, column in enumerate(table.vectors(name).T)]
-    return list(imputed(name, _quantities(table, name)).items())
+    return list(impute_mean(name, _read_quantities(table, name)).items())
 
 
-def _treatments(names: Sequence[str], sources: Sequence[Source], split: Collection[str]) -> str:
+def _describe_treatments(names: Sequence[str], sources: Sequence[Source], split: Collection[str]) -> str:
     """Describe which columns were encoded, imputed or left out."""
     kinds = {
         "word": "one-hot",
@@ -227,15 +229,17 @@ def _treatments(names: Sequence[str], sources: Sequence[Source], split: Collecti
     return "; ".join(f"{how}: {some([*dict.fromkeys(columns)], 'and')}" for how, columns in treated.items() if columns)
 
 
-def assembled(
+def assemble_contexts(
     name: str, raw: Sequence[tuple[Source, FloatArray]], standardise: Standardise, *, intercept: bool
 ) -> tuple[FloatArray, Preparation]:
     """Scale raw features, each (n,), and stack them as contexts. ``name`` names the table in errors."""
-    varying = {source: column for source, column in raw if column.min() < column.max() and exact_moments(column)[1] > 0}
+    varying = {
+        source: column for source, column in raw if column.min() < column.max() and compute_exact_moments(column)[1] > 0
+    }
     if not varying:
         raise BadParameter(f"{name} has no feature that varies: an agent could learn nothing from it")
 
-    table = preparation_of(raw, intercept=intercept)
+    table = record_preparation(raw, intercept=intercept)
     variances = {
         column: math.fsum(
             sd * sd for source, sd in zip(table.sources, table.sd, strict=True) if source.column == column
@@ -260,7 +264,7 @@ def assembled(
     return contexts, replace(table, mean=mean, sd=sd)
 
 
-def _quantities(table: Table, name: str) -> FloatArray:
+def _read_quantities(table: Table, name: str) -> FloatArray:
     """Read a column of numbers, with NaN for missing ones. A lone word among them may be a mistake, or a category."""
     column = table.column(name)
     if is_words(column) and all(map(is_missing, column.unique())):
@@ -279,7 +283,7 @@ def words_of(table: Table, name: str) -> list[str]:
     return ["" if empty else as_text(cell) for cell, empty in zip(column.tolist(), column.isna(), strict=True)]
 
 
-def _texts(table: Table, names: Sequence[str]) -> list[str]:
+def _list_distinct_texts(table: Table, names: Sequence[str]) -> list[str]:
     """Return the sorted distinct texts of these columns."""
     return sorted({text for name in names for text in words_of(table, name)})
 
@@ -333,7 +337,7 @@ def _are_phrases(cells: Sequence[str]) -> bool:
     return 2 * several > len(distinct) and not _are_categories(cells)
 
 
-def _indicators(table: Table, name: str, named: bool) -> Iterator[tuple[Source, FloatArray]]:
+def _encode_categories(table: Table, name: str, named: bool) -> Iterator[tuple[Source, FloatArray]]:
     """Encode a column one-hot or hashed. Unless ``named`` as categorical, the column must look categorical."""
     words = words_of(table, name)
     where = f"{table.name}: column '{name}'"
@@ -351,7 +355,7 @@ def _mark_labels(name: str, rows: Sequence[Sequence[str]]) -> Iterator[tuple[Sou
     labels = sorted({label for row in rows for label in row})
     if len(labels) > MOST_CHOICES:
         sources = [Source(name, "bucket", i) for i in range(BUCKETS)]
-        position = {label: bucket_of(label, BUCKETS) for label in labels}
+        position = {label: hash_to_bucket(label, BUCKETS) for label in labels}
     else:
         sources = [Source(name, "word", label) for label in labels]
         position = {label: i for i, label in enumerate(labels)}
@@ -362,7 +366,7 @@ def _mark_labels(name: str, rows: Sequence[Sequence[str]]) -> Iterator[tuple[Sou
     return zip(sources, indicators, strict=True)
 
 
-def text_columns(table: Table, names: Sequence[str], encoding: Encoding) -> list[str]:
+def find_text_columns(table: Table, names: Sequence[str], encoding: Encoding) -> list[str]:
     """Return the columns to embed: those in ``encoding.text``, or else the only plausible text column in ``names``."""
     named = set(map(table.find, encoding.categories))
     if columns := list(dict.fromkeys(map(table.find, encoding.text))):

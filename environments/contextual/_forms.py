@@ -18,8 +18,8 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from bandits.errors import BadParameter
-from bandits.io.tables.hashing import HASHING, Cell, hashed_table
-from bandits.io.tables.identifiers import may_be_codes, numeric_ids, without_identifiers
+from bandits.io.tables.hashing import HASHING, Cell, hash_table_rows
+from bandits.io.tables.identifiers import find_numeric_ids, find_possible_codes, without_identifiers
 from bandits.io.tables.sparse_columns import SparseColumn
 from bandits.io.tables.table import Table
 from bandits.numerics.sparse_rows import SparseRows
@@ -30,27 +30,27 @@ from bandits.text.wording import listed, some
 from ._features import (
     Encoding,
     Standardise,
-    assembled,
+    assemble_contexts,
+    find_categorical_columns,
     find_separators,
-    labels_of,
-    numbers_of,
-    prepared,
-    text_columns,
-    word_columns,
+    find_text_columns,
+    prepare_contexts,
+    read_label_sets,
+    read_numeric_features,
     words_of,
 )
-from ._rows import context_of, exact_moments, preparation_of
-from ._tokens import with_tokens
+from ._rows import compute_exact_moments, context_of, record_preparation
+from ._tokens import replace_with_tokens
 
 __all__ = [
     "Features",
-    "column_features",
-    "feature_columns",
-    "hashed_features",
-    "hashed_kinds",
+    "choose_feature_columns",
+    "choose_hashed_columns",
     "is_cheap_to_write_out",
-    "sparse_features",
-    "table_features",
+    "make_array_features",
+    "make_hashed_features",
+    "make_sparse_features",
+    "make_table_features",
 ]
 
 Raw = Sequence[tuple[Source, FloatArray | SparseColumn]]
@@ -78,7 +78,7 @@ class Features(NamedTuple):
     note: str | None = None
 
 
-def feature_columns(
+def choose_feature_columns(
     table: Table, labels: Sequence[str], features: Sequence[str], encoding: Encoding
 ) -> tuple[list[str], str | None]:
     """Return the ``features``, or by default all columns but the labels and identifiers, and a note on identifiers."""
@@ -89,7 +89,7 @@ def feature_columns(
 
     categories = {*map(table.find, encoding.categories), *table.schema.categories}
     if encoding.encoder == HASHING:
-        categories.update(numeric_ids(table, table.others(*labels)))
+        categories.update(find_numeric_ids(table, table.others(*labels)))
     others = [name for name in table.columns if name not in labels]
     return without_identifiers(table, others, keep=categories, words=encoding.encoder is None)
 
@@ -100,7 +100,7 @@ def is_cheap_to_write_out(n_rows: int, n_columns: int, n_nonzeros: int) -> bool:
     return n_cells <= _CELLS_PER_NONZERO * n_nonzeros or (n_cells <= _FEW_CELLS and n_columns <= _FEW_COLUMNS)
 
 
-def table_features(
+def make_table_features(
     table: Table, names: Sequence[str], encoding: Encoding, intercept: bool, form: str | None
 ) -> Features:
     """Make contexts from these columns, in the ``form`` that an agent reads; None means the table's native form."""
@@ -112,35 +112,35 @@ def table_features(
     table = table.with_columns((*encoding.categories, *encoding.text) if _is_sparse(encoding, form) else names)
 
     if _is_tensor(encoding, form):
-        return _tensor_features(table.name, np.hstack([table.vectors(name) for name in names]), encoding.shape)
+        return _make_tensor_features(table.name, np.hstack([table.vectors(name) for name in names]), encoding.shape)
     if _is_sparse(encoding, form):
-        kinds = hashed_kinds(table, [name for name in names if name not in table.sparse], encoding)
-        raw = [part for name in names if name not in kinds for part in _raw_features(table, name)]
+        kinds = choose_hashed_columns(table, [name for name in names if name not in table.sparse], encoding)
+        raw = [part for name in names if name not in kinds for part in _read_raw_features(table, name)]
         separators = find_separators(table, [name for name in kinds if kinds[name] == "category"], encoding)
         cells: dict[str, Sequence[Cell]] = {name: words_of(table, name) for name in kinds if name not in separators}
-        cells |= {name: labels_of(table, name, separator) for name, separator in separators.items()}
-        return hashed_features(table.name, len(table), raw, cells, kinds, encoding.standardise, separators)
+        cells |= {name: read_label_sets(table, name, separator) for name, separator in separators.items()}
+        return make_hashed_features(table.name, len(table), raw, cells, kinds, encoding.standardise, separators)
 
-    rows, preparation, note = prepared(table, names, encoding, intercept=intercept)
+    rows, preparation, note = prepare_contexts(table, names, encoding, intercept=intercept)
     if form == "tokens":
-        rows, preparation = with_tokens(table, rows, preparation)
+        rows, preparation = replace_with_tokens(table, rows, preparation)
     return Features(rows, context_of(rows), preparation, note)
 
 
-def _raw_features(table: Table, name: str) -> Raw:
-    return [(Source(name), table.sparse[name])] if name in table.sparse else numbers_of(table, name)
+def _read_raw_features(table: Table, name: str) -> Raw:
+    return [(Source(name), table.sparse[name])] if name in table.sparse else read_numeric_features(table, name)
 
 
-def column_features(
+def make_array_features(
     name: str, numbers: FloatArray, encoding: Encoding, intercept: bool, form: str | None, indices: Sequence[int] = ()
 ) -> Features:
     """Make contexts from an array (n, d), whose columns are called x0, x1 and so on, or numbered by ``indices``."""
     if _is_tensor(encoding, form):
-        return _tensor_features(name, numbers, encoding.shape)
+        return _make_tensor_features(name, numbers, encoding.shape)
     raw = [(Source(f"x{i}"), column) for i, column in zip(indices or range(numbers.shape[1]), numbers.T, strict=True)]
     if _is_sparse(encoding, form):
-        return hashed_features(name, len(numbers), raw, {}, {}, encoding.standardise)
-    rows, preparation = assembled(name, raw, encoding.standardise, intercept=intercept)
+        return make_hashed_features(name, len(numbers), raw, {}, {}, encoding.standardise)
+    rows, preparation = assemble_contexts(name, raw, encoding.standardise, intercept=intercept)
     return Features(rows, context_of(rows), preparation)
 
 
@@ -148,7 +148,7 @@ def _is_tensor(encoding: Encoding, form: str | None) -> bool:
     return bool(encoding.shape) and form in (None, "tensor")
 
 
-def _tensor_features(name: str, numbers: FloatArray, shape: tuple[int, ...]) -> Features:
+def _make_tensor_features(name: str, numbers: FloatArray, shape: tuple[int, ...]) -> Features:
     """Take rows (n, d) as arrays of a shape, such as images: nothing is scaled, left out or added."""
     if min(shape) < 1 or math.prod(shape) != numbers.shape[1]:
         raise BadParameter(
@@ -165,13 +165,15 @@ def _is_sparse(encoding: Encoding, form: str | None) -> bool:
     return form == "sparse" and encoding.encoder is None  # the embedding of a model has no zeros
 
 
-def hashed_kinds(table: Table, names: Sequence[str], encoding: Encoding) -> dict[str, str]:
+def choose_hashed_columns(table: Table, names: Sequence[str], encoding: Encoding) -> dict[str, str]:
     """Return the columns to hash, each with its kind: "text" or "category"."""
-    texts = text_columns(table, names, encoding) if encoding.encoder == HASHING else []
-    return dict.fromkeys(word_columns(table, names, encoding, texts), "category") | dict.fromkeys(texts, "text")
+    texts = find_text_columns(table, names, encoding) if encoding.encoder == HASHING else []
+    return dict.fromkeys(find_categorical_columns(table, names, encoding, texts), "category") | dict.fromkeys(
+        texts, "text"
+    )
 
 
-def hashed_features(
+def make_hashed_features(
     name: str,
     n_rows: int,
     raw: Raw,
@@ -183,7 +185,7 @@ def hashed_features(
     """Make sparse contexts from raw numeric columns and the cells of hashed columns. ``name`` names the table."""
     if not raw and not kinds:
         raise BadParameter(f"{name} has no feature with a value: an agent could learn nothing from it")
-    numbers, table = _scaled(n_rows, raw, standardise)
+    numbers, table = _scale_columns(n_rows, raw, standardise)
 
     treatments = {
         "hashed": [column for column, kind in kinds.items() if kind == "category"],
@@ -193,20 +195,22 @@ def hashed_features(
     }
     note = "".join(f"; {how}: {some(columns, 'and')}" for how, columns in treatments.items() if columns)
     note = f"Sparse features{note}."
-    if codes := may_be_codes({s.column: x for s, x in raw if s.kind == "number" and isinstance(x, np.ndarray)}):
+    if codes := find_possible_codes({s.column: x for s, x in raw if s.kind == "number" and isinstance(x, np.ndarray)}):
         if len(codes) > _MOST_CODES:
             codes[_MOST_CODES:] = [f"{len(codes) - _MOST_CODES:,} more"]
         note += f" Whole numbers taken as quantities: {listed(codes, 'and')}."
         note += " If they are codes, name them in categories, or write them as words."
 
-    features = sparse_features(name, hashed_table(numbers, cells, kinds))
+    features = make_sparse_features(name, hash_table_rows(numbers, cells, kinds))
     return features._replace(preparation=replace(table, hashed=kinds, separators=separators or {}), note=note)
 
 
-def _scaled(n_rows: int, raw: Raw, standardise: Standardise) -> tuple[SparseRows, Preparation]:
+def _scale_columns(n_rows: int, raw: Raw, standardise: Standardise) -> tuple[SparseRows, Preparation]:
     """Scale raw numeric columns. A sparse column takes time proportional to its non-zeros."""
     dense = [(source, column) for source, column in raw if isinstance(column, np.ndarray)]
-    table = preparation_of(dense, intercept=False, keeps=None)  # supplies the lengths of lists and the imputed values
+    table = record_preparation(
+        dense, intercept=False, keeps=None
+    )  # supplies the lengths of lists and the imputed values
     statistics = np.empty((4, len(raw)))
     rows = [np.empty(0, dtype=np.int64)]
     values = [np.empty(0)]
@@ -215,14 +219,14 @@ def _scaled(n_rows: int, raw: Raw, standardise: Standardise) -> tuple[SparseRows
         shift, scale = 0.0, 1.0
         if isinstance(column, SparseColumn):
             if standardise != "none":
-                scale = _scale_of_nonzeros(column.values)
+                scale = _compute_nonzero_scale(column.values)
             table.fills[source.column] = math.fsum(column.values.tolist()) / n_rows
             statistics[:, i] = shift, scale, column.values.min(initial=0), column.values.max(initial=0)
             rows.append(column.rows)
             values.append(column.values / scale)
         else:
             if standardise != "none":
-                shift, scale = _shift_and_scale(column)
+                shift, scale = _choose_shift_and_scale(column)
             statistics[:, i] = shift, scale, column.min(), column.max()
             rows.append(np.flatnonzero(column != shift))
             values.append((column[rows[-1]] - shift) / scale)
@@ -233,24 +237,24 @@ def _scaled(n_rows: int, raw: Raw, standardise: Standardise) -> tuple[SparseRows
     return numbers, replace(table, sources=tuple(source for source, _ in raw), mean=mean, sd=sd, low=low, high=high)
 
 
-def _scale_of_nonzeros(nonzeros: FloatArray) -> float:
+def _compute_nonzero_scale(nonzeros: FloatArray) -> float:
     """Return the root mean square of the non-zeros, but at least 1."""
     mean_square = math.fsum((nonzeros * nonzeros).tolist()) / max(len(nonzeros), 1)
     return math.sqrt(max(mean_square, 1.0))
 
 
-def _shift_and_scale(column: FloatArray) -> tuple[float, float]:
+def _choose_shift_and_scale(column: FloatArray) -> tuple[float, float]:
     """Return the numbers to subtract from a column and to divide it by, so that a sparse column stays sparse."""
     nonzeros = column[column != 0]
     if 2 * len(nonzeros) <= len(column) or (nonzeros == 1).all():
-        return 0.0, _scale_of_nonzeros(nonzeros)
+        return 0.0, _compute_nonzero_scale(nonzeros)
     if column.min() == column.max():
         return float(column[0]), max(abs(float(column[0])), 1.0)
-    mean, sd = exact_moments(column)
+    mean, sd = compute_exact_moments(column)
     return mean, sd or 1.0
 
 
-def sparse_features(name: str, rows: SparseRows) -> Features:
+def make_sparse_features(name: str, rows: SparseRows) -> Features:
     """Check that sparse rows are finite, and use them unchanged as contexts. ``name`` names the file in errors."""
     if (bad := np.flatnonzero(~(np.abs(rows.entries["value"]) < 1e150))).size:
         raise BadParameter(

@@ -11,12 +11,12 @@ from bandits.io.tables.sparse_files import read_events
 from bandits.protocol import IntArray
 from bandits.text.wording import some
 
-from ._click_features import MOST_WORDS, as_numbers, reason_to_leave_out
-from ._clicks import ClickLog, log_of_table, roles_of
+from ._click_features import MOST_WORDS, encode_column, explain_exclusion
+from ._clicks import ClickLog, build_click_log, find_roles
 from ._features import Encoding, words_of
-from ._forms import Features, hashed_features, hashed_kinds, sparse_features
+from ._forms import Features, choose_hashed_columns, make_hashed_features, make_sparse_features
 
-__all__ = ["HashedLog", "hashed_log"]
+__all__ = ["HashedLog", "read_hashed_log"]
 
 
 class HashedLog(NamedTuple):
@@ -34,7 +34,7 @@ class HashedLog(NamedTuple):
 
 
 @lru_cache(maxsize=4)
-def hashed_log(
+def read_hashed_log(
     data: str,
     action: str,
     reward: str,
@@ -50,17 +50,17 @@ def hashed_log(
     if (events := read_events(data, digest)) is not None:
         if features is not None:
             raise ValueError(f"encoder='hashing' takes all features of the events in {data}: leave out features")
-        contexts = sparse_features(data, events.rows)
+        contexts = make_sparse_features(data, events.rows)
         has_pools = contexts.context.per_arm
-        log = log_of_table(events.table, action, reward, propensity, (), changing_pool or has_pools)
+        log = build_click_log(events.table, action, reward, propensity, (), changing_pool or has_pools)
         return HashedLog(log, contexts, events.table.frame["action"].to_numpy("int64") if has_pools else None)
 
     table = read_table(data, digest, decimal)
-    roles = roles_of(table, action, reward, propensity)
+    roles = find_roles(table, action, reward, propensity)
     left_out = {}
     if features is None:
         rewards = table.numbers(roles[1], "rewards")
-        reasons = {name: reason_to_leave_out(table, name, rewards, hashing=True) for name in table.others(*roles)}
+        reasons = {name: explain_exclusion(table, name, rewards, hashing=True) for name in table.others(*roles)}
         left_out = {name: reason for name, reason in reasons.items() if reason}
         features = tuple(name for name in reasons if name not in left_out)
         model_features = None
@@ -69,10 +69,12 @@ def hashed_log(
         model_features = features
 
     without_times = [name for name in features if table.times(name) is None]
-    kinds = hashed_kinds(table, without_times, Encoding(encoder=HASHING))
-    numbers = [as_numbers(table, name, table.column(name)) for name in features if name not in kinds]
+    kinds = choose_hashed_columns(table, without_times, Encoding(encoder=HASHING))
+    numbers = [encode_column(table, name, table.column(name)) for name in features if name not in kinds]
     raw = [part for column in numbers for parts in column.values() for part in parts.items()]
-    contexts = hashed_features(data, len(table), raw, {name: words_of(table, name) for name in kinds}, kinds, "all")
+    contexts = make_hashed_features(
+        data, len(table), raw, {name: words_of(table, name) for name in kinds}, kinds, "all"
+    )
     if left_out:
         contexts = contexts._replace(
             note=f"{contexts.note} Left out: {some([f'{n} ({r})' for n, r in left_out.items()], 'and')}."
@@ -82,4 +84,4 @@ def hashed_log(
         model_features = tuple(
             name for name in model_features if name not in kinds or table.column(name).nunique() <= MOST_WORDS
         )
-    return HashedLog(log_of_table(table, action, reward, propensity, model_features, changing_pool), contexts)
+    return HashedLog(build_click_log(table, action, reward, propensity, model_features, changing_pool), contexts)

@@ -15,23 +15,23 @@ from bandits.io.tables.files import read_sparse_table
 from bandits.io.tables.label_sets import read_labels
 from bandits.io.tables.libsvm import LABEL
 from bandits.io.tables.sparse_files import read_labelled
-from bandits.io.tables.table import in_numeric_order
+from bandits.io.tables.table import sort_numerically
 from bandits.protocol import FloatArray
 
 from ._features import Encoding
-from ._forms import feature_columns, table_features
-from ._score_table import ScoreTable, empty_scores
-from ._scores import FullScores, scores_of_matrix
-from ._sparse_data import file_features
+from ._forms import choose_feature_columns, make_table_features
+from ._score_table import ScoreTable, allocate_scores
+from ._scores import FullScores, make_scores
+from ._sparse_data import make_file_features
 
-__all__ = ["label_table", "labelled_file"]
+__all__ = ["read_label_table", "read_labelled_file"]
 
 _INDICATOR = re.compile(r"(?P<one>\+?1(?:\.0*)?|true)|(?:0|-1)(?:\.0*)?|false", re.IGNORECASE)
 _FRACTION = re.compile(r"-?\d*\.\d*[1-9]\d*")
 
 
 @lru_cache(maxsize=4)
-def label_table(
+def read_label_table(
     data: str,
     labels: tuple[str, ...],
     features: tuple[str, ...],
@@ -44,7 +44,7 @@ def label_table(
     """Read a table whose ``labels`` are one column of label sets, or one column of 0 and 1 for each label."""
     table = read_sparse_table(data, digest, decimal)
     labels = tuple(dict.fromkeys(map(table.find, labels)))
-    names, left_out = feature_columns(table, labels, features, encoding)
+    names, left_out = choose_feature_columns(table, labels, features, encoding)
 
     note = None
     if len(labels) > 1:
@@ -64,29 +64,29 @@ def label_table(
             arms = tuple(map(str, range(scores.shape[1])))
             note = f"Column '{labels[0]}' holds indicators: each position is an arm."
         else:
-            arms, scores = _indicators(data, rows)
-            if note := _doubt_labels(labels[0], rows, arms):
+            arms, scores = _build_indicators(data, rows)
+            if note := _describe_doubtful_labels(labels[0], rows, arms):
                 warnings.warn(note, stacklevel=2)
 
-    contexts = table_features(table, names, encoding, True, form) if names else None
+    contexts = make_table_features(table, names, encoding, True, form) if names else None
     return replace(ScoreTable.of(FullScores(scores), arms, contexts, table.note, left_out, note), has_labels=True)
 
 
 @lru_cache(maxsize=4)
-def labelled_file(data: str, digest: str | None, encoding: Encoding, form: str | None) -> ScoreTable | None:
+def read_labelled_file(data: str, digest: str | None, encoding: Encoding, form: str | None) -> ScoreTable | None:
     """Read a file of LIBSVM or Vowpal Wabbit, with the labels or the costs of each row; None for any other."""
     if (file := read_labelled(data, digest, None)) is None:
         return None
-    contexts = file_features(data, file, encoding, True, form)
+    contexts = make_file_features(data, file, encoding, True, form)
     cells = file.table.frame[LABEL].tolist()
     if not isinstance(cells[0], Mapping):
-        arms, scores = _indicators(data, read_labels(file.table, LABEL))
+        arms, scores = _build_indicators(data, read_labels(file.table, LABEL))
         return replace(ScoreTable.of(FullScores(scores), arms, contexts), has_labels=True)
 
-    arms, costs = _matrix(data, cells, np.nan)
+    arms, costs = _build_matrix(data, cells, np.nan)
     if np.isin(costs[~np.isnan(costs)], (0, 1)).all():
-        return ScoreTable.of(scores_of_matrix(1 - costs), arms, contexts, "A score is 1 minus the cost.")
-    return ScoreTable.of(scores_of_matrix(0 - costs), arms, contexts, "A score is minus the cost.")
+        return ScoreTable.of(make_scores(1 - costs), arms, contexts, "A score is 1 minus the cost.")
+    return ScoreTable.of(make_scores(0 - costs), arms, contexts, "A score is minus the cost.")
 
 
 def _read_indicators(rows: Sequence[Sequence[str]]) -> FloatArray | None:
@@ -101,7 +101,7 @@ def _read_indicators(rows: Sequence[Sequence[str]]) -> FloatArray | None:
     return np.array([[number[word] for word in row] or [0.0] * max(lengths) for row in rows])
 
 
-def _doubt_labels(name: str, rows: Sequence[Sequence[str]], arms: Sequence[str]) -> str | None:
+def _describe_doubtful_labels(name: str, rows: Sequence[Sequence[str]], arms: Sequence[str]) -> str | None:
     """Return a warning if the ``arms`` that a column gives may not be its labels."""
     lengths = {len(row) for row in rows if row}
     if lengths == {1}:
@@ -122,15 +122,15 @@ def _doubt_labels(name: str, rows: Sequence[Sequence[str]], arms: Sequence[str])
     return None
 
 
-def _indicators(name: str, labels: Sequence[Sequence[str]]) -> tuple[tuple[str, ...], FloatArray]:
-    return _matrix(name, [dict.fromkeys(row, 1.0) for row in labels], 0.0)
+def _build_indicators(name: str, labels: Sequence[Sequence[str]]) -> tuple[tuple[str, ...], FloatArray]:
+    return _build_matrix(name, [dict.fromkeys(row, 1.0) for row in labels], 0.0)
 
 
-def _matrix(name: str, rows: Sequence[Mapping[str, Any]], fill: float) -> tuple[tuple[str, ...], FloatArray]:
+def _build_matrix(name: str, rows: Sequence[Mapping[str, Any]], fill: float) -> tuple[tuple[str, ...], FloatArray]:
     """Return the sorted labels, and a matrix (n, K) of each row's value for each label, with ``fill`` for gaps."""
-    arms = tuple(in_numeric_order(sorted({label for row in rows for label in row})))
+    arms = tuple(sort_numerically(sorted({label for row in rows for label in row})))
     arm_by_label = {label: k for k, label in enumerate(arms)}
-    numbers = empty_scores(name, (len(rows), len(arms)), fill)
+    numbers = allocate_scores(name, (len(rows), len(arms)), fill)
     for i, row in enumerate(rows):
         numbers[i, [arm_by_label[label] for label in row]] = [*row.values()]
     return arms, numbers

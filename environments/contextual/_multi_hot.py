@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from bandits.errors import BadParameter
-from bandits.io.tables.files import checked_content, read_sparse_table, reading, with_digest
+from bandits.io.tables.files import read_checked_content, read_sparse_table, reading, with_digest
 from bandits.io.tables.formats import unpacked
 from bandits.io.tables.label_sets import find_separator
 from bandits.io.tables.libsvm import is_libsvm
@@ -45,7 +45,7 @@ def splits_label_sets(digest: str | None) -> bool:
 @lru_cache(maxsize=64)
 def _has_label_sets(data: str, digest: str) -> bool:
     with reading(data):
-        content = unpacked(checked_content(data, digest))
+        content = unpacked(read_checked_content(data, digest))
     commas_end_cells = b"," not in content or (b"," in content[: content.find(b"\n")] and b"\t" not in content)
     if (commas_end_cells and not _SIGNS.search(content)) or is_libsvm(content) or is_labelled(content):
         return False  # saves parsing the file

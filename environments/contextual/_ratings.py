@@ -18,7 +18,7 @@ from typing import Literal
 
 import numpy as np
 
-from bandits.io.tables.cells import quoted
+from bandits.io.tables.cells import quote_cell
 from bandits.io.tables.columns import is_lists
 from bandits.io.tables.files import read_table
 from bandits.io.tables.hashing import HASHING
@@ -28,13 +28,13 @@ from bandits.numerics.sparse_rows import SparseRows
 from bandits.protocol import Context, FloatArray, IntArray
 from bandits.text.wording import count
 
-from ._features import Encoding, find_separators, labels_of
-from ._forms import Features, sparse_features, table_features
+from ._features import Encoding, find_separators, read_label_sets
+from ._forms import Features, make_sparse_features, make_table_features
 from ._rows import Pairs, context_of
-from ._score_table import ScoreTable, check_arm_count, note_on_codes
+from ._score_table import ScoreTable, check_arm_count, remark_on_codes
 from ._scores import FullScores, ListedScores
 
-__all__ = ["Ratings", "Repeated", "rating_table"]
+__all__ = ["Ratings", "Repeated", "read_rating_table"]
 
 Repeated = Literal["refuse", "first", "last", "mean", "sum", "max"]
 
@@ -54,7 +54,7 @@ class Ratings:
 
 
 @lru_cache(maxsize=4)
-def rating_table(
+def read_rating_table(
     data: str, columns: Ratings, digest: str | None, decimal: str | None, encoding: Encoding, form: str | None
 ) -> ScoreTable:
     """Read a long table of ratings, with contexts in ``form``; None means the native form."""
@@ -72,7 +72,7 @@ def rating_table(
     if counts.max() > 1 and columns.repeated == "refuse":
         i, k = divmod(pairs[counts.argmax()], len(items))
         raise ValueError(
-            f"{data}: user {quoted(users[i])} has {counts.max()} ratings of item {quoted(arms[k])}, "
+            f"{data}: user {quote_cell(users[i])} has {counts.max()} ratings of item {quote_cell(arms[k])}, "
             "expected at most one: pass repeated='last', 'first', 'mean', 'sum' or 'max'"
         )
     rated = ListedScores.of((len(users), len(items)), pairs // len(items), pairs % len(items), values)
@@ -82,11 +82,11 @@ def rating_table(
         encoding = replace(encoding, categories=(*encoding.categories, columns.user, columns.item))
     if columns.item_features and encoding.encoder == HASHING and form is None:
         form = "sparse"
-    contexts = _features_of(table, columns.features, user, encoding, form, "user")
-    item_contexts = _features_of(table, columns.item_features, item, encoding, form, "item")
+    contexts = _make_owner_features(table, columns.features, user, encoding, form, "user")
+    item_contexts = _make_owner_features(table, columns.item_features, item, encoding, form, "item")
     if item_contexts is not None:
         shows_all = is_complete or columns.version == 1
-        contexts = _with_items(data, contexts, item_contexts, rated, arms, table.find(columns.item), shows_all)
+        contexts = _combine_with_items(data, contexts, item_contexts, rated, arms, table.find(columns.item), shows_all)
 
     note = f"{count(len(pairs), 'rating')} of {count(len(items), 'item')} by {count(len(users), 'user')}."
     if len(pairs) < len(table):
@@ -96,7 +96,7 @@ def rating_table(
     if not is_complete:
         note += " Items that a user has not rated are absent."
     scores = FullScores(values.reshape(len(users), len(items))) if is_complete else rated
-    return ScoreTable.of(scores, arms, contexts, table.note, note, note_on_codes(ratings, columns.not_rated))
+    return ScoreTable.of(scores, arms, contexts, table.note, note, remark_on_codes(ratings, columns.not_rated))
 
 
 def _merge_repeated(pair: IntArray, ratings: FloatArray, rule: Repeated) -> tuple[IntArray, IntArray, FloatArray]:
@@ -133,7 +133,7 @@ def _check_roles(table: Table, columns: Ratings, encoding: Encoding) -> None:
         raise ValueError("item_features take no model as encoder: use 'hashing', or a column of embeddings as lists")
 
 
-def _features_of(
+def _make_owner_features(
     table: Table, names: Sequence[str], owner: IntArray, encoding: Encoding, form: str | None, kind: str
 ) -> Features | None:
     """Make one row of features for each user or item (``kind``). ``owner`` is the user or item of each table row."""
@@ -158,7 +158,7 @@ def _features_of(
     )
     is_first = np.zeros(len(table), dtype=np.bool_)
     is_first[first] = True
-    contexts = table_features(table.rows(is_first), names, column_encoding, True, form)
+    contexts = make_table_features(table.rows(is_first), names, column_encoding, True, form)
     return contexts._replace(rows=contexts.rows[owner[is_first].argsort()])
 
 
@@ -169,10 +169,10 @@ def _number_cells(table: Table, name: str, encoding: Encoding) -> FloatArray | I
     if not (separators := find_separators(table, [name], encoding)):
         return table.vectors(name)
     codes: dict[tuple[str, ...], int] = {}
-    return np.array([[codes.setdefault((*row,), len(codes))] for row in labels_of(table, name, separators[name])])
+    return np.array([[codes.setdefault((*row,), len(codes))] for row in read_label_sets(table, name, separators[name])])
 
 
-def _with_items(
+def _combine_with_items(
     name: str,
     users: Features | None,
     items: Features,
@@ -192,7 +192,7 @@ def _with_items(
     if isinstance(items.rows, SparseRows):
         user_rows = make_empty_rows(len(rated)) if users is None else users.rows
         pools = make_pools(user_rows, add_item_names(items.rows, arms), rated.rows, rated.arms)
-        return sparse_features(name, pools)._replace(preparation=preparation, note=note)
+        return make_sparse_features(name, pools)._replace(preparation=preparation, note=note)
 
     pairs = Pairs(np.ones((len(rated), 1)) if users is None else users.rows, items.rows, None if shows_all else rated)
     norms = [context_of(rows).feature_norm or 0.0 for rows in (pairs.users, pairs.items)]

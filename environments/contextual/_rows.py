@@ -22,7 +22,7 @@ from .._base import FromTable
 from ._row_order import RowOrder
 from ._scores import ListedScores
 
-__all__ = ["DrawnRows", "Pairs", "Rows", "TableRows", "context_of", "empty_context", "imputed", "show"]
+__all__ = ["DrawnRows", "Pairs", "Rows", "TableRows", "allocate_context", "context_of", "impute_mean", "show"]
 
 
 class Pairs(NamedTuple):
@@ -85,15 +85,15 @@ def context_of(features: FloatArray) -> Context:
     )
 
 
-def exact_moments(column: FloatArray) -> tuple[float, float]:
+def compute_exact_moments(column: FloatArray) -> tuple[float, float]:
     """Compute the mean and the standard deviation by exact sums, as the standardisation of a table does."""
     mean = math.fsum(column.tolist()) / len(column)
     return mean, math.sqrt(math.fsum(((column - mean) ** 2).tolist()) / len(column))
 
 
-def preparation_of(
+def record_preparation(
     columns: Iterable[tuple[Source, FloatArray]],
-    moments: Callable[[FloatArray], tuple[float, float]] = exact_moments,
+    moments: Callable[[FloatArray], tuple[float, float]] = compute_exact_moments,
     *,
     intercept: bool = True,
     keeps: Callable[[FloatArray], bool] | None = lambda column: column.min() < column.max(),
@@ -131,7 +131,7 @@ def preparation_of(
     return Preparation(tuple(sources), means, sds, low, high, intercept, dict(lengths), fills=fills, ones=tuple(ones))
 
 
-def imputed(name: str, numbers: FloatArray) -> dict[Source, FloatArray]:
+def impute_mean(name: str, numbers: FloatArray) -> dict[Source, FloatArray]:
     """Replace NaN in a column (n,) by the mean. Return the column, and a missing indicator if there was a NaN."""
     missing = np.isnan(numbers)
     if not missing.any():
@@ -143,7 +143,7 @@ def imputed(name: str, numbers: FloatArray) -> dict[Source, FloatArray]:
     return {Source(name): np.where(missing, mean, numbers), Source(name, "missing"): missing.astype(np.float64)}
 
 
-def empty_context(features: Rows, size: int) -> Any:
+def allocate_context(features: Rows, size: int) -> Any:
     """Return the array that `show` fills for a batch of this size."""
     if isinstance(features, SparseRows):
         return np.zeros((features.longest, size), ENTRY)
@@ -175,7 +175,7 @@ class DrawnRows(FromTable):
         self._stream = streams.context
         self._n_rows = n_rows
         self._features = features
-        self._context = np.empty((0, streams.size)) if features is None else empty_context(features, streams.size)
+        self._context = np.empty((0, streams.size)) if features is None else allocate_context(features, streams.size)
         self._one_pass = None if replacement else RowOrder(streams.context, n_rows)
         self.most_rounds = None if replacement else n_rows
         self.row = np.zeros(streams.size, dtype=np.int64)
@@ -224,5 +224,5 @@ class TableRows(DrawnRows):
         if form != own_form or dataset.context.shape is not None:
             dataset = self._forms(form)
         self._features = dataset.features
-        self._context = empty_context(dataset.features, self.row.size)
+        self._context = allocate_context(dataset.features, self.row.size)
         self.problem = self.problem.replace(context=dataset.context, preparation=dataset.preparation)

@@ -9,20 +9,20 @@ from typing import Any
 import numpy as np
 
 from bandits.errors import BadParameter
-from bandits.io.tables.files import with_path
+from bandits.io.tables.files import resolve_data_path
 from bandits.io.tables.size import PER_CELL
 from bandits.numerics.memory import memory
 from bandits.problem import Preparation
 from bandits.protocol import Context, FloatArray
 from bandits.text.wording import file_size
 
-from ._features import with_embedding
+from ._features import add_embedding
 from ._forms import Features
 from ._multi_hot import mark_label_sets
 from ._rows import Rows
 from ._scores import Scores
 
-__all__ = ["BUILT_IN", "ScoreTable", "check_arm_count", "empty_scores", "note_on_codes", "with_scores"]
+__all__ = ["BUILT_IN", "ScoreTable", "allocate_scores", "check_arm_count", "remark_on_codes", "with_scores"]
 
 BUILT_IN = "language_models"
 
@@ -32,7 +32,7 @@ _FAR = 4  # a code must be this many times as large as every other score
 
 def with_scores(parameters: Mapping[str, Any]) -> dict[str, Any]:
     """Resolve the parameters of `scored`: recognise a file without a suffix, and add the digests."""
-    return with_embedding(mark_label_sets(with_path(parameters, [BUILT_IN]), parameters))
+    return add_embedding(mark_label_sets(resolve_data_path(parameters, [BUILT_IN]), parameters))
 
 
 @dataclass(frozen=True, eq=False)
@@ -73,7 +73,7 @@ def check_arm_count(name: str, n_arms: int) -> None:
         raise BadParameter(f"{name} has {n_arms} different items or labels, expected at least two: check their column")
 
 
-def note_on_codes(scores: FloatArray, not_rated: float | None) -> str | None:
+def remark_on_codes(scores: FloatArray, not_rated: float | None) -> str | None:
     """Remark on a code for "not rated" that is declared and does not occur, or that seems to occur undeclared."""
     if not_rated is not None:
         return None if (scores == not_rated).any() else f"No score is {not_rated:g}, the value of not_rated."
@@ -84,7 +84,7 @@ def note_on_codes(scores: FloatArray, not_rated: float | None) -> str | None:
     return None
 
 
-def empty_scores(name: str, shape: tuple[int, int], fill: float) -> FloatArray:
+def allocate_scores(name: str, shape: tuple[int, int], fill: float) -> FloatArray:
     """Allocate scores (n, K) filled with ``fill``, if they fit into memory. ``name`` names the table in errors."""
     n_rows, n_arms = shape
     check_arm_count(name, n_arms)

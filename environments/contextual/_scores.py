@@ -12,7 +12,7 @@ from bandits.numerics.capture import launch
 from bandits.numerics.kernels import kernel
 from bandits.protocol import BoolArray, FloatArray, IntArray
 
-__all__ = ["FullScores", "ListedScores", "Scores", "scores_of_matrix"]
+__all__ = ["FullScores", "ListedScores", "Scores", "make_scores"]
 
 
 @kernel
@@ -159,7 +159,7 @@ class ListedScores:
 Scores = FullScores | ListedScores
 
 
-def scores_of_matrix(matrix: FloatArray) -> Scores:
+def make_scores(matrix: FloatArray) -> Scores:
     """Return the scores of a matrix (n, K) that has NaN where an arm is absent."""
     present = ~np.isnan(matrix)
     if present.all():

@@ -14,17 +14,17 @@ from bandits.numerics.sparse_rows import MOST_FEATURES
 
 from ._arrays import MOST_COLUMNS
 from ._features import Encoding
-from ._forms import Features, column_features, is_cheap_to_write_out, sparse_features
+from ._forms import Features, is_cheap_to_write_out, make_array_features, make_sparse_features
 
-__all__ = ["file_features"]
+__all__ = ["make_file_features"]
 
 MOST_DENSE_CELLS = 2**27  # limit beyond `MOST_COLUMNS` columns: a gigabyte, which takes a minute to prepare
 
 
-def file_features(name: str, file: SparseFile, encoding: Encoding, intercept: bool, form: str | None) -> Features:
+def make_file_features(name: str, file: SparseFile, encoding: Encoding, intercept: bool, form: str | None) -> Features:
     """Make contexts in the ``form`` that an agent reads, if feasible; None means the file's native form."""
     rows = file.rows
-    sparse = sparse_features(name, rows)
+    sparse = make_sparse_features(name, rows)
     if form == "sparse" or rows.n_features == MOST_FEATURES:  # hashed names are no columns
         return sparse
 
@@ -38,7 +38,7 @@ def file_features(name: str, file: SparseFile, encoding: Encoding, intercept: bo
     if not is_dense:
         return sparse
 
-    dense = column_features(name, rows.dense(used), encoding, intercept, form, used.tolist())
+    dense = make_array_features(name, rows.dense(used), encoding, intercept, form, used.tolist())
     if dense.preparation is None:
         return dense
     return dense._replace(preparation=replace(dense.preparation, omits_zeros=True))

@@ -13,10 +13,10 @@ from bandits.protocol import FloatArray
 
 from ._features import words_of
 
-__all__ = ["with_tokens"]
+__all__ = ["replace_with_tokens"]
 
 
-def with_tokens(table: Table, contexts: FloatArray, preparation: Preparation) -> tuple[FloatArray, Preparation]:
+def replace_with_tokens(table: Table, contexts: FloatArray, preparation: Preparation) -> tuple[FloatArray, Preparation]:
     """Replace the embeddings in the contexts (n, d) of a table by token ids, which come first and are not scaled.
 
     Raises:

@@ -31,7 +31,7 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 from bandits.text.wording import some
 
-from .._identifiers import columns_with_identifiers, has_default_features
+from .._identifiers import has_default_features, list_former_features
 from ._class_rewards import ClassRewards
 from ._data import labelled, with_arrays
 from ._features import Encoding, Standardise
@@ -116,7 +116,7 @@ class Classification(TableRows):
         shape: Sequence[int] = (),
     ) -> None:
         if self._keeps_identifiers and not features:
-            features = columns_with_identifiers(data, digest, decimal, label) or ()
+            features = list_former_features(data, digest, decimal, label) or ()
         multi_hot = splits_label_sets(digest)
         encoding = Encoding(tuple(categories), tuple(text), encoder, embedding, standardise, tuple(shape), multi_hot)
         self._forms = partial(labelled, data, label, digest, intercept, decimal, tuple(features), encoding)

@@ -20,9 +20,9 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
-from ._click_features import log_preparation
-from ._click_rates import features_of, fit_rates
-from ._clicks import click_log
+from ._click_features import make_lazy_preparation
+from ._click_rates import fit_rates, get_features
+from ._clicks import read_click_log
 from ._rows import DrawnRows
 
 __all__ = ["ClickModel"]
@@ -70,7 +70,7 @@ class ClickModel(DrawnRows):
         decimal: str | None = None,
     ) -> None:
         chosen = None if features is None else tuple(features)
-        log = click_log(data, action, reward, propensity, chosen, digest, decimal)
+        log = read_click_log(data, action, reward, propensity, chosen, digest, decimal)
         if not log.clicks:
             raise ValueError(
                 f"{data}: column '{reward}' has other values than 0 and 1, but click_model simulates clicks. Use the "
@@ -78,13 +78,13 @@ class ClickModel(DrawnRows):
             )
 
         self._add_to_note(log.note)
-        super().__init__(streams, len(log.action), features_of(log))
+        super().__init__(streams, len(log.action), get_features(log))
         self._theta = fit_rates(log)
         self._noise = streams.reward
         self._rates = np.empty((len(log.arms), streams.size))
         self._lane = np.arange(streams.size)
 
-        preparation = log_preparation(data, digest, decimal, log.used)
+        preparation = make_lazy_preparation(data, digest, decimal, log.used)
         self.problem = Problem(
             n_arms=len(log.arms),
             arm_names=log.arms,

@@ -37,7 +37,7 @@ from bandits.protocol import Context, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
 from ..stochastic._arms import Arms
-from ..stochastic.gaussian import noise_levels
+from ..stochastic.gaussian import validate_noise_levels
 
 __all__ = ["Linear"]
 
@@ -157,8 +157,8 @@ class Linear(Arms):
 
         self._shared = shared
         self._shape = (d, 1 if shared else n_arms, streams.size)
-        self.theta, norm = _parameter(streams, parameter, n_arms, d, disjoint or shared, parameter_norm)
-        levels = noise_levels(sd, n_arms) if link == "identity" else None
+        self.theta, norm = _build_parameter(streams, parameter, n_arms, d, disjoint or shared, parameter_norm)
+        levels = validate_noise_levels(sd, n_arms) if link == "identity" else None
         super().__init__(streams, zeros((n_arms, streams.size)), levels)
         self.gaps = empty(self.means.shape)  # written in every round, as is the best arm
         self._best = empty(streams.size, np.int64)
@@ -237,7 +237,7 @@ def longest(vectors: FloatArray) -> float:
     return max(math.sqrt(math.fsum(x * x for x in row)) for row in vectors.tolist())
 
 
-def _parameter(
+def _build_parameter(
     streams: Streams,
     parameter: Sequence[float] | Sequence[Sequence[float]] | None,
     n_arms: int,

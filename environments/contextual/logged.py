@@ -42,12 +42,12 @@ from bandits.protocol import Abilities, Agent, BoolArray, Feedback, FloatArray, 
 from bandits.registry import register_environment
 
 from .._base import FromTable
-from ._click_features import log_preparation
-from ._click_rates import features_of, held_out_rates
-from ._clicks import click_log
-from ._hashed_log import hashed_log
+from ._click_features import make_lazy_preparation
+from ._click_rates import get_features, predict_held_out_rates
+from ._clicks import read_click_log
+from ._hashed_log import read_hashed_log
 from ._replay import Replay
-from ._rows import empty_context, show
+from ._rows import allocate_context, show
 
 __all__ = ["Logged"]
 
@@ -101,13 +101,13 @@ class Logged(FromTable):
         self._features: FloatArray | SparseRows | None
         preparation: Callable[[], Preparation] | None
         if encoder is None:
-            log = click_log(*arguments)
+            log = read_click_log(*arguments)
             self._features = log.features
             context = log.context
-            preparation = log_preparation(data, digest, decimal, log.used)
+            preparation = make_lazy_preparation(data, digest, decimal, log.used)
             position = note = None
         else:
-            log, (self._features, context, preparation, note), position = hashed_log(*arguments)
+            log, (self._features, context, preparation, note), position = read_hashed_log(*arguments)
 
         self.problem = Problem(
             n_arms=len(log.arms),
@@ -128,7 +128,7 @@ class Logged(FromTable):
         self._rates: FloatArray | None = None  # fitted lazily, in the first round
         self._refused = 0
         self._agent_ignores_context = False
-        self._context = None if self._features is None else empty_context(self._features, size)
+        self._context = None if self._features is None else allocate_context(self._features, size)
         self._feedback = Feedback(np.empty(size), np.full(size, np.nan))
         self._total, self._used, self._fitted = np.zeros((3, size))
         self.most_rounds = int(log.rounds)
@@ -187,7 +187,7 @@ class Logged(FromTable):
         self._used += 1 / self._log.propensity[self._replay.row]
         if self._log.clicks:
             if self._rates is None:
-                self._rates = held_out_rates(self._log)
+                self._rates = predict_held_out_rates(self._log)
             self._fitted += self._rates[self._replay.row]
         self._replay.score(reward)
         return self._feedback
@@ -218,7 +218,7 @@ class Logged(FromTable):
         return {
             "n_rounds": len(log.action),
             "n_actions": n_arms,
-            "context": features_of(log).copy(),
+            "context": get_features(log).copy(),
             "action_context": np.eye(n_arms),
             "action": log.action.copy(),
             "position": None,

@@ -35,12 +35,14 @@ from bandits.protocol import Context, FloatArray, Problem
 from bandits.registry import register_environment
 
 from ..stochastic._arms import Arms
-from ..stochastic.gaussian import noise_levels
+from ..stochastic.gaussian import validate_noise_levels
 from .linear import longest, to_sphere
 
 __all__ = ["MisspecifiedLinear"]
 
-NOBODY = 2**32 - 1  # a replication that is never played; its stream draws the features that all replications share
+SHARED_REPLICATION = (
+    2**32 - 1
+)  # a replication that is never played; its stream draws the features that all replications share
 
 
 @register_environment("misspecified_linear", source="Dong and Yang (2023)")
@@ -77,18 +79,18 @@ class MisspecifiedLinear(Arms):
         sd: float | Sequence[float] = 0.0,
     ) -> None:
         checks.at_least("epsilon", epsilon, 0)
-        self.features = _features(streams.seed, features, n_arms, n_features)
+        self.features = _build_features(streams.seed, features, n_arms, n_features)
         d, n_arms, _ = self.features.shape
         checks.whole("sparsity", sparsity, 1, d, "that is the number of features")
 
         size = streams.size
-        self.theta = _sparse_directions(streams, d, sparsity)
+        self.theta = _draw_sparse_directions(streams, d, sparsity)
         self.linear = np.empty((n_arms, size))
         self._context = np.ascontiguousarray(np.broadcast_to(self.features, (d, n_arms, size)))
         inner_products(self._context, self.theta, self.linear)
-        error = epsilon * _signs(adversary, self.features[:, :, 0], self.linear, epsilon, streams)
+        error = epsilon * _choose_error_signs(adversary, self.features[:, :, 0], self.linear, epsilon, streams)
 
-        levels = noise_levels(sd, n_arms)
+        levels = validate_noise_levels(sd, n_arms)
         super().__init__(streams, self.linear + error, levels)
         self.problem = Problem(
             n_arms=n_arms,
@@ -109,7 +111,7 @@ class MisspecifiedLinear(Arms):
         """Return None: no lower bound is known."""
 
 
-def _features(
+def _build_features(
     seed: int, features: Sequence[Sequence[float]] | None, n_arms: int | None, n_features: int | None
 ) -> FloatArray:
     """Validate the given features, or draw features: shape (d, K, 1)."""
@@ -123,12 +125,12 @@ def _features(
 
     n_arms = checks.at_least("n_arms", n_arms, 1)
     n_features = checks.at_least("n_features", n_features, 1)
-    drawn = Streams(seed, 1, NOBODY).instance.normals(0, n_features * n_arms).reshape(n_features, n_arms, 1)
+    drawn = Streams(seed, 1, SHARED_REPLICATION).instance.normals(0, n_features * n_arms).reshape(n_features, n_arms, 1)
     to_sphere(drawn, 1.0, np.empty(1))
     return drawn
 
 
-def _sparse_directions(streams: Streams, d: int, sparsity: int) -> FloatArray:
+def _draw_sparse_directions(streams: Streams, d: int, sparsity: int) -> FloatArray:
     """Draw for each lane a unit vector with ``sparsity`` non-zeros at random positions, shape (d, 1, B)."""
     values = streams.instance.normals(0, sparsity)[:, None, :]
     to_sphere(values, 1.0, np.empty(streams.size))
@@ -138,7 +140,9 @@ def _sparse_directions(streams: Streams, d: int, sparsity: int) -> FloatArray:
     return theta
 
 
-def _signs(adversary: str, features: FloatArray, linear: FloatArray, epsilon: float, streams: Streams) -> FloatArray:
+def _choose_error_signs(
+    adversary: str, features: FloatArray, linear: FloatArray, epsilon: float, streams: Streams
+) -> FloatArray:
     """Choose the sign of each error, (K, B), given the ``features`` (d, K) and the ``linear`` means (K, B)."""
     if adversary == "random":
         return np.where(streams.instance.uniforms(0, linear.shape[0]) < 0.5, -1.0, 1.0)

@@ -33,14 +33,14 @@ from bandits.registry import register_environment
 from bandits.text.numbers import count_text
 
 from ._features import Encoding, Standardise
-from ._forms import table_features
-from ._label_sets import label_table, labelled_file
+from ._forms import make_table_features
+from ._label_sets import read_label_table, read_labelled_file
 from ._multi_hot import splits_label_sets
-from ._ratings import Ratings, Repeated, rating_table
+from ._ratings import Ratings, Repeated, read_rating_table
 from ._row_order import RowOrder
 from ._rows import TableRows
-from ._score_table import BUILT_IN, ScoreTable, note_on_codes, with_scores
-from ._scores import FullScores, ListedScores, scores_of_matrix
+from ._score_table import BUILT_IN, ScoreTable, remark_on_codes, with_scores
+from ._scores import FullScores, ListedScores, make_scores
 
 __all__ = ["Scored"]
 
@@ -48,7 +48,7 @@ MODELS = ("calculator", "sentiment", "flan_t5_small", "flan_t5_base")  # the arm
 
 
 @lru_cache(maxsize=6)
-def score_table(
+def read_score_table(
     data: str,
     scores: tuple[str, ...],
     features: tuple[str, ...],
@@ -62,7 +62,7 @@ def score_table(
     """Read a table of scores, with contexts in ``form`` (None: native). ``costs`` lists the cost columns, if any."""
     names_columns = bool(scores or features or costs or encoding.categories or encoding.text)
     if data != BUILT_IN and not names_columns:
-        labelled = labelled_file(data, digest, encoding, form)
+        labelled = read_labelled_file(data, digest, encoding, form)
         if labelled:
             return labelled
 
@@ -90,15 +90,15 @@ def score_table(
         raise ValueError(f"'{named[0]}' is not among the features: add it, as in features=['{named[0]}']")
 
     table, values, note = _read_scores(table, scores, not_rated)
-    contexts = table_features(table, features, encoding, True, form) if features else None
+    contexts = make_table_features(table, features, encoding, True, form) if features else None
     cost_matrix = table.matrix(costs, "costs") if costs else None
-    return replace(ScoreTable.of(scores_of_matrix(values), scores, contexts, table.note, note), costs=cost_matrix)
+    return replace(ScoreTable.of(make_scores(values), scores, contexts, table.note, note), costs=cost_matrix)
 
 
 def _read_scores(table: Table, names: Sequence[str], not_rated: float | None) -> tuple[Table, FloatArray, str | None]:
     """Return the rows that have a score, their scores (n, K) with NaN where an arm is absent, and a note."""
     values = np.stack([table.numbers(name, "scores", empty=np.nan) for name in names], axis=1)
-    note = note_on_codes(values, not_rated)
+    note = remark_on_codes(values, not_rated)
     if not_rated is None:
         if (gaps := np.argwhere(np.isnan(values.T))).size:
             arm, row = gaps[0]
@@ -223,14 +223,22 @@ class Scored(TableRows):
             columns = Ratings(
                 user, item, rating, tuple(features), tuple(item_features), repeated, not_rated, self._version
             )
-            self._forms = partial(rating_table, data, columns, digest, decimal, encoding)
+            self._forms = partial(read_rating_table, data, columns, digest, decimal, encoding)
         elif labels:
             self._forms = partial(
-                label_table, data, tuple(labels), tuple(features), digest, decimal, encoding, is_current
+                read_label_table, data, tuple(labels), tuple(features), digest, decimal, encoding, is_current
             )
         else:
             self._forms = partial(
-                score_table, data, tuple(scores), tuple(features), cost_columns, digest, decimal, not_rated, encoding
+                read_score_table,
+                data,
+                tuple(scores),
+                tuple(features),
+                cost_columns,
+                digest,
+                decimal,
+                not_rated,
+                encoding,
             )
         table = self._forms(None)
 

@@ -14,7 +14,7 @@ from bandits.numerics.kernels import log
 from bandits.protocol import FloatArray, IntArray
 from bandits.text.wording import one_line, some
 
-__all__ = ["bradley_terry", "ratings_of_votes"]
+__all__ = ["fit_bradley_terry", "fit_ratings"]
 
 PAIRS = (("model_a", "model_b"), ("option_a", "option_b"), ("left", "right"), ("a", "b"), ("first", "second"))
 WINNERS = ("winner", "preferred", "choice", "vote")
@@ -22,7 +22,7 @@ EVEN = ("tie", "both", "draw", "equal", "neither", "none")
 
 
 @lru_cache(maxsize=4)
-def ratings_of_votes(data: str, digest: str | None) -> tuple[list[float], str]:
+def fit_ratings(data: str, digest: str | None) -> tuple[list[float], str]:
     """Fit ratings to a table of ``model_a, model_b, winner``. Return them in alphabetical order, with a note."""
     table = read_table(data, digest)
     names = {name.casefold(): name for name in table.frame.columns}
@@ -38,7 +38,7 @@ def ratings_of_votes(data: str, digest: str | None) -> tuple[list[float], str]:
     options, codes = np.unique(np.concatenate(shown), return_inverse=True)
     first, second = codes.reshape(2, -1)
     _check_connected(table.name, options, first, second)
-    ratings = bradley_terry(first, second, _share(table, pair, shown, names), len(options))
+    ratings = fit_bradley_terry(first, second, _read_outcomes(table, pair, shown, names), len(options))
 
     listed = ", ".join(
         f"{k} {name} {rating:.0f}" for k, (name, rating) in enumerate(zip(options, ratings, strict=True))
@@ -64,7 +64,7 @@ def _check_connected(name: str, options: Any, first: IntArray, second: IntArray)
         )
 
 
-def bradley_terry(first: IntArray, second: IntArray, share: FloatArray, n_options: int) -> list[float]:
+def fit_bradley_terry(first: IntArray, second: IntArray, share: FloatArray, n_options: int) -> list[float]:
     """Fit Elo ratings by maximum likelihood, rounded to a tenth of a point, with mean 1000.
 
     Each option also gets one tie against an average option, so that an unbeaten option has a finite rating.
@@ -92,7 +92,7 @@ def bradley_terry(first: IntArray, second: IntArray, share: FloatArray, n_option
     return rounded
 
 
-def _share(table: Table, pair: Sequence[str], shown: Sequence[Any], names: dict[str, str]) -> FloatArray:
+def _read_outcomes(table: Table, pair: Sequence[str], shown: Sequence[Any], names: dict[str, str]) -> FloatArray:
     """Return 1 where the first option was preferred, 0 where the second was, 0.5 for a tie."""
     indicator_columns = [f"winner_{name}" for name in pair]
     if set(indicator_columns) <= names.keys():  # a column of 0 and 1 for each

@@ -30,7 +30,7 @@ from bandits.registry import register_environment
 from bandits.theory.best_arm import information_needed
 
 from ..stochastic._arms import Arms
-from ._votes import ratings_of_votes
+from ._votes import fit_ratings
 
 __all__ = ["Duels", "condorcet_winner", "dueling_bound", "fewest_duels", "wins_by_rating"]
 
@@ -54,7 +54,7 @@ def condorcet_winner(wins: FloatArray) -> IntArray:
     return np.where(unbeaten.any(axis=0), unbeaten.argmax(axis=0), -1)
 
 
-def information(wins: FloatArray) -> FloatArray:
+def compute_evidence(wins: FloatArray) -> FloatArray:
     """Return the evidence against i from a duel with j: ``kl(P[i, j], 1/2)`` if i is worse, else 0; (K, K)."""
     with np.errstate(divide="ignore", invalid="ignore"):
         lost = np.where(wins > 0, wins * np.log(2 * wins), 0.0)
@@ -65,7 +65,7 @@ def information(wins: FloatArray) -> FloatArray:
 def dueling_bound(wins: FloatArray, winner: int) -> float:
     """Return the lower bound on regret per log T for one instance (K, K); infinite if the best option is tied."""
     gap = wins[winner] - 0.5
-    evidence = information(wins)
+    evidence = compute_evidence(wins)
     cost = np.divide(gap[:, None] + gap, 2 * evidence, out=np.full_like(evidence, np.inf), where=evidence > 0)
     return float(np.delete(cost.min(axis=1), winner).sum())
 
@@ -80,7 +80,7 @@ def fewest_duels(wins: FloatArray, winner: int, delta: float) -> float:
 
         sum over i != c of   kl(delta, 1 - delta) / (max over j of kl(P[i, j], 1/2) where i loses)
     """
-    most = np.delete(information(wins).max(axis=1), winner)
+    most = np.delete(compute_evidence(wins).max(axis=1), winner)
     with np.errstate(divide="ignore"):
         return float(information_needed(delta) * (1.0 / most).sum())
 
@@ -123,13 +123,13 @@ class Duels(Arms):
             )
 
         if data is not None:
-            ratings, self.note = ratings_of_votes(data, digest)
+            ratings, self.note = fit_ratings(data, digest)
         if wins is not None:
-            self.wins = _probabilities(wins)
+            self.wins = _validate_preferences(wins)
         elif ratings is not None:
             self.wins = wins_by_rating(checks.vector("ratings", ratings, "option")[:, None])
         else:
-            self.wins = wins_by_rating(_drawn(streams, checks.at_least("n_options", n_options, 1), spread))
+            self.wins = wins_by_rating(_draw_ratings(streams, checks.at_least("n_options", n_options, 1), spread))
 
         k = len(self.wins)
         self.winner = condorcet_winner(self.wins)
@@ -160,13 +160,13 @@ class Duels(Arms):
         return Bound("Komiyama et al. bound", constants if constants.size == 1 else constants[None])
 
 
-def _drawn(streams: Streams, n_options: int, spread: float) -> FloatArray:
+def _draw_ratings(streams: Streams, n_options: int, spread: float) -> FloatArray:
     if not 0 < spread <= 10_000:
         raise ValueError(f"spread (the standard deviation of Elo ratings) must lie in (0, 10000], got {spread:g}")
     return spread * streams.instance.normals(0, n_options)
 
 
-def _probabilities(wins: Sequence[Sequence[float]]) -> FloatArray:
+def _validate_preferences(wins: Sequence[Sequence[float]]) -> FloatArray:
     table = checks.matrix("wins", wins, "option", "option")
     if table.shape[0] != table.shape[1]:
         raise ValueError(f"wins must be a square matrix, such as [[0.5, 0.7], [0.3, 0.5]], got shape {table.shape}")

@@ -11,7 +11,7 @@ from bandits.errors import PlayError
 from bandits.protocol import Context, FloatArray
 from bandits.text.wording import shortened
 
-__all__ = ["FiniteStates", "Vectors", "brief", "observations_for"]
+__all__ = ["FiniteStates", "Vectors", "format_briefly", "make_observation_converter"]
 
 _MOST_FEATURES = 100_000  # states, or numbers of a vector: the context has a row for each
 
@@ -45,7 +45,7 @@ class FiniteStates:
         state = 0
         for value, lowest, size in zip(coordinates, self._lowest, self._sizes, strict=True):
             if not 0 <= value - lowest < size:
-                raise PlayError(f"the observation {brief(observation)} lies outside the observation space")
+                raise PlayError(f"the observation {format_briefly(observation)} lies outside the observation space")
             state = state * size + int(value) - lowest
         return state
 
@@ -75,7 +75,9 @@ class Vectors:
         """Return an observation as a state."""
         state = (*np.ravel(observation).tolist(), 0.0)
         if len(state) != len(self.ended) or not all(map(math.isfinite, state)):
-            raise PlayError(f"an observation must be {len(self.ended) - 1} finite numbers, got {brief(observation)}")
+            raise PlayError(
+                f"an observation must be {len(self.ended) - 1} finite numbers, got {format_briefly(observation)}"
+            )
         return state
 
     def show(self, states: list[Any]) -> FloatArray:
@@ -83,7 +85,7 @@ class Vectors:
         return np.ascontiguousarray(np.array(states, dtype=np.float64).T)
 
 
-def observations_for(spaces: Any, space: Any, size: int) -> FiniteStates | Vectors:
+def make_observation_converter(spaces: Any, space: Any, size: int) -> FiniteStates | Vectors:
     """Return the converter for an observation space; ``spaces`` is the module ``gymnasium.spaces``."""
     if isinstance(space, spaces.Box):
         return Vectors(math.prod(space.shape))
@@ -93,11 +95,11 @@ def observations_for(spaces: Any, space: Any, size: int) -> FiniteStates | Vecto
     if all(isinstance(part, spaces.Discrete) for part in parts):
         return FiniteStates([int(part.start) for part in parts], [int(part.n) for part in parts], size)
     raise ValueError(
-        f"needs a Box, Discrete or MultiDiscrete observation space, or a Tuple of Discrete, got {brief(space)}: "
-        "register a version with the wrapper FlattenObservation"
+        f"needs a Box, Discrete or MultiDiscrete observation space, or a Tuple of Discrete, got "
+        f"{format_briefly(space)}: register a version with the wrapper FlattenObservation"
     )
 
 
-def brief(value: object) -> str:
+def format_briefly(value: object) -> str:
     """Format a value in one short line."""
     return shortened(" ".join(repr(value).split()), 60)

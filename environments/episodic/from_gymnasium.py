@@ -33,7 +33,7 @@ from bandits.registry import register_environment
 from bandits.text.installing import import_of_extra
 
 from .._base import BaseEnvironment
-from ._observations import FiniteStates, brief, observations_for
+from ._observations import FiniteStates, format_briefly, make_observation_converter
 from ._transition_table import TransitionTable
 
 __all__ = ["FromGymnasium"]
@@ -70,9 +70,9 @@ class FromGymnasium(BaseEnvironment):
         self._new_copy = partial(_Copy, id, options or {})
         self._copies = [self._new_copy(seed) for seed in streams.instance.integers(0, 2**40).tolist()]
         first = self._copies[0].env
-        self._states = observations_for(gymnasium.spaces, first.observation_space, streams.size)
+        self._states = make_observation_converter(gymnasium.spaces, first.observation_space, streams.size)
         if not isinstance(first.action_space, gymnasium.spaces.Discrete):
-            raise ValueError(f"needs a Discrete action space, got {brief(first.action_space)}: discretise it")
+            raise ValueError(f"needs a Discrete action space, got {format_briefly(first.action_space)}: discretise it")
         self._first_action = int(first.action_space.start)
         n_arms = int(first.action_space.n)
         if episode is None:
@@ -85,11 +85,11 @@ class FromGymnasium(BaseEnvironment):
         self._range = None
         if isinstance(self._states, FiniteStates):
             self._shown = self._states.state
-            table = _table_of(gymnasium, [copy.env for copy in self._copies])
+            table = _find_transition_table(gymnasium, [copy.env for copy in self._copies])
             if table is not None:
                 self._table = TransitionTable(table, self._states.read, self._states.ended, self._first_action, n_arms)
         if isinstance(self._states, FiniteStates) or reward_range is not None:  # tabular agents need bounds
-            self._range = _reward_range(reward_range, self._table)
+            self._range = _choose_reward_range(reward_range, self._table)
         if not use_table:  # the table may still have supplied the reward range
             self._table = None
         self.regret_unknown = self._table is None
@@ -109,7 +109,9 @@ class FromGymnasium(BaseEnvironment):
         """Refuse options that are no dictionary, and an id that imports a module: declarations run no code."""
         options = given.get("options")
         if not isinstance(options, Mapping | None):
-            raise ValueError(f"options must be a dictionary, such as {{'is_slippery': False}}, got {brief(options)}")
+            raise ValueError(
+                f"options must be a dictionary, such as {{'is_slippery': False}}, got {format_briefly(options)}"
+            )
         _check_id(given.get("id"))
         return given
 
@@ -177,7 +179,7 @@ class _Copy:
     def __init__(self, name: str, options: Mapping[str, Any], seed: int) -> None:
         generators = GlobalGenerators(seed)
         with generators:  # a constructor may draw the instance
-            self.env = _make(name, options)
+            self.env = _make_env(name, options)
         layers = [self.env]
         while layers[-1] is not self.env.unwrapped:
             layers.append(layers[-1].env)
@@ -208,7 +210,7 @@ def _check_id(name: object) -> None:
         raise ValueError(f"id must not name a module, got {name!r}: import it in your script or plug-in file")
 
 
-def _make(name: str, options: Mapping[str, Any]) -> Any:
+def _make_env(name: str, options: Mapping[str, Any]) -> Any:
     """Make one copy, without the time limit and without Gymnasium's checker, which would warn for each copy."""
     gymnasium = import_of_extra("gymnasium", "gymnasium")
     _check_id(name)  # again: a stored default does not pass through `resolve`
@@ -220,7 +222,7 @@ def _make(name: str, options: Mapping[str, Any]) -> Any:
         raise ValueError(" ".join(str(error).split())) from None
 
 
-def _table_of(gymnasium: Any, copies: Sequence[Any]) -> Any:
+def _find_transition_table(gymnasium: Any, copies: Sequence[Any]) -> Any:
     """Return the transition table ``P[state][action]``; None if there is none, or a wrapper could change it."""
     first = copies[0].env if isinstance(copies[0], gymnasium.wrappers.OrderEnforcing) else copies[0]
     table = getattr(first, "P", None)
@@ -231,13 +233,13 @@ def _table_of(gymnasium: Any, copies: Sequence[Any]) -> Any:
     return table
 
 
-def _reward_range(given: Sequence[float] | None, table: TransitionTable | None) -> tuple[float, float]:
+def _choose_reward_range(given: Sequence[float] | None, table: TransitionTable | None) -> tuple[float, float]:
     """Return the interval of rewards, with the 0 of an episode that has ended."""
     if given is None:
         if table is None:
             raise ValueError("has no transition table to show the rewards of a step: pass reward_range=[low, high]")
         given = table.reward_range
     elif len(given) != 2 or not -math.inf < given[0] <= given[1] < math.inf:
-        raise ValueError(f"reward_range must be two finite numbers [low, high], got {brief(list(given))}")
+        raise ValueError(f"reward_range must be two finite numbers [low, high], got {format_briefly(list(given))}")
     low, high = min(given[0], 0.0), max(given[1], 0.0)
     return (low, high) if low < high else (0.0, 1.0)

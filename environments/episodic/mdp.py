@@ -81,7 +81,7 @@ class MDP(BaseEnvironment):
         rewards: Sequence[Sequence[float]],
         episode: int = 10,
     ) -> None:
-        probabilities, means = _checked(transitions, rewards)
+        probabilities, means = _validate_mdp(transitions, rewards)
         checks.at_least("episode", episode, 1)
         n_states, n_arms = means.shape
         values = best_values(probabilities, means, episode)
@@ -126,7 +126,7 @@ class MDP(BaseEnvironment):
         return (t - 1) % len(self._best)
 
 
-def _checked(transitions: Any, rewards: Any) -> tuple[FloatArray, FloatArray]:
+def _validate_mdp(transitions: Any, rewards: Any) -> tuple[FloatArray, FloatArray]:
     """Return transitions and rewards as arrays, after checking that they describe an MDP."""
     try:
         probabilities, means = np.array(transitions, dtype=np.float64), np.array(rewards, dtype=np.float64)

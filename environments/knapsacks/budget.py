@@ -27,7 +27,7 @@ from bandits.registry import register_environment
 from bandits.theory.spending import best_plan
 
 from .._base import BaseEnvironment
-from ..combinatorial._places import prices_of
+from ..combinatorial._places import validate_prices
 from ..stochastic.bernoulli import probabilities
 
 __all__ = ["Budget"]
@@ -72,15 +72,15 @@ class Budget(BaseEnvironment):
             raise ValueError("Pass either means=[...], with optional costs, or n_arms=5 to draw both at random.")
 
         if means is None:
-            pays, spends = _drawn(streams, checks.at_least("n_arms", n_arms, 1))
+            pays, spends = _draw_arms(streams, checks.at_least("n_arms", n_arms, 1))
         else:
-            pays, spends = _declared(means, costs, len(budgets))
+            pays, spends = _validate_arms(means, costs, len(budgets))
         if len(spends) != len(budgets):
             raise ValueError(
                 f"budget has {len(budgets)} entries, but costs describes {len(spends)} resources. Pass one budget for "
                 "each resource."
             )
-        worth = prices_of(prices, len(pays))
+        worth = validate_prices(prices, len(pays))
 
         shape = (len(pays) + 1, streams.size)  # the last arm skips the round
         self._pays = np.zeros(shape)
@@ -120,7 +120,7 @@ class Budget(BaseEnvironment):
         return {"budget_left": self._left.min(axis=0)}
 
 
-def _declared(
+def _validate_arms(
     means: Sequence[float], costs: Sequence[float] | Sequence[Sequence[float]] | None, n: int
 ) -> tuple[FloatArray, FloatArray]:
     """Validate the probabilities that an arm pays, (K, 1), and spends a unit of each of n resources, (D, K, 1)."""
@@ -139,7 +139,7 @@ def _declared(
     return pays, spends[..., None]
 
 
-def _drawn(streams: Streams, n_arms: int) -> tuple[FloatArray, FloatArray]:
+def _draw_arms(streams: Streams, n_arms: int) -> tuple[FloatArray, FloatArray]:
     """Draw means (K, B) and costs (1, K, B). Costs grow with the squared mean, and are highest for the best arm."""
     first, second = streams.instance.uniforms(0, 2 * n_arms).reshape(2, n_arms, streams.size)
     pays = 0.1 + 0.8 * first

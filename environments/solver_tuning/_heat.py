@@ -19,14 +19,14 @@ import numpy as np
 from bandits.numerics.kernels import copy_matrix, kernel
 from bandits.protocol import FloatArray
 
-__all__ = ["HeatCosts", "conjugate_gradients", "diffusion", "heat_costs", "skewed"]
+__all__ = ["HeatCosts", "conjugate_gradients", "diffusion", "get_heat_costs", "skew_field"]
 
 GOLDEN = 0.6180339887498949
 GOLDEN_STEPS = 10  # narrows the interval of omegas to 1 % of its length
 
 
 @kernel
-def apply(u: FloatArray, s: float, n: int, out: FloatArray) -> None:
+def apply_operator(u: FloatArray, s: float, n: int, out: FloatArray) -> None:
     """Compute ``out = u + s A_0 u``."""
     for k in range(1, 2 * n):
         first = max(1, k - n + 1)
@@ -91,7 +91,7 @@ def conjugate_gradients(
     sums = work[4, 0]
 
     work[:] = 0.0
-    apply(x, s, n, product)
+    apply_operator(x, s, n, product)
     for k in range(1, 2 * n):
         for i in range(1, n + 1):
             r[k, i] = rhs[k, i] - product[k, i]
@@ -103,7 +103,7 @@ def conjugate_gradients(
     copy_matrix(z, p)
     rho = inner(r, z, sums)
     for iteration in range(1, cap + 1):
-        apply(p, s, n, product)
+        apply_operator(p, s, n, product)
         alpha = rho / inner(p, product, sums)
         for k in range(1, 2 * n):
             for i in range(1, n + 1):
@@ -122,7 +122,7 @@ def conjugate_gradients(
     return cap + 1
 
 
-def skewed(values: FloatArray) -> FloatArray:
+def skew_field(values: FloatArray) -> FloatArray:
     """Convert a field (n, n) to the skewed layout."""
     n = values.shape[0]
     i, j = np.indices((n, n))
@@ -137,7 +137,7 @@ def diffusion(time: float) -> float:
     return max(0.1 * wave, -10.0 * wave, 0.0)
 
 
-def bump(points: int, x: float, y: float, radius: float) -> FloatArray:
+def make_bump(points: int, x: float, y: float, radius: float) -> FloatArray:
     """Return the bump ``exp(1 - 1 / (1 - |.|^2 / radius^2))`` around (x, y) on the grid (n, n), and 0 outside."""
     at = np.arange(1, points + 1) / (points + 1)
     square = ((at[:, None] - x) ** 2 + (at[None, :] - y) ** 2) / radius**2
@@ -148,7 +148,7 @@ def bump(points: int, x: float, y: float, radius: float) -> FloatArray:
 def source(points: int, time: float) -> FloatArray:
     """Return the source: 32 times a bump of radius 1/8 that circles the centre at distance 1/4, with period 1/8."""
     angle = 16.0 * np.pi * time
-    return 32.0 * bump(points, 0.5 + 0.25 * float(np.cos(angle)), 0.5 + 0.25 * float(np.sin(angle)), 0.125)
+    return 32.0 * make_bump(points, 0.5 + 0.25 * float(np.cos(angle)), 0.5 + 0.25 * float(np.sin(angle)), 0.125)
 
 
 class HeatCosts:
@@ -170,7 +170,7 @@ class HeatCosts:
         self.dt = dt
         self.tolerance = tolerance
         self.cap = cap
-        self.field = skewed(bump(points, 0.5, 0.5, 0.25))
+        self.field = skew_field(make_bump(points, 0.5, 0.5, 0.25))
         self._work = np.empty((5, *self.field.shape))
         self.context: list[float] = []
         self.costs: list[list[int]] = []
@@ -187,8 +187,8 @@ class HeatCosts:
         after = (step + 1) * dt
         half = 0.5 * dt * (n + 1) ** 2
         rhs = np.zeros_like(self.field)
-        apply(self.field, -half * diffusion(before), n, rhs)
-        rhs += skewed(0.5 * dt * (source(n, before) + source(n, after)))
+        apply_operator(self.field, -half * diffusion(before), n, rhs)
+        rhs += skew_field(0.5 * dt * (source(n, before) + source(n, after)))
 
         s = half * diffusion(after)
         self.costs.append([self._solve(rhs, s, omega)[0] for omega in self.omegas])
@@ -227,6 +227,6 @@ class HeatCosts:
 
 
 @functools.lru_cache(maxsize=8)
-def heat_costs(points: int, omegas: tuple[float, ...], dt: float, tolerance: float, cap: int) -> HeatCosts:
+def get_heat_costs(points: int, omegas: tuple[float, ...], dt: float, tolerance: float, cap: int) -> HeatCosts:
     """Return the cost table for these parameters, which is deterministic and so is shared within a process."""
     return HeatCosts(points, omegas, dt, tolerance, cap)

@@ -38,7 +38,7 @@ from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
 from .._base import BaseEnvironment
-from ._heat import heat_costs
+from ._heat import get_heat_costs
 from .relaxation import GRID, check_stopping
 
 __all__ = ["HeatEquation"]
@@ -100,7 +100,7 @@ class HeatEquation(BaseEnvironment):
     def observe(self, t: int) -> FloatArray:
         """Return the diffusion at the end of the round's time step, shape (1, B)."""
         steps = (self._first + t - 1).tolist()
-        table = heat_costs(*self._parameters)
+        table = get_heat_costs(*self._parameters)
         table.ensure(max(steps) + 1)
         self._cost = np.array([table.costs[step] for step in steps], dtype=np.int64).T
         self._others = np.minimum([table.others[step] for step in steps], self._cap).T

@@ -23,16 +23,16 @@ _SIMPSON = np.array([1.0, *[4.0, 2.0] * 4095, 4.0, 1.0])
 
 
 @inline
-def _window(a: float, b: float) -> tuple[float, float, float]:
+def _find_window(a: float, b: float) -> tuple[float, float, float]:
     """Return the subinterval of [a, b] that holds nearly all its standard normal mass, and the mode on [a, b]."""
     peak = min(max(a, 0.0), b)
     reach = np.sqrt(peak * peak + 2.0 * _DEPTH)
     return max(a, -reach), min(b, reach), peak
 
 
-def _piece(a: float, b: float) -> tuple[float, float]:
+def _integrate_normal(a: float, b: float) -> tuple[float, float]:
     """Return ``log P(a < Z < b)`` plus a constant, and the mean of Z given a < Z < b, for a standard normal Z."""
-    a, b, peak = _window(a, b)
+    a, b, peak = _find_window(a, b)
     z = a + (b - a) / (_SIMPSON.size - 1) * np.arange(_SIMPSON.size)
     weights = _SIMPSON * exponentials(0.5 * (peak - z) * (peak + z))
     mass = np.cumsum(weights)[-1]  # in a fixed order
@@ -47,7 +47,7 @@ class _Bounded(Distributions):
         self._sd = sd
         self.support = interval
         self._ends = (np.array(interval) - centres[:, None]) / sd  # in standard units, (K, 2)
-        self._log_mass, self._inside = np.array([_piece(a, b) for a, b in self._ends]).T
+        self._log_mass, self._inside = np.array([_integrate_normal(a, b) for a, b in self._ends]).T
 
     def _log_ratio(self, best: int) -> FloatArray:
         """Return the mean log ratio of each arm's Gaussian density to the best arm's, conditioned on the interval."""
@@ -57,10 +57,10 @@ class _Bounded(Distributions):
 
 
 @kernel
-def _reject(ends: FloatArray, key: Key, t: int, action: IntArray, out: FloatArray) -> None:
+def _draw_truncated(ends: FloatArray, key: Key, t: int, action: IntArray, out: FloatArray) -> None:
     """Draw truncated standard normals by rejection from uniform proposals, of which at least 1 in 37 is accepted."""
     for b in range(action.size):
-        low, high, peak = _window(ends[action[b], 0], ends[action[b], 1])
+        low, high, peak = _find_window(ends[action[b], 0], ends[action[b], 1])
         attempt, accepted = 0, False
         while not accepted:
             u, v = uniform_pair(key, b, t, attempt)
@@ -78,7 +78,7 @@ class Truncated(_Bounded):
 
     def draw(self, stream: Stream, t: int, action: IntArray) -> FloatArray:
         z = np.empty(action.size)
-        _reject(self._ends, stream.key, t, action, z)
+        _draw_truncated(self._ends, stream.key, t, action, z)
         return np.clip(self._centres[action] + self._sd * z, *self.support)  # against rounding
 
     def divergences(self, best: int) -> FloatArray:
@@ -91,7 +91,9 @@ class Clipped(_Bounded):
 
     def __init__(self, centres: FloatArray, sd: float, interval: tuple[float, float]) -> None:
         super().__init__(centres, sd, interval)
-        self._log_tails = np.array([(_piece(-math.inf, a)[0], _piece(b, math.inf)[0]) for a, b in self._ends]).T
+        self._log_tails = np.array(
+            [(_integrate_normal(-math.inf, a)[0], _integrate_normal(b, math.inf)[0]) for a, b in self._ends]
+        ).T
         self._shares = exponentials(np.vstack([self._log_tails, self._log_mass]))
         self._shares /= np.cumsum(self._shares, axis=0)[-1]
         below, above, inside = self._shares

@@ -42,7 +42,7 @@ class Distributions(ABC):
         return None
 
 
-def _excess(x: FloatArray, y: FloatArray) -> FloatArray:
+def _compute_exponential_kl(x: FloatArray, y: FloatArray) -> FloatArray:
     """Return the KL divergence of exponentials with means x and y: ``r - 1 - log(r)``, accurate near r = x / y = 1."""
     d = (x - y) / y
     return np.where(np.abs(d) < 1e-5, d * d * (0.5 - d / 3.0), d - np.log(x / y))
@@ -67,7 +67,7 @@ class Gamma(Distributions):
         return self.means[action] / self._shape * standard
 
     def divergences(self, best: int) -> FloatArray:
-        return self._shape * _excess(self.means, self.means[best])
+        return self._shape * _compute_exponential_kl(self.means, self.means[best])
 
 
 class Pareto(Distributions):
@@ -86,11 +86,11 @@ class Pareto(Distributions):
         return self._minimum[action] * exponentials(self._log_mean[action] * stream.exponential(t))
 
     def divergences(self, best: int) -> FloatArray | None:
-        return _excess(self._log_mean, self._log_mean[best]) if self.family else None
+        return _compute_exponential_kl(self._log_mean, self._log_mean[best]) if self.family else None
 
 
 @kernel
-def _invert(cdf: FloatArray, ends: IntArray, action: IntArray, uniform: FloatArray, out: IntArray) -> None:
+def _invert_cdf(cdf: FloatArray, ends: IntArray, action: IntArray, uniform: FloatArray, out: IntArray) -> None:
     """Find by bisection the first entry above the uniform in arm a's part ``cdf[ends[a] : ends[a + 1]]``."""
     for b in range(action.size):
         low = ends[action[b]]
@@ -111,7 +111,7 @@ class _Finite(Distributions):
 
     def draw(self, stream: Stream, t: int, action: IntArray) -> FloatArray:
         index = np.empty_like(action)
-        _invert(self._cdf, self._ends, action, stream.uniform(t), index)
+        _invert_cdf(self._cdf, self._ends, action, stream.uniform(t), index)
         return self._values[index]
 
 
@@ -145,7 +145,7 @@ class Poisson(_Finite):
         self.means = means
 
     def divergences(self, best: int) -> FloatArray:
-        return self.means * _excess(self.means[best], self.means)
+        return self.means * _compute_exponential_kl(self.means[best], self.means)
 
 
 _TAILS = np.array([0.5, 1e-2, 1e-4])  # probabilities; further out, numerical quantiles become slow and inexact

@@ -10,7 +10,7 @@ import numpy as np
 from bandits import checks
 from bandits.protocol import FloatArray
 
-from .._reward_tables import checked_interval
+from .._reward_tables import validate_interval
 from ._bounded_gaussians import Clipped, Truncated
 from ._distributions import Distributions, Gamma, Pareto, Poisson
 
@@ -64,7 +64,7 @@ def build_family(
 def _build_bounded_gaussians(
     family: Family, means: FloatArray, sd: float | None, interval: tuple[float, ...] | None
 ) -> Distributions:
-    low, high = checked_interval((0.0, 1.0) if interval is None else interval)
+    low, high = validate_interval((0.0, 1.0) if interval is None else interval)
     if sd is None:
         sd = 1.0
     _check_range("sd", sd, _SD_RANGE[0] * (high - low), _SD_RANGE[1] * (high - low))

@@ -15,7 +15,7 @@ from bandits.registry import register_environment
 from bandits.simulation.specs import Spec, environment
 
 from .._base import BaseEnvironment
-from .._reward_tables import reward_columns, reward_range, with_reward_table
+from .._reward_tables import read_reward_columns, resolve_reward_table, reward_range
 from ._arms import lai_robbins_bound
 from ._bounded_gaussians import Clipped, Truncated
 from ._distributions import Distributions, Quantiles, Samples
@@ -139,7 +139,7 @@ class AnyArms(_Stationary):
             arms = build_family(family, tuple(means or ()), shape=shape, minimum=minimum, sd=sd, interval=ends)
             interval = arms.support if isinstance(arms, Truncated | Clipped) else None
         elif data:
-            samples, self.note = reward_columns(data, tuple(columns or ()), digest, decimal, np.nan)
+            samples, self.note = read_reward_columns(data, tuple(columns or ()), digest, decimal, np.nan)
             arms = Samples(samples)
         else:
             arms = Quantiles([parse_distribution(text) for text in distributions or ()])
@@ -151,7 +151,7 @@ class AnyArms(_Stationary):
         distributions = parameters.get("distributions")
         if isinstance(distributions, list | tuple):
             parameters = {**parameters, "distributions": [format_distribution(arm) for arm in distributions]}
-        return with_reward_table(parameters)
+        return resolve_reward_table(parameters)
 
 
 def _choose_way(

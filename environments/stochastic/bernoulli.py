@@ -17,14 +17,14 @@ from ._means import Prior, build_means, draw_smooth_means, draw_uniform_means, i
 __all__ = ["Bernoulli", "bernoulli_lai_robbins"]
 
 
-def beta_means(stream: Stream, n_arms: int, a: float, b: float) -> FloatArray:
+def draw_beta_means(stream: Stream, n_arms: int, a: float, b: float) -> FloatArray:
     """Draw means (K, B) from a Beta distribution."""
     if not (0.01 <= a <= 1e12 and 0.01 <= b <= 1e12):
         raise ValueError(f"prior beta takes two numbers in [0.01, 1e12], got beta:{a:g},{b:g}")
     return stream.betas(0, np.full((n_arms, stream.size), a), np.full((n_arms, stream.size), b))
 
 
-def smooth_rates(stream: Stream, n_arms: int, low: float, high: float, length: float) -> FloatArray:
+def draw_smooth_rates(stream: Stream, n_arms: int, low: float, high: float, length: float) -> FloatArray:
     """Draw means (K, B) that are about uniform between two numbers, and change smoothly from arm to arm."""
     if low > high:
         raise ValueError(f"prior smooth takes the lower rate first, got smooth:{low:g},{high:g},{length:g}")
@@ -43,9 +43,9 @@ def to_shares(normals: FloatArray) -> None:
 
 PRIORS = {
     "uniform": Prior(draw_uniform_means, (0.0, 1.0)),
-    "beta": Prior(beta_means, (1.0, 1.0)),
-    "smooth": Prior(smooth_rates, (0.0, 1.0, 0.2)),
-    "jeffreys": Prior(lambda stream, n_arms: beta_means(stream, n_arms, 0.5, 0.5), ()),
+    "beta": Prior(draw_beta_means, (1.0, 1.0)),
+    "smooth": Prior(draw_smooth_rates, (0.0, 1.0, 0.2)),
+    "jeffreys": Prior(lambda stream, n_arms: draw_beta_means(stream, n_arms, 0.5, 0.5), ()),
 }
 
 

@@ -19,7 +19,7 @@ from bandits.registry import register_environment
 
 from ._arms import Arms
 from ._means import build_means
-from .gaussian import PRIORS, noise_levels
+from .gaussian import PRIORS, validate_noise_levels
 
 __all__ = ["DriftingGaussian"]
 
@@ -55,7 +55,7 @@ class DriftingGaussian(Arms):
             prior = prior or "normal:0,0"
 
         start = build_means(streams, PRIORS, means=means, n_arms=n_arms, prior=prior)
-        levels = noise_levels(sd, len(start))
+        levels = validate_noise_levels(sd, len(start))
         self._stream = streams.instance
         self._volatility = volatility
         super().__init__(streams, start + np.zeros(streams.size), levels)

@@ -53,7 +53,7 @@ class Gaussian(SteadyArms):
         values = build_means(
             streams, PRIORS, means=means, n_arms=n_arms, best=best, gap=gap, prior=prior, takes_gap=True
         )
-        self._levels = noise_levels(sd, values.shape[0])
+        self._levels = validate_noise_levels(sd, values.shape[0])
         super().__init__(streams, values, self._levels)
         self._smooth = is_smooth(prior)
         self.problem = Problem(n_arms=values.shape[0], noise_sd=self._levels.copy())
@@ -65,7 +65,7 @@ class Gaussian(SteadyArms):
         return lai_robbins_bound(gaussian_lai_robbins(self.means, self._levels), self.means)
 
 
-def noise_levels(sd: float | Sequence[float], n_arms: int) -> FloatArray:
+def validate_noise_levels(sd: float | Sequence[float], n_arms: int) -> FloatArray:
     """Validate ``sd``, and return one noise level per arm, shape (K,)."""
     levels = np.asarray(sd, dtype=np.float64)
     if levels.ndim and levels.shape != (n_arms,):

@@ -17,7 +17,7 @@ from bandits.registry import register_environment
 
 from ._arms import Arms
 from .bernoulli import bernoulli_lai_robbins, probabilities
-from .gaussian import gaussian_lai_robbins, noise_levels
+from .gaussian import gaussian_lai_robbins, validate_noise_levels
 
 __all__ = ["Piecewise"]
 
@@ -47,7 +47,7 @@ class Piecewise(Arms):
         rewards: Literal["bernoulli", "gaussian"] = "bernoulli",
         sd: float | Sequence[float] = 1.0,
     ) -> None:
-        self._segments = [_segment(row, s, rewards) for s, row in enumerate(means)]
+        self._segments = [_validate_segment(row, s, rewards) for s, row in enumerate(means)]
         if len({segment.shape for segment in self._segments}) != 1:
             raise ValueError("means must have the same number of arms in every segment, and at least one segment")
         starts = tuple(starts)
@@ -56,7 +56,7 @@ class Piecewise(Arms):
 
         n_arms = len(means[0])
         self._starts = starts
-        noise = noise_levels(sd, n_arms) if rewards == "gaussian" else None
+        noise = validate_noise_levels(sd, n_arms) if rewards == "gaussian" else None
         super().__init__(streams, self._segments[0], noise)
         self._current = 0
         self.problem = Problem(
@@ -105,7 +105,7 @@ class Piecewise(Arms):
             self.set_means(self._segments[current])
 
 
-def _segment(row: Sequence[float], number: int, rewards: str) -> FloatArray:
+def _validate_segment(row: Sequence[float], number: int, rewards: str) -> FloatArray:
     values = np.asarray(row, dtype=np.float64)
     if values.ndim != 1 or values.size == 0 or not np.isfinite(values).all():
         raise ValueError(f"means[{number}] must be a list of finite numbers, one per arm, got {row}")

@@ -10,7 +10,7 @@ import pandas as pd
 import pytest
 
 from bandits import Context, Policy, Problem, Streams, agent, environment, evaluate_policy
-from bandits.applications.serving.scales import rescaler
+from bandits.applications.serving.scales import make_rescaler
 from bandits.errors import BadParameter
 from bandits.io.tables.files import read_log_table, read_sparse_table, read_table
 from bandits.io.tables.frames import digest_of
@@ -271,5 +271,5 @@ def test_the_user_ids_of_a_long_table_are_no_arm():
 def test_a_column_that_does_not_vary_in_a_test_table_keeps_its_value():
     training = built(data=pd.DataFrame({"size": [1, 5], "mark": [0, 1], "y": [0, 1]}), label="y")
     test = built(data=pd.DataFrame({"size": [5, 5], "mark": [0, 1], "y": [0, 1]}), label="y")
-    rescale = rescaler(training.problem.preparation(), test.problem, "the test table", pytest.fail)
+    rescale = make_rescaler(training.problem.preparation(), test.problem, "the test table", pytest.fail)
     assert rescale(np.array([-1.0, 1.0])).tolist() == [1, -1, 1]

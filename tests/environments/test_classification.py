@@ -66,8 +66,8 @@ def test_features_are_standardised_and_a_1_is_added():
 
 def test_the_synthetic_set_never_changes():
     """Frequencies of its classes, and a few of its numbers: another generator would be another data set."""
-    features, labels = _data.covertype_like(2000)
-    more, _ = _data.covertype_like(3000)
+    features, labels = _data.draw_covertype_like(2000)
+    more, _ = _data.draw_covertype_like(3000)
     assert (features == more[:2000]).all()
     assert (features[:, 10:].sum(axis=1) == 2).all()  # one area, one soil
     assert np.bincount(labels).tolist() == [744, 961, 121, 11, 33, 58, 72]

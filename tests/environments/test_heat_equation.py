@@ -10,7 +10,13 @@ from scipy.sparse.linalg import spsolve
 from textbook_sor import laplacian
 
 from bandits import Streams, environment
-from bandits.environments.solver_tuning._heat import HeatCosts, conjugate_gradients, diffusion, heat_costs, skewed
+from bandits.environments.solver_tuning._heat import (
+    HeatCosts,
+    conjugate_gradients,
+    diffusion,
+    get_heat_costs,
+    skew_field,
+)
 from bandits.errors import BadParameter
 
 
@@ -53,12 +59,12 @@ def test_counts_and_solutions_are_those_of_the_textbook(n, omega, s):
     matrix = (sparse.eye_array(n * n) + s * sparse.csr_array(laplacian(n))).tocsr()
     for _ in range(5):
         rhs, start = rng.normal(size=(2, n, n))
-        x = skewed(start)
-        count = conjugate_gradients(skewed(rhs), x, s, omega, 1e-8, 10_000, np.empty((5, 2 * n + 1, n + 2)))
+        x = skew_field(start)
+        count = conjugate_gradients(skew_field(rhs), x, s, omega, 1e-8, 10_000, np.empty((5, 2 * n + 1, n + 2)))
         assert count == textbook(matrix, rhs.ravel(), start.ravel(), omega)[0]
         exact = spsolve(matrix.tocsc(), rhs.ravel()).reshape(n, n)
         np.testing.assert_allclose(straight(x, n), exact, atol=1e-6)
-        inside = skewed(np.ones((n, n))) > 0
+        inside = skew_field(np.ones((n, n))) > 0
         assert (x[~inside] == 0).all()
 
 
@@ -106,13 +112,13 @@ def test_costs_depend_on_the_round_alone():
         piece.ensure(steps)
     assert whole.costs == piece.costs
     assert whole.others == piece.others
-    assert heat_costs(*parameters) is heat_costs(*parameters)
+    assert get_heat_costs(*parameters) is get_heat_costs(*parameters)
 
 
 def test_regret_and_comparators():
     omegas = [0.0, 1.0, 1.5, 1.9]
     env = environment("heat_equation", points=12, omegas=omegas, dt=0.005).build(Streams(1, 2))
-    table, plain, optimal = heat_costs(12, tuple(omegas), 0.005, 1e-8, 10_000), 0.0, 0.0
+    table, plain, optimal = get_heat_costs(12, tuple(omegas), 0.005, 1e-8, 10_000), 0.0, 0.0
     for t in range(1, 181):
         assert env.observe(t)[0] == pytest.approx(diffusion(t * 0.005))
         costs = table.costs[t - 1]
@@ -145,7 +151,7 @@ def test_systems_that_meet_the_cap_are_recorded():
         env.observe(t)
         feedback = env.step(t, np.zeros(2, dtype=np.int64))
         assert (feedback.reward >= -5).all()
-    costs = np.array(heat_costs(12, (0.0,), 0.01, 1e-8, 5).costs[:70])
+    costs = np.array(get_heat_costs(12, (0.0,), 0.01, 1e-8, 5).costs[:70])
     assert (env.log(70)["unsolved"] == (costs > 5).sum()).all()
     assert 0 < (costs > 5).sum() < 70
 

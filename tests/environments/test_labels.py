@@ -8,12 +8,12 @@ import pytest
 from scipy.integrate import solve_ivp
 
 from bandits import Streams, agent, environment, simulate
-from bandits.environments.active_learning.labels import spring
+from bandits.environments.active_learning.labels import simulate_springs
 from bandits.errors import BadParameter
 
 
 def test_the_spring_reaches_as_far_as_an_ordinary_solver_says():
-    items, labels = spring(4)
+    items, labels = simulate_springs(4)
     for (k, w), label in zip(items[[0, 6, 15]], labels[[0, 6, 15]], strict=True):
         solution = solve_ivp(
             lambda t, x, k=k, w=w: [x[1], 0.5 * np.cos(w * t) - k * x[0] - 0.5 * x[1]],

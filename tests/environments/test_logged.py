@@ -10,8 +10,8 @@ import pytest
 
 from bandits import Streams, agent, environment, register_agent, simulate
 from bandits.environments.contextual import logged
-from bandits.environments.contextual._click_rates import features_of, fit_rates, held_out_rates
-from bandits.environments.contextual._clicks import ClickLog, click_log, click_rates, news_like
+from bandits.environments.contextual._click_rates import fit_rates, get_features, predict_held_out_rates
+from bandits.environments.contextual._clicks import ClickLog, compute_click_rates, draw_news_log, read_click_log
 from bandits.errors import BadParameter, PlayError, UsageError
 from bandits.simulation.cell import Cell
 from bandits.simulation.job import SimulationJob
@@ -97,7 +97,7 @@ def test_policies_gain_nothing_by_learning_from_noise(monkeypatch):
         noise = ClickLog(
             "noise", rng.normal(size=(1000, 10)), rng.integers(5, size=1000), clicks, np.full(1000, 0.2), tuple("abcde")
         )
-        monkeypatch.setattr(logged, "click_log", lambda *parameters, noise=noise: noise)
+        monkeypatch.setattr(logged, "read_click_log", lambda *parameters, noise=noise: noise)
         env = cell.build_environment(Streams(seed, 20))
         result = play(env, cell.build_agent(env, Streams(seed, 20)), size=20, checkpoints=(150,))
         gain.append(result["reward"].mean() / (150 * clicks.mean()) - 1)
@@ -248,10 +248,10 @@ def test_a_simulator_of_clicks_needs_clicks(log):
 
 def test_fitted_rates_are_near_the_true_ones():
     """The truth of news_like is logistic, too: what is left is the error of 50,000 rows."""
-    data = click_log("news_like", "", "", None, None, None)
+    data = read_click_log("news_like", "", "", None, None, None)
     x = Streams(0xC11C, len(data.action)).instance.normals(0, 4)
-    fitted = 1 / (1 + np.exp(-features_of(data) @ fit_rates(data).T))
-    assert np.abs(fitted.T - click_rates(x)).mean() < 0.006
+    fitted = 1 / (1 + np.exp(-get_features(data) @ fit_rates(data).T))
+    assert np.abs(fitted.T - compute_click_rates(x)).mean() < 0.006
 
 
 def test_rates_are_held_out_of_every_arm_if_a_site_showed_them_in_turn():
@@ -259,10 +259,10 @@ def test_rates_are_held_out_of_every_arm_if_a_site_showed_them_in_turn():
     shown = np.arange(400) % 2
     clicked = (np.arange(400) % 8 < 4) * shown  # none on arm 0, half on arm 1
     log = ClickLog("turns", None, shown, clicked.astype(float), np.full(400, 0.5), ("a", "b"))
-    assert held_out_rates(log) == pytest.approx(0.5 * shown, abs=0.1)
+    assert predict_held_out_rates(log) == pytest.approx(0.5 * shown, abs=0.1)
 
 
 def test_a_fixed_seed_draws_the_same_log():
-    first, second, other = news_like(100), news_like(100), news_like(100, seed=1)
+    first, second, other = draw_news_log(100), draw_news_log(100), draw_news_log(100, seed=1)
     assert (first.reward == second.reward).all()
     assert (first.propensity != other.propensity).any()

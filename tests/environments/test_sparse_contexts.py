@@ -8,9 +8,9 @@ import pytest
 from scipy import sparse
 
 from bandits import Streams, agent, environment
-from bandits.environments.contextual._arrays import as_frame
+from bandits.environments.contextual._arrays import convert_arrays
 from bandits.errors import BadParameter, UnsupportedProblem
-from bandits.io.tables.hashing import index_of_name, words_in
+from bandits.io.tables.hashing import hash_feature_name, list_distinct_words
 from bandits.simulation.cell import Cell
 from bandits.simulation.job import SimulationJob
 
@@ -41,12 +41,12 @@ def rows_of(spec, n):
 
 
 def named(*names):
-    return dict.fromkeys(map(index_of_name, names), 1.0)
+    return dict.fromkeys(map(hash_feature_name, names), 1.0)
 
 
 def test_the_hash_and_the_words_never_change():
-    assert index_of_name("town=Graz") == 1976444084
-    assert [*words_in("Win £100, win NOW! 你好")] == ["win", "£", "100", ",", "now", "!", "你", "好"]
+    assert hash_feature_name("town=Graz") == 1976444084
+    assert [*list_distinct_words("Win £100, win NOW! 你好")] == ["win", "£", "100", ",", "now", "!", "你", "好"]
 
 
 def test_hashing_keeps_zeros_and_makes_a_feature_of_each_word():
@@ -83,7 +83,7 @@ def test_a_small_matrix_is_dense_for_a_linear_agent_and_sparse_for_a_sparse_one(
 
 def test_a_wide_matrix_of_few_cells_becomes_a_table_as_in_release_0_3_0():
     x = sparse.coo_array(([1.0, 2.0], ([0, 1], [5, 5000])), shape=(2, 5001))
-    assert as_frame({"data": (x, [0, 1])})["data"].shape == (2, 5002)  # with the label
+    assert convert_arrays({"data": (x, [0, 1])})["data"].shape == (2, 5002)  # with the label
 
 
 def test_a_wide_matrix_gives_dense_agents_the_columns_in_use():
@@ -120,7 +120,7 @@ def test_dicts_and_files_give_their_features(tmp_path):
     (tmp_path / "a.vw").write_text("1 |user town=Graz age:0.5\n2 'tag| free free\n")
     (tmp_path / "a.svm").write_text("1 3:0.5 999999:1\n-1 2:1 3:2\n")
     dicts = [{"user": {"town": "Graz", "age": 0.5}, "gap": None}, {"free": 2}]
-    expected = [named("user^town=Graz") | {index_of_name("user^age"): 0.5}, {index_of_name("free"): 2.0}]
+    expected = [named("user^town=Graz") | {hash_feature_name("user^age"): 0.5}, {hash_feature_name("free"): 2.0}]
     assert rows_of(environment("classification", data="a.vw", replacement=False), 2) == expected
     assert (
         rows_of(environment("classification", data=(dicts, [1, 2]), encoder="hashing", replacement=False), 2)

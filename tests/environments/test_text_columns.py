@@ -29,7 +29,7 @@ TICKETS = pd.DataFrame(
     }
 )
 LINUCB = agent("linucb_disjoint", alpha=0.3)
-REAL_MODEL = encoders._model
+REAL_MODEL = encoders._load_model
 
 
 @pytest.fixture(autouse=True)
@@ -48,7 +48,7 @@ def loads(tmp_path, monkeypatch):
         names.append(name)
         return partial(hashed_words, salt=Path(name, "weights").read_text())
 
-    monkeypatch.setattr(encoders, "_model", model)
+    monkeypatch.setattr(encoders, "_load_model", model)
     return names
 
 
@@ -155,7 +155,7 @@ def test_what_cannot_be_embedded_gets_one_line(parameters, message):
 
 
 def test_without_the_library_it_says_what_to_install(monkeypatch):
-    monkeypatch.setattr(encoders, "_model", REAL_MODEL)
+    monkeypatch.setattr(encoders, "_load_model", REAL_MODEL)
     monkeypatch.setitem(sys.modules, "sentence_transformers", None)
     with pytest.raises(UsageError, match=r"needs sentence_transformers.*pip install.*\[text\]"):
         tickets().build(Streams(0, 2))

@@ -9,9 +9,9 @@ import pytest
 from bandits import Policy, Streams, agent, environment
 from bandits.applications.serving.file import read, write
 from bandits.applications.serving.rows import Rows
-from bandits.applications.serving.scales import rescaler
+from bandits.applications.serving.scales import make_rescaler
 from bandits.errors import BadParameter, UnsupportedProblem
-from bandits.io.tables.hashing import bucket_of
+from bandits.io.tables.hashing import hash_to_bucket
 
 PATIENTS = pd.DataFrame(
     {
@@ -106,7 +106,7 @@ def test_the_rows_of_another_table_get_the_policys_mean(ages):
     problem = Policy(agent("uniform"), declared(features=["age"])).problem
     rows = Rows(problem)
     world, x = contexts(declared(other), 4)
-    rescaled = rescaler(problem.preparation(), world.problem, "other", rows.warn)
+    rescaled = make_rescaler(problem.preparation(), world.problem, "other", rows.warn)
     assert np.array([*map(rescaled, x)]) == pytest.approx(rows.contexts(other))
 
 
@@ -123,7 +123,7 @@ def test_a_log_imputes_a_feature_that_is_named_and_finds_the_rule_in_its_gaps():
 
 def test_the_hash_never_changes():
     """The first byte of BLAKE2b with 8 bytes, as by ``printf abc | b2sum -l 64``."""
-    assert bucket_of("abc", 256) == 0xD8
+    assert hash_to_bucket("abc", 256) == 0xD8
 
 
 @pytest.mark.parametrize("named", [True, False])

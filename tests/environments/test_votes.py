@@ -8,7 +8,7 @@ import pytest
 from scipy.optimize import minimize
 
 from bandits import Streams, environment
-from bandits.environments.dueling._votes import bradley_terry
+from bandits.environments.dueling._votes import fit_bradley_terry
 
 FIRST, SECOND = np.random.default_rng(0).integers(0, 4, (2, 300))
 FIRST, SECOND = FIRST[FIRST != SECOND], SECOND[FIRST != SECOND]
@@ -23,7 +23,7 @@ def test_ratings_are_the_most_likely_ones():
         return np.sum(SHARE * lost(gap) + (1 - SHARE) * lost(-gap)) + ties[:4].sum() / 2 + 1e3 * elo[4] ** 2
 
     best = minimize(unlikely, np.zeros(5), tol=1e-10).x[:4]
-    assert bradley_terry(FIRST, SECOND, SHARE, 4) == pytest.approx(1000 + best - best.mean(), abs=0.2)
+    assert fit_bradley_terry(FIRST, SECOND, SHARE, 4) == pytest.approx(1000 + best - best.mean(), abs=0.2)
 
 
 def table(**columns):

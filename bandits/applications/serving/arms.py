@@ -65,7 +65,7 @@ class Absence:
         return action
 
 
-def absent_mask(absent: Iterable[Any], n_arms: int) -> BoolArray | None:
+def make_absent_mask(absent: Iterable[Any], n_arms: int) -> BoolArray | None:
     """Convert the absent arms of one request, as numbers or as K booleans, to a mask (K,); None if there are none.
 
     Raises:
@@ -106,13 +106,13 @@ def absent_masks(absent: Any, n: int, n_arms: int) -> BoolArray | None:
     if _is_list(absent):
         absent = [*absent]
     if not isinstance(absent, list) or not is_per_request(absent):
-        mask = absent_mask(absent, n_arms)
+        mask = make_absent_mask(absent, n_arms)
         return None if mask is None else np.broadcast_to(mask, (n, n_arms))
 
     if len(absent) != n:
         raise BadParameter(f"absent must have a list of arms for each of {n:,} requests, got {len(absent):,}")
     masks = np.zeros((n, n_arms), dtype=np.bool_)
-    for i, mask in enumerate(each("absent", partial(_mask_of_request, n_arms), absent)):
+    for i, mask in enumerate(each("absent", partial(_make_request_mask, n_arms), absent)):
         if mask is not None:
             masks[i] = mask
     return masks if masks.any() else None
@@ -123,14 +123,14 @@ def is_per_request(absent: Any) -> bool:
     return getattr(absent, "ndim", 1) > 1 or any(map(_is_list, absent))
 
 
-def _mask_of_request(n_arms: int, absent: Any) -> BoolArray | None:
-    """Call `absent_mask`, but refuse K zeros and ones, which could mean either a mask or the arms 0 and 1."""
+def _make_request_mask(n_arms: int, absent: Any) -> BoolArray | None:
+    """Call `make_absent_mask`, but refuse K zeros and ones, which could mean either a mask or the arms 0 and 1."""
     if _is_list(absent):
         absent = [*absent]
         bits = (isinstance(arm, int | np.integer) and not isinstance(arm, bool) and arm in (0, 1) for arm in absent)
         if len(absent) == n_arms and all(bits):
             raise BadParameter("a mask must hold booleans, got 0 and 1: convert it with .astype(bool)")
-    return absent_mask(absent, n_arms)
+    return make_absent_mask(absent, n_arms)
 
 
 def _is_list(value: object) -> bool:

@@ -65,7 +65,7 @@ class Outcomes(NamedTuple):
     costs: Sequence[FloatArray | None]
 
 
-def contexts_of(rows: Rows, problem: Problem, given: Contexts, expected: int | None = None) -> Requests:
+def make_requests(rows: Rows, problem: Problem, given: Contexts, expected: int | None = None) -> Requests:
     """Validate contexts and return them as requests. An integer n stands for n requests without a context."""
     if isinstance(given, int | np.integer):
         check_whole("the number of requests", given, 0)
@@ -97,7 +97,7 @@ def contexts_of(rows: Rows, problem: Problem, given: Contexts, expected: int | N
     return Requests(len(contexts), contexts)
 
 
-def by_index(**arguments: Any) -> list[Any]:
+def align_by_index(**arguments: Any) -> list[Any]:
     """Return the arguments, with every pandas object reordered to match the index of the first pandas object."""
     indexed = [name for name, value in arguments.items() if hasattr(value, "iloc")]
     if len(indexed) < 2:  # so a service needs no pandas
@@ -117,18 +117,18 @@ def each(name: str, convert: Callable[..., T], *columns: Sequence[Any]) -> list[
     return converted
 
 
-def rounds_of(t: Any) -> list[Any]:
+def validate_rounds(t: Any) -> list[Any]:
     """Return the rounds as a list, and refuse duplicates."""
-    rounds = _entries("t", t)
+    rounds = _list_entries("t", t)
     with suppress(TypeError):  # an unhashable entry is refused later, as an invalid round
         if len({*rounds}) < len(rounds):
             raise BadParameter(f"t names round {Counter(rounds).most_common(1)[0][0]} twice: pass each reward once")
     return rounds
 
 
-def logged_arms(problem: Problem, arms: Any) -> list[Any]:
+def validate_logged_arms(problem: Problem, arms: Any) -> list[Any]:
     """Validate the logged arms or slates, and return them as a list."""
-    shown = _entries("arms", arms)
+    shown = _list_entries("arms", arms)
     if problem.n_places is None and {*map(type, shown)} == {int} and 0 <= min(shown) <= max(shown) < problem.n_arms:
         return shown
     return each("arms", partial(arms_of, problem), shown)
@@ -139,14 +139,14 @@ def outcomes_of(problem: Problem, arms: Sequence[Any], rewards: Any, observation
     n = len(arms)
     if rewards is None and problem.n_places is None:
         raise BadParameter(f"rewards are required, one for each of {n:,} rounds")
-    numbers = [0.0] * n if rewards is None else _entries("rewards", rewards, n)
-    if not _in_range(problem, numbers):
+    numbers = [0.0] * n if rewards is None else _list_entries("rewards", rewards, n)
+    if not _are_rewards_in_range(problem, numbers):
         each("rewards", partial(check_reward, problem), numbers)
 
     def validate_entries(
         name: str, convert: Callable[..., FloatArray | None], given: Any, needed: bool
     ) -> list[FloatArray | None]:
-        entries = [None] * n if given is None else _entries(name, given, n)
+        entries = [None] * n if given is None else _list_entries(name, given, n)
         if given is None and not needed:
             return entries
         return each(name, partial(convert, problem), arms, entries)
@@ -156,7 +156,7 @@ def outcomes_of(problem: Problem, arms: Sequence[Any], rewards: Any, observation
     return Outcomes(numbers, checked_observations, validate_entries("costs", spent, costs, problem.budgets is not None))
 
 
-def _in_range(problem: Problem, rewards: list[Any]) -> bool:
+def _are_rewards_in_range(problem: Problem, rewards: list[Any]) -> bool:
     """Return whether all rewards are Python numbers in the problem's range. Only the extremes need a check."""
     if rewards and {*map(type, rewards)} <= {bool, int, float}:
         numbers = np.array(rewards, dtype=np.float64)
@@ -167,7 +167,7 @@ def _in_range(problem: Problem, rewards: list[Any]) -> bool:
     return False
 
 
-def _entries(name: str, given: Any, n: int | None = None) -> list[Any]:
+def _list_entries(name: str, given: Any, n: int | None = None) -> list[Any]:
     """Convert an array, a column or a list to a list, and check that its length is ``n``, if given."""
     if isinstance(given, str | Mapping | set) or not isinstance(given, Collection) or getattr(given, "ndim", 1) == 0:
         raise BadParameter(f"{name} must be a list or an array with an entry for each round, got {given!r:.80}")

@@ -17,7 +17,7 @@ from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD
 from ...protocol import Abilities, Agent, Problem
 from ...simulation.loop import MIN_LANES
 from ...simulation.specs import Spec
-from .chances import ELSEWHERE
+from .chances import FIRST_UNUSED_REPLICATION
 from .knowledge import take
 
 
@@ -63,8 +63,8 @@ class Bulk:
         drawn_from = Abilities.of(self._agent).drawn_from
         streams = Streams(self._seed, self._agent.lanes_for(len(contexts) * draws))
         for batch_agent, start, requests, context in self._iterate_blocks(problem, streams, contexts, absent, draws):
-            streams.agent.move(ELSEWHERE + start)
-            streams.ties.move(ELSEWHERE + start)
+            streams.agent.move(FIRST_UNUSED_REPLICATION + start)
+            streams.ties.move(FIRST_UNUSED_REPLICATION + start)
             arms = batch_agent.act(t, context)
             if drawn_from is None:
                 np.add.at(weights, (requests, arms[: len(requests)]), 1.0)
@@ -102,6 +102,6 @@ class Bulk:
             yield batch_agent, start, requests[: total - start], np.moveaxis(contexts[requests], 0, -1).copy()
 
 
-def played_features(contexts: FloatArray, arms: IntArray) -> FloatArray:
+def select_played_features(contexts: FloatArray, arms: IntArray) -> FloatArray:
     """Return the features (n, d) of the played arms, from (n, d) or (n, d, K)."""
     return contexts if contexts.ndim == 2 else contexts[np.arange(len(arms)), :, arms]

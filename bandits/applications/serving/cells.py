@@ -15,8 +15,8 @@ import numpy as np
 from ...errors import BadParameter
 from ...io.tables.cells import is_missing
 from ...io.tables.columns import SPACES
-from ...io.tables.encoders import PROBES, Encode, load, same_encoder, truncation_warning
-from ...io.tables.hashing import Cell, bucket_of
+from ...io.tables.encoders import PROBES, Encode, describe_truncation, load, same_encoder
+from ...io.tables.hashing import Cell, hash_to_bucket
 from ...io.tables.label_sets import split_cell
 from ...io.tables.table import YES, as_text
 from ...io.tables.tokens import token_ids
@@ -57,7 +57,7 @@ class Cells:
         """Return the features of n rows, (n, features), from the n cells of each column."""
         values = np.zeros((len(next(iter(cells.values()))), len(self._table.sources)), order="F")
         if self._numbers:
-            block = _finite([cells[name] for name in self._numbers], (len(self._numbers), len(values)))
+            block = _convert_if_finite([cells[name] for name in self._numbers], (len(self._numbers), len(values)))
             if block is None:
                 block = np.array([self._impute_numbers(name, cells[name], values, warn) for name in self._numbers])
             values[:, self._numbers_at] = block.T
@@ -75,11 +75,11 @@ class Cells:
                 values[:, list(positions.values())] = self._tokenise_texts(name, cells[name], warn)
             elif kind in ("list", "text"):
                 lists = self._embed_texts(name, cells[name]) if kind == "text" else cells[name]
-                values[:, list(positions.values())] = _column(name, lists, self._table.lengths[name])[
+                values[:, list(positions.values())] = _convert_column(name, lists, self._table.lengths[name])[
                     :, list(map(int, positions))
                 ]
             else:
-                angles = [_angles(name, cell) for cell in cells[name]]
+                angles = [_compute_angles(name, cell) for cell in cells[name]]
                 for source, i in self.columns[name].items():
                     values[:, i] = (np.sin, np.cos)[int(source.key)]([row[source.kind] for row in angles]).round(12)
 
@@ -90,7 +90,7 @@ class Cells:
     def read_words(self, name: str, cells: Sequence[Any]) -> Sequence[Cell]:
         """Normalise the cells of a categorical column: to a text, or to the distinct labels of a multi-label cell."""
         if (separator := self._table.separators.get(name)) is None:
-            return [*map(tidy, cells)]
+            return [*map(normalise_cell, cells)]
         return [sorted({*_list_labels(cell, separator)}) for cell in cells]
 
     def _mark_labels(
@@ -100,7 +100,7 @@ class Cells:
         n_buckets = self._table.lengths.get(name)
         for row, labels in enumerate(self.read_words(name, cells)):
             for label in labels:
-                key = label if n_buckets is None else bucket_of(label, n_buckets)
+                key = label if n_buckets is None else hash_to_bucket(label, n_buckets)
                 i = positions.get(key)
                 if i is not None:
                     values[row, i] = 1.0
@@ -110,14 +110,16 @@ class Cells:
     def _impute_numbers(self, name: str, cells: Sequence[Any], values: FloatArray, warn: Warn) -> FloatArray:
         """Return a column's numbers (n,) with the table's mean imputed, and set missing indicators in ``values``."""
         fill = self._table.fills.get(name)
-        numbers = _finite(cells, (len(cells),))
+        numbers = _convert_if_finite(cells, (len(cells),))
         if numbers is not None:
             return numbers
         if fill is None:
-            return _column(name, cells, None)[:, 0]
+            return _convert_column(name, cells, None)[:, 0]
 
         missing = [_is_empty(cell) or (isinstance(cell, str) and is_missing(cell)) for cell in cells]
-        numbers = _column(name, [fill if gap else cell for cell, gap in zip(cells, missing, strict=True)], None)[:, 0]
+        numbers = _convert_column(
+            name, [fill if gap else cell for cell, gap in zip(cells, missing, strict=True)], None
+        )[:, 0]
         if name in self._missing_at:
             values[:, self._missing_at[name]] = missing
         elif any(missing):
@@ -130,7 +132,7 @@ class Cells:
         if all(is_vector):
             return cells
 
-        texts = _texts(name, cells)
+        texts = _read_texts(name, cells)
         if self._encode is None:  # loaded lazily, because loading takes seconds
             encode = load(self._table.encoder)
             if not same_encoder(self._table.probe, encode(PROBES)):
@@ -146,25 +148,25 @@ class Cells:
 
     def _tokenise_texts(self, name: str, cells: Sequence[Any], warn: Warn) -> FloatArray:
         """Return the token ids of each text, for an agent that runs the encoder itself."""
-        texts = _texts(name, cells)
+        texts = _read_texts(name, cells)
         encoder = str(self._table.encoder)
-        if warning := truncation_warning(load(encoder), texts):
+        if warning := describe_truncation(load(encoder), texts):
             warn(f"long {name}", warning)
         return token_ids(encoder, texts)
 
 
 def _list_labels(cell: object, separator: str) -> list[str]:
     if isinstance(cell, list | tuple | set | frozenset | np.ndarray):
-        return [*map(tidy, cell)]
-    return split_cell(tidy(cell), separator)
+        return [*map(normalise_cell, cell)]
+    return split_cell(normalise_cell(cell), separator)
 
 
-def _texts(name: str, cells: Sequence[Any]) -> list[str]:
+def _read_texts(name: str, cells: Sequence[Any]) -> list[str]:
     """Check that the cells of a text column are texts or empty, and normalise them."""
     for cell in cells:
         if not (isinstance(cell, str) or _is_empty(cell)):
             raise BadParameter(f"column '{name}' of the context must be a text, got {cell!r:.80}")
-    return [tidy(cell) for cell in cells]
+    return [normalise_cell(cell) for cell in cells]
 
 
 def _mark_words(name: str, cells: Sequence[Any], positions: Mapping[Any, int], values: FloatArray, warn: Warn) -> None:
@@ -172,10 +174,13 @@ def _mark_words(name: str, cells: Sequence[Any], positions: Mapping[Any, int], v
     exact_matches = [positions.get(cell, -1) if isinstance(cell, str) else -1 for cell in cells]
     for row, i in enumerate(exact_matches):
         if i < 0:
-            i = _position(cells[row], positions)
+            i = _find_position(cells[row], positions)
         if i < 0:
             known = ", ".join(map(repr, positions))
-            warn(f"word {name}", f"column '{name}' is {tidy(cells[row])!r:.80}, and counts as none of {known:.300}")
+            warn(
+                f"word {name}",
+                f"column '{name}' is {normalise_cell(cells[row])!r:.80}, and counts as none of {known:.300}",
+            )
         else:
             values[row, i] = 1.0
 
@@ -183,13 +188,13 @@ def _mark_words(name: str, cells: Sequence[Any], positions: Mapping[Any, int], v
 def _mark_buckets(cells: Sequence[Any], n_buckets: int, positions: Mapping[Any, int], values: FloatArray) -> None:
     """Set the indicator of each row's hashed word. ``positions`` maps the table's buckets to feature positions."""
     for row, cell in enumerate(cells):
-        if (i := positions.get(bucket_of(tidy(cell), n_buckets))) is not None:
+        if (i := positions.get(hash_to_bucket(normalise_cell(cell), n_buckets))) is not None:
             values[row, i] = 1.0
 
 
-def _position(cell: Any, positions: Mapping[Any, int]) -> int:
+def _find_position(cell: Any, positions: Mapping[Any, int]) -> int:
     """Return the feature position for a cell that is not spelt as in the table, or -1. The number 7 matches "007"."""
-    for word in (tidy(cell), str(cell)):
+    for word in (normalise_cell(cell), str(cell)):
         if word in positions:
             return positions[word]
     if not isinstance(cell, int | float | np.number):
@@ -198,19 +203,19 @@ def _position(cell: Any, positions: Mapping[Any, int]) -> int:
     return codes[0] if len(codes) == 1 else -1
 
 
-def _column(name: str, cells: Sequence[Any], length: int | None) -> FloatArray:
+def _convert_column(name: str, cells: Sequence[Any], length: int | None) -> FloatArray:
     """Convert cells to finite numbers: (n, 1), or (n, length) if each cell is a list."""
-    numbers = _finite(cells, (len(cells), *_shape_of_cell(length)))
+    numbers = _convert_if_finite(cells, (len(cells), *_get_cell_shape(length)))
     if numbers is None:
-        return np.array([_numbers(name, cell, length) for cell in cells])
+        return np.array([_convert_cell(name, cell, length) for cell in cells])
     return numbers.reshape(len(cells), -1)
 
 
-def _shape_of_cell(length: int | None) -> tuple[int, ...]:
+def _get_cell_shape(length: int | None) -> tuple[int, ...]:
     return () if length is None else (length,)
 
 
-def _finite(cells: Any, shape: tuple[int, ...]) -> FloatArray | None:
+def _convert_if_finite(cells: Any, shape: tuple[int, ...]) -> FloatArray | None:
     """Convert cells at once if they are all finite numbers; else return None."""
     with suppress(TypeError, ValueError):
         numbers = np.asarray(cells)
@@ -219,13 +224,13 @@ def _finite(cells: Any, shape: tuple[int, ...]) -> FloatArray | None:
     return None
 
 
-def _numbers(name: str, cell: Any, length: int | None) -> list[float]:
+def _convert_cell(name: str, cell: Any, length: int | None) -> list[float]:
     """Convert a cell to one finite number, or to ``length`` numbers. Numeric text is refused: "1.250" is ambiguous."""
     if length is None and isinstance(cell, int | float) and math.isfinite(cell):
         return [float(cell)]
     with suppress(TypeError, ValueError):
         numbers = np.asarray(YES.get(cell.strip().lower(), cell) if isinstance(cell, str) else cell)
-        if numbers.dtype.kind in "biufO" and numbers.shape == _shape_of_cell(length):
+        if numbers.dtype.kind in "biufO" and numbers.shape == _get_cell_shape(length):
             numbers = numbers.astype(np.float64)
             if np.isfinite(numbers).all():
                 return list(numbers.ravel().tolist())
@@ -233,7 +238,7 @@ def _numbers(name: str, cell: Any, length: int | None) -> list[float]:
     raise BadParameter(f"column '{name}' of the context must be {expected}, got {cell!r:.80}")
 
 
-def _angles(name: str, cell: object) -> dict[str, float]:
+def _compute_angles(name: str, cell: object) -> dict[str, float]:
     """Return a time's hour, weekday and month as angles, for the cyclic features of `bandits.io.tables.times`."""
     try:
         if isinstance(cell, int | float | np.number):
@@ -247,7 +252,7 @@ def _angles(name: str, cell: object) -> dict[str, float]:
     return {part: 2 * math.pi * turn for part, turn in turns.items()}
 
 
-def tidy(cell: object) -> str:
+def normalise_cell(cell: object) -> str:
     """Convert a cell to text, with Unicode and white space normalised as in a table."""
     if _is_empty(cell):
         return ""

@@ -12,10 +12,10 @@ from ...simulation.state import is_deterministic, leaves
 from .arms import Absence
 from .batches import Requests
 
-ELSEWHERE = 2**31  # the first of the replications whose random numbers no simulation or policy uses
+FIRST_UNUSED_REPLICATION = 2**31  # the first of the replications whose random numbers no simulation or policy uses
 
 
-def exact_probabilities(agent: Agent, drawn_from: str, t: int, context: FloatArray | None) -> FloatArray:
+def compute_exact_probabilities(agent: Agent, drawn_from: str, t: int, context: FloatArray | None) -> FloatArray:
     """Let an agent act, and return the probabilities (K,) from which its first replication has drawn."""
     agent.act(t, context)
     weights: FloatArray = getattr(agent, drawn_from)[:, 0]
@@ -40,13 +40,13 @@ class Chances:
     def of(self, t: int, context: FloatArray | None, n_arms: int, draws: int, skipped: int = 0) -> FloatArray:
         """Return each arm's probability in round t, (K,): exact, or from ``draws`` draws after ``skipped`` draws."""
         if self._name is not None:
-            return exact_probabilities(self._agent, self._name, t, context)
+            return compute_exact_probabilities(self._agent, self._name, t, context)
 
         counts: FloatArray = np.zeros(n_arms)
         if self.exact:
             draws = 1
         for i in range(draws):
-            self._move_streams(ELSEWHERE + skipped + i)
+            self._move_streams(FIRST_UNUSED_REPLICATION + skipped + i)
             arms = np.atleast_1d(self._agent.act(t, context)[..., 0])
             counts[arms[arms >= 0]] += 1.0  # -1 is an empty position of a slate
         return np.asarray(counts / draws)

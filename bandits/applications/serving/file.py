@@ -26,8 +26,8 @@ from ...io.store.disk import Disk
 Arrays = Mapping[str, NDArray[Any]]
 
 FORMAT = 1
-_LARGE = 2**15  # smaller arrays are never compressed
-_FACTS, _CHECKSUM = "facts", "sha256"
+_MIN_COMPRESSED_BYTES = 2**15  # smaller arrays are never compressed
+_METADATA, _CHECKSUM = "facts", "sha256"
 
 
 def write(path: str | os.PathLike[str], facts: Mapping[str, Any], arrays: Arrays) -> None:
@@ -37,8 +37,8 @@ def write(path: str | os.PathLike[str], facts: Mapping[str, Any], arrays: Arrays
         StoreError: The file cannot be written.
     """
     text = json.dumps({"format": FORMAT, **facts})
-    members: dict[str, Any] = {_FACTS: np.frombuffer(text.encode(), dtype=np.uint8), **arrays}
-    members[_CHECKSUM] = _checksum(members)
+    members: dict[str, Any] = {_METADATA: np.frombuffer(text.encode(), dtype=np.uint8), **arrays}
+    members[_CHECKSUM] = _compute_checksum(members)
 
     data = io.BytesIO()
     with zipfile.ZipFile(data, "w") as archive:  # as `numpy.savez` does, which would compress all arrays or none
@@ -60,7 +60,7 @@ def write(path: str | os.PathLike[str], facts: Mapping[str, Any], arrays: Arrays
 
 def _is_mostly_zeros(array: NDArray[Any]) -> bool:
     """Return whether an array is large and at least half zeros, like a hash table, and so worth compressing."""
-    return array.nbytes >= _LARGE and 2 * int(np.count_nonzero(array)) <= array.size
+    return array.nbytes >= _MIN_COMPRESSED_BYTES and 2 * int(np.count_nonzero(array)) <= array.size
 
 
 def read(path: str | os.PathLike[str]) -> tuple[dict[str, Any], dict[str, NDArray[Any]]]:
@@ -83,12 +83,12 @@ def read(path: str | os.PathLike[str]) -> tuple[dict[str, Any], dict[str, NDArra
         raise PolicyFileError(f"{path} is not a saved policy, or is truncated: save it again") from error
 
     checksum = arrays.pop(_CHECKSUM, None)
-    if not damaged and (checksum is None or _FACTS not in arrays):
+    if not damaged and (checksum is None or _METADATA not in arrays):
         raise PolicyFileError(f"{path} holds arrays, but no policy: load a file that Policy.save wrote")
-    if damaged or not np.array_equal(checksum, _checksum(arrays)):
+    if damaged or not np.array_equal(checksum, _compute_checksum(arrays)):
         raise PolicyFileError(f"{path} fails its checksum, so it was damaged or changed: save it again")
 
-    metadata = json.loads(arrays.pop(_FACTS).tobytes())
+    metadata = json.loads(arrays.pop(_METADATA).tobytes())
     if metadata["format"] != FORMAT:
         raise PolicyFileError(
             f"{path} was saved by version {metadata['version']} of this package: install that, or later"
@@ -102,7 +102,7 @@ _UNREADABLE = (
 )  # fmt: skip  # what damaged archives may raise
 
 
-def _checksum(arrays: Arrays) -> NDArray[np.uint8]:
+def _compute_checksum(arrays: Arrays) -> NDArray[np.uint8]:
     """Compute the SHA-256 checksum of the arrays' names, dtypes, shapes and values."""
     checksum = hashlib.sha256()
     for name, array in sorted(arrays.items()):

@@ -14,7 +14,7 @@ from ...io.tables.pairs import PairPreparation, add_item_names, make_empty_rows,
 from ...numerics.sparse_rows import MOST_FEATURES, Entries, SparseRows
 from ...problem import Preparation
 from ...protocol import Context, FloatArray, IntArray, Problem
-from .cells import tidy
+from .cells import normalise_cell
 from .observed import context_of, repeated
 from .rows import Request, Rows
 from .sparse_requests import checked
@@ -131,7 +131,7 @@ class ItemRows(Rows):
                 "items of the table, pass the user's row alone, and the other items as absent"
             )
 
-        names = [tidy(row.get(self._pairs.item_column, row.get("id"))) or None for row in rows]
+        names = [normalise_cell(row.get(self._pairs.item_column, row.get("id"))) or None for row in rows]
         prepared = self._items.contexts(rows)
         if isinstance(prepared, SparseRows):
             return self._add_names(prepared, names)

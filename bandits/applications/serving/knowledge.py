@@ -34,7 +34,7 @@ FORMER_DEFAULTS: dict[str, dict[str, Any]] = {"glr_kl_ucb": {"budget": "code"}} 
 FORMER_VERSIONS = {"glr_kl_ucb": 2}
 
 
-def saved_agent(metadata: Mapping[str, Any]) -> Spec:
+def read_agent_spec(metadata: Mapping[str, Any]) -> Spec:
     """Return the agent of a policy file, with the file's defaults and, if still available, the file's version.
 
     A user's subclass gets the version of its parent that the file's release had.
@@ -55,7 +55,7 @@ def saved_agent(metadata: Mapping[str, Any]) -> Spec:
 
 def take(agent: Agent, *, public: bool = False) -> dict[str, Any]:
     """Return an agent's state; with ``public``, only the parts that a policy saves. Arrays are not copied."""
-    state = {path: leaf.value for path, leaf in _leaves(agent).items()}
+    state = {path: leaf.value for path, leaf in _index_leaves(agent).items()}
     if not public:
         return state
     ownership = Ownership(agent)
@@ -79,21 +79,25 @@ def put(known: Mapping[str, Any], agent: Agent) -> None:
     Paths are looked up among the paths that `take` finds. Names from a file are never followed with ``getattr``, which
     could reach objects outside the agent.
     """
-    by_path = _leaves(agent)
+    by_path = _index_leaves(agent)
     holders = {"": agent} | {path.rpartition("/")[0]: leaf.holder for path, leaf in by_path.items()}
     for path, value in known.items():
         leaf = by_path.get(path)
         if leaf is None:
             parent_path, _, name = path.rpartition("/")
-            leaf = _free_leaf(holders.get(parent_path), name)
+            leaf = _make_new_leaf(holders.get(parent_path), name)
 
-        if leaf is None or not _can_move(value) or not _can_move(leaf.value):
+        if leaf is None or not _can_copy(value) or not _can_copy(leaf.value):
             continue
         is_set = path in by_path or leaf.name in getattr(leaf.holder, "__dict__", ())  # a function is no leaf
-        if is_set and _same(leaf.value, value):
+        if is_set and _are_identical(leaf.value, value):
             continue
 
-        if isinstance(leaf.value, np.ndarray) and isinstance(value, np.ndarray) and _kind(leaf.value) == _kind(value):
+        if (
+            isinstance(leaf.value, np.ndarray)
+            and isinstance(value, np.ndarray)
+            and _get_dtype_and_shape(leaf.value) == _get_dtype_and_shape(value)
+        ):
             leaf.value[...] = value  # in place: the array may be a view of another array
             continue
         value = value.copy() if isinstance(value, np.ndarray) else value
@@ -112,21 +116,25 @@ def wipe(agent: Agent, twin: Agent) -> None:
     twin_state = take(twin)
     for path, value in take(agent).items():
         other = twin_state.get(path)
-        if isinstance(value, np.ndarray) and isinstance(other, np.ndarray) and _kind(value) == _kind(other):
-            leftovers = _bits(value) != _bits(other)
+        if (
+            isinstance(value, np.ndarray)
+            and isinstance(other, np.ndarray)
+            and _get_dtype_and_shape(value) == _get_dtype_and_shape(other)
+        ):
+            leftovers = _view_bits(value) != _view_bits(other)
             if leftovers.any():
                 value[leftovers] = 0
 
 
 def list_changes(state: Mapping[str, Any], initial: Mapping[str, Any]) -> list[str]:
     """Return the paths of the arrays, numbers and texts that differ from those of a new agent."""
-    return [path for path, value in state.items() if _can_move(value) and not _same(value, initial.get(path))]
+    return [path for path, value in state.items() if _can_copy(value) and not _are_identical(value, initial.get(path))]
 
 
 def difference(known: Mapping[str, Any], other: Mapping[str, Any]) -> str | None:
     """Return the first path at which two states differ in any bit; None if the states are identical."""
     paths = (*known, *(other.keys() - known.keys()))
-    return next((p for p in paths if p not in known or p not in other or not _same(known[p], other[p])), None)
+    return next((p for p in paths if p not in known or p not in other or not _are_identical(known[p], other[p])), None)
 
 
 def is_array(value: object) -> bool:
@@ -139,12 +147,12 @@ def is_plain(value: object) -> bool:
     return isinstance(value, int | float | str | None) and not isinstance(value, np.generic)
 
 
-def _leaves(agent: Agent) -> dict[str, Leaf]:
+def _index_leaves(agent: Agent) -> dict[str, Leaf]:
     without_streams = (leaf for leaf in leaves(agent) if not isinstance(leaf.value, Stream | Streams))
     return {join_path(leaf.path): leaf for leaf in without_streams}
 
 
-def _free_leaf(holder: Any, name: str) -> Leaf | None:
+def _make_new_leaf(holder: Any, name: str) -> Leaf | None:
     """Return a leaf for an attribute that an agent creates only during play; None if no such attribute may be set."""
     default = getattr(type(holder), name, None)
     if holder is None or isinstance(holder, dict | list | tuple) or name.startswith("__") or not is_plain(default):
@@ -152,27 +160,27 @@ def _free_leaf(holder: Any, name: str) -> Leaf | None:
     return Leaf(holder, name, default, (name,))
 
 
-def _can_move(value: object) -> bool:
+def _can_copy(value: object) -> bool:
     return is_array(value) or is_plain(value)
 
 
-def _same(a: Any, b: Any) -> bool:
+def _are_identical(a: Any, b: Any) -> bool:
     if isinstance(a, np.ndarray) and isinstance(b, np.ndarray):
-        if _kind(a) == _kind(b) and a.dtype == np.float64:  # fast in any memory order
-            return np.array_equal(_bits(a), _bits(b))
+        if _get_dtype_and_shape(a) == _get_dtype_and_shape(b) and a.dtype == np.float64:  # fast in any memory order
+            return np.array_equal(_view_bits(a), _view_bits(b))
         if a.dtype.hasobject:
-            return _kind(a) == _kind(b) and all(map(_same, a.flat, b.flat))
-        return _kind(a) == _kind(b) and a.tobytes() == b.tobytes()
+            return _get_dtype_and_shape(a) == _get_dtype_and_shape(b) and all(map(_are_identical, a.flat, b.flat))
+        return _get_dtype_and_shape(a) == _get_dtype_and_shape(b) and a.tobytes() == b.tobytes()
     if is_table(a):
         return bool(a.equals(b))
     a, b = (value.value if isinstance(value, Enum) else value for value in (a, b))  # a file has only the value
     return type(a) is type(b) and bool(a == b or (a != a and b != b))
 
 
-def _kind(array: np.ndarray[Any, Any]) -> tuple[Any, ...]:
+def _get_dtype_and_shape(array: np.ndarray[Any, Any]) -> tuple[Any, ...]:
     return array.dtype, array.shape
 
 
-def _bits(array: np.ndarray[Any, Any]) -> np.ndarray[Any, Any]:
+def _view_bits(array: np.ndarray[Any, Any]) -> np.ndarray[Any, Any]:
     """View floats as unsigned integers, so that NaN equals NaN."""
     return array.view(f"u{array.itemsize}") if array.dtype.kind == "f" else array

@@ -12,7 +12,7 @@ import numpy as np
 from ...errors import BadParameter
 from ...text.wording import some
 
-_MANY = 20  # with fewer logged arms, all numbers may match names by chance
+_MIN_ARMS_TO_WARN = 20  # with fewer logged arms, all numbers may match names by chance
 
 
 class ArmNames:
@@ -67,7 +67,7 @@ class ArmNames:
         if not self._numbers:
             return
         logged = np.asarray(arms)
-        if logged.dtype.kind not in "iuf" or logged.size < _MANY:
+        if logged.dtype.kind not in "iuf" or logged.size < _MIN_ARMS_TO_WARN:
             return
 
         numbers_by_name = {arm: self._numbers.get(str(arm)) for arm in np.unique(logged).astype(int).tolist()}

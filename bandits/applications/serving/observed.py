@@ -36,7 +36,7 @@ def check_reward(problem: Problem, reward: Any) -> None:
         raise BadParameter(f"reward must be a number in [{low:g}, {high:g}], got {reward!r}")
 
 
-def _floats(values: Any, expected: str) -> FloatArray:
+def _convert_to_floats(values: Any, expected: str) -> FloatArray:
     """Convert values to a new float array; on failure, raise an error that begins with ``expected``."""
     try:
         return np.array(values, dtype=np.float64)
@@ -61,7 +61,7 @@ def context_of(problem: Problem, context: ArrayLike | None) -> FloatArray | None
     if context is None:
         raise BadParameter(f"context must have the shape {shape}, got none")
 
-    features = _floats(context, "context must be an array of numbers")
+    features = _convert_to_floats(context, "context must be an array of numbers")
     if declared.shape is not None and not declared.per_arm and features.shape != shape:
         shape = declared.shape  # such as an image
     if features.shape != shape:
@@ -124,7 +124,7 @@ def observed(problem: Problem, arm: Any, observations: ArrayLike | None) -> Floa
             )
         return None
 
-    values = _floats(observations, "observations must be numbers, one for each arm")
+    values = _convert_to_floats(observations, "observations must be numbers, one for each arm")
     if slate_size is not None:
         low, high = problem.reward_range or (-np.inf, np.inf)
         if values.shape != (slate_size,) or ((values < low) | (values > high)).any() or np.isinf(values).any():
@@ -160,7 +160,7 @@ def spent(problem: Problem, arm: Any, costs: ArrayLike | None) -> FloatArray | N
     if costs is None and arm == problem.n_arms - 1:
         return np.zeros(n)
     expected = f"costs must have one entry in [0, 1] for each of {n} budgets, such as costs={[0.5] * n}"
-    paid = np.atleast_1d(_floats(costs, expected))
+    paid = np.atleast_1d(_convert_to_floats(costs, expected))
     if paid.shape != (n,) or not ((paid >= 0) & (paid <= 1)).all():
         raise BadParameter(f"{expected}, got {costs!r:.80}")
     return paid
@@ -169,7 +169,7 @@ def spent(problem: Problem, arm: Any, costs: ArrayLike | None) -> FloatArray | N
 def budgets_of(budgets: ArrayLike) -> FloatArray:
     """Validate budgets, and return them as a new array (D,)."""
     expected = "budgets must be a list of numbers of at least 1 (the most that a round can spend), such as [250]"
-    units = _floats(budgets, expected)
+    units = _convert_to_floats(budgets, expected)
     if units.ndim != 1 or not units.size or not ((units >= 1) & np.isfinite(units)).all():
         raise BadParameter(f"{expected}, got {budgets!r:.80}")
     return units

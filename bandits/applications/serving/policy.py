@@ -31,18 +31,27 @@ from ...simulation.loop import MIN_LANES
 from ...simulation.pairing import match_contexts
 from ...simulation.specs import Spec, as_spec
 from ...version import __version__
-from .arms import absent_mask, absent_masks, is_per_request, transfer_state, with_more_arms
-from .batches import Choices, Contexts, Requests, by_index, contexts_of, logged_arms, outcomes_of, rounds_of
+from .arms import absent_masks, is_per_request, make_absent_mask, transfer_state, with_more_arms
+from .batches import (
+    Choices,
+    Contexts,
+    Requests,
+    align_by_index,
+    make_requests,
+    outcomes_of,
+    validate_logged_arms,
+    validate_rounds,
+)
 from .chances import Chances
 from .file import read, write
-from .knowledge import is_array, is_plain, saved_agent
+from .knowledge import is_array, is_plain, read_agent_spec
 from .migration import lacks_noise_estimate, migrate_state, restore_state
 from .names import IN_POOL, ArmNames
 from .observed import arms_of, budgets_of, check_reward, check_whole, observed, spent
 from .problem import check, described, of_known_noise, problem_of
-from .rows import Request, has_table_for, with_encoder
+from .rows import Request, has_table_for, replace_encoder
 from .served import ServedAgent
-from .sparse_requests import check_pools, logged_events
+from .sparse_requests import check_pools, read_logged_events
 from .training import LAST_WITH_WHOLE_CELLS, Training, check_training, match_arms, reads_whole_cells
 
 
@@ -141,7 +150,7 @@ class Policy(ServedAgent):
             arm = arms_of(self.problem, names.to_numbers(arm))
 
         features = self._rows.context(context)
-        mask = absent_mask(names.convert_list(absent), self.problem.n_arms)
+        mask = make_absent_mask(names.convert_list(absent), self.problem.n_arms)
         if features is not None and features.dtype.names:
             masks = None if mask is None else mask[None]
             arms = None if arm is None else [arm]
@@ -198,14 +207,14 @@ class Policy(ServedAgent):
         """Check and convert the context and the absent arms of one request."""
         features = self._rows.context(context)
         contexts = None if features is None else features[None, ..., 0]
-        mask = absent_mask(self._get_names([context]).convert_list(absent), self.problem.n_arms)
+        mask = make_absent_mask(self._get_names([context]).convert_list(absent), self.problem.n_arms)
         return Requests(1, contexts, None if mask is None else mask[None])
 
     def _prepare_requests(self, contexts: Contexts, absent: Iterable[Any]) -> Requests:
         """Check and convert the contexts and the absent arms of many requests."""
         if hasattr(absent, "iloc") and is_per_request(absent):
-            contexts, absent = by_index(contexts=contexts, absent=absent)
-        requests = contexts_of(self._rows, self.problem, contexts)
+            contexts, absent = align_by_index(contexts=contexts, absent=absent)
+        requests = make_requests(self._rows, self.problem, contexts)
         absent = self._get_names(contexts).convert_list(absent)
         return dataclasses.replace(requests, absent=absent_masks(absent, len(requests), self.problem.n_arms))
 
@@ -217,8 +226,8 @@ class Policy(ServedAgent):
         Each argument has an entry for each round, in the form for `update`. Linear agents learn all rounds in one step.
         That changes the last bits of their estimates, and for `linucb_auto` which rounds count as price exploration.
         """
-        t, rewards, observations, costs = by_index(t=t, rewards=rewards, observations=observations, costs=costs)
-        rounds = rounds_of(t)
+        t, rewards, observations, costs = align_by_index(t=t, rewards=rewards, observations=observations, costs=costs)
+        rounds = validate_rounds(t)
         arms = self._get_pending_arms(rounds)
         self._learn_many(rounds, arms, outcomes_of(self.problem, arms, rewards, observations, costs))
 
@@ -242,17 +251,17 @@ class Policy(ServedAgent):
             costs: As for `update_many`.
         """
         self._check_learns_from_others("learn")
-        contexts, arms, rewards, observations, costs = by_index(
+        contexts, arms, rewards, observations, costs = align_by_index(
             contexts=contexts, arms=arms, rewards=rewards, observations=observations, costs=costs
         )
 
         names = self._get_names(contexts)
-        shown = logged_arms(self.problem, names.convert_list(arms))
+        shown = validate_logged_arms(self.problem, names.convert_list(arms))
         names.warn_of_ids(arms)
 
         if contexts is None:
             contexts = len(shown)
-        requests = contexts_of(self._rows, self.problem, contexts, len(shown))
+        requests = make_requests(self._rows, self.problem, contexts, len(shown))
         self._learn_logged(requests, shown, outcomes_of(self.problem, shown, rewards, observations, costs))
 
     def learn_log(self, path: str | os.PathLike[str]) -> None:
@@ -261,7 +270,7 @@ class Policy(ServedAgent):
         Costs become rewards as in the environment `logged`. Actions 1..K of single lines are the arms 0..K-1, unless
         the problem has ``arm_names``.
         """
-        self.learn(*logged_events(self.problem, os.fspath(path)))
+        self.learn(*read_logged_events(self.problem, os.fspath(path)))
 
     def with_arms(self, n_arms: int) -> Policy:
         """Return a copy with more arms. The copy keeps the state of the old arms, and the new arms start untrained.
@@ -459,9 +468,9 @@ class Policy(ServedAgent):
         )
         problem_data = metadata["problem"]
         if encoder is not None:  # before the agent is built, which may load the encoder
-            problem_data = described(with_encoder(problem_of(problem_data), encoder))
+            problem_data = described(replace_encoder(problem_of(problem_data), encoder))
         try:
-            policy = cls(saved_agent(metadata), problem_of(problem_data), **metadata["options"])
+            policy = cls(read_agent_spec(metadata), problem_of(problem_data), **metadata["options"])
         except (TypeError, BadParameter) as error:
             raise PolicyFileError(error_prefix + in_one_line(error)) from error
 

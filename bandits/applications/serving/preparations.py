@@ -12,7 +12,7 @@ from ...io.tables.pairs import PairPreparation
 from ...numerics.sparse_rows import SparseRows
 from ...problem import Context, Preparation, Source
 
-_FIGURES = ("mean", "sd", "low", "high")
+_STATISTICS = ("mean", "sd", "low", "high")
 
 
 def fits_context(table: Preparation, context: Context) -> bool:
@@ -26,7 +26,7 @@ def fits_context(table: Preparation, context: Context) -> bool:
 
 def describe_preparation(table: Preparation) -> dict[str, Any]:
     """Return a preparation as plain data."""
-    data = {name: getattr(table, name).tolist() for name in _FIGURES} | {
+    data = {name: getattr(table, name).tolist() for name in _STATISTICS} | {
         "sources": [list(source) for source in table.sources],
         "intercept": table.intercept,
         "lengths": table.lengths,
@@ -61,10 +61,10 @@ def restore_preparation(data: Mapping[str, Any]) -> Preparation:
     """Rebuild a preparation from the plain data of `describe_preparation`."""
     fields = {name: value for name, value in data.items() if name != "items"}
     fields |= {name: tuple(Source(*source) for source in data.get(name, ())) for name in ("sources", "ones")}
-    fields |= {name: np.array(data[name], dtype=np.float64) for name in _FIGURES}
+    fields |= {name: np.array(data[name], dtype=np.float64) for name in _STATISTICS}
     table = Preparation(**fields)
     if "fills" not in data:
-        table = dataclasses.replace(table, fills=_means_of_numbers(table))
+        table = dataclasses.replace(table, fills=_recover_fills(table))
     if (items := data.get("items")) is None:
         return table
 
@@ -73,7 +73,7 @@ def restore_preparation(data: Mapping[str, Any]) -> Preparation:
     return PairPreparation.of(table, restore_preparation(items["preparation"]), items["column"], catalogue)
 
 
-def _means_of_numbers(table: Preparation) -> dict[str, float]:
+def _recover_fills(table: Preparation) -> dict[str, float]:
     """Return the ``fills`` for a file of version 0.3.0, which has the mean only of columns that were standardised."""
     statistics = zip(table.sources, table.mean.tolist(), table.sd.tolist(), strict=True)
     return {source.column: mean for source, mean, sd in statistics if source.kind == "number" and (mean, sd) != (0, 1)}

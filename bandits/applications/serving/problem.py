@@ -67,7 +67,7 @@ def described(problem: Problem) -> dict[str, Any]:
 
 def problem_of(facts: Mapping[str, Any]) -> Problem:
     """Rebuild a problem from the plain data of `described`."""
-    fields = {name: _from_json(name, value) for name, value in facts.items() if name != "context"}
+    fields = {name: _restore_field(name, value) for name, value in facts.items() if name != "context"}
     if "edges" in fields:
         fields["observation_sd"] = FeedbackGraph.of_edges(fields["n_arms"], **fields.pop("edges"))
     if fields.get("lists") is not None:
@@ -75,13 +75,13 @@ def problem_of(facts: Mapping[str, Any]) -> Problem:
 
     context = facts.get("context")
     if context is not None:
-        fields["context"] = Context(**{name: _from_json(name, value) for name, value in context.items()})
+        fields["context"] = Context(**{name: _restore_field(name, value) for name, value in context.items()})
     if (table := facts.get("preparation")) is not None:
         fields["preparation"] = restore_preparation(table)
     return Problem(**fields)
 
 
-def _from_json(name: str, value: Any) -> Any:
+def _restore_field(name: str, value: Any) -> Any:
     """Restore a field of a problem or a context: a list becomes an array or a tuple, as the field is annotated."""
     if not isinstance(value, list) or name == "lists":
         return value

@@ -15,14 +15,14 @@ import numpy as np
 from ...errors import BadParameter
 from ...io.tables.encoders import name_of
 from ...io.tables.frames import is_frame, pandas_frame
-from ...io.tables.hashing import hashed_table
+from ...io.tables.hashing import hash_table_rows
 from ...numerics.sparse_rows import ENTRY, Entries, SparseRows, is_scipy
 from ...problem import Preparation
 from ...protocol import FloatArray, Problem
 from .cells import Cells
 from .observed import context_of, repeated
 from .scales import standardised
-from .sparse_requests import checked, sparse_rows
+from .sparse_requests import checked, convert_sparse_requests
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -30,7 +30,9 @@ if TYPE_CHECKING:
 Row = Mapping[str, Any]
 Request = Any  # the context of a request: None, an array, a `Row`, or a sparse one in any form
 
-_RARE = math.log(1e-6)  # A row counts as raw if a prepared row would look so raw with a log-probability below this.
+_RAW_LOG_PROBABILITY = math.log(
+    1e-6
+)  # A row counts as raw if a prepared row would look so raw with a log-probability below this.
 
 
 class Rows:
@@ -53,7 +55,7 @@ class Rows:
         if self._sparse:
             return repeated(self._convert_sparse_request(given))
         if is_scipy(given):
-            return repeated(self.contexts(_one_row(given))[0])
+            return repeated(self.contexts(_reshape_row(given))[0])
         if table is None:
             if isinstance(given, Mapping) and self._problem.context is not None:
                 raise BadParameter(
@@ -72,7 +74,7 @@ class Rows:
         except BadParameter as error:
             raise BadParameter(f"{error}. {self._format_advice()}") from None
         if context is not None and "scale" not in self._warned:
-            reason = _why_off_scale(table, context[:, 0])
+            reason = _explain_off_scale(table, context[:, 0])
             if reason:
                 self.warn(
                     "scale", f"context is not on the scale that the policy learnt: {reason}. {self._format_advice()}"
@@ -85,7 +87,7 @@ class Rows:
             entries: Entries = given[given["value"] != 0]
             return entries
         if self._table is not None and (is_scipy(given) or isinstance(given, np.ndarray)):
-            requests = _one_row(given)
+            requests = _reshape_row(given)
         else:
             requests = [given._asdict() if hasattr(given, "_asdict") else given]
         return next(iter(self._convert_sparse_requests(requests)))
@@ -100,7 +102,7 @@ class Rows:
                     "the policy was saved without the preparation of its table of ratings, so the features of this "
                     "request may not be those that it has learnt: declare it again, and train it",
                 )
-            return sparse_rows(self._problem, given)
+            return convert_sparse_requests(self._problem, given)
 
         columns = self._split_matrix(given)
         if columns is None and is_frame(given):
@@ -114,7 +116,7 @@ class Rows:
 
         numbers = standardised(table, self._cells.values(columns, self.warn))
         words = {name: self._cells.read_words(name, columns[name]) for name in table.hashed}
-        return checked(self._problem, hashed_table(numbers, words, table.hashed))
+        return checked(self._problem, hash_table_rows(numbers, words, table.hashed))
 
     def _split_matrix(self, given: Any) -> Mapping[str, Any] | None:
         """Split a matrix into raw columns if the policy's table came from a matrix (columns x0, x1, ...); else None."""
@@ -153,14 +155,14 @@ class Rows:
         columns = self._as_columns(given) if self._table and self._cells else None
         if self._table and self._cells and columns is not None:
             features = standardised(self._table, self._cells.values(columns, self.warn))
-            context_of(self._problem, features[_most_extreme(features)])  # raises if any row is invalid
+            context_of(self._problem, features[_find_most_extreme(features)])  # raises if any row is invalid
             return features
 
         rows = given.to_numpy() if is_frame(given) else given
         array = _as_numbers(rows)
         if array is None or array.shape[1:] != shape:
             return np.stack([np.asarray(self.context(row))[..., 0] for row in rows])
-        for i in (0, _most_extreme(array)):
+        for i in (0, _find_most_extreme(array)):
             self.context(array[i])  # only for the errors and warnings
         return array
 
@@ -195,7 +197,7 @@ class Rows:
         if array is not None:
             if missing:
                 return None
-            if not _why_off_scale(table, array):
+            if not _explain_off_scale(table, array):
                 self.warn("both", "context may be raw or prepared, and is taken as prepared: pass a dict or an array")
                 return None
         if missing:
@@ -207,7 +209,7 @@ class Rows:
         if is_frame(given):
             names = self._match_names({name: name for name in given.columns})
             if self._columns.keys() <= names.keys():
-                return {name: _cells_of(given[names[name]]) for name in self._columns}
+                return {name: _get_cells(given[names[name]]) for name in self._columns}
             if not any(isinstance(name, str) for name in given.columns):
                 return None
             missing = next(name for name in self._columns if name not in names)
@@ -228,9 +230,9 @@ class Rows:
         """Add cells under the policy's names, where these differ only in letter case, spaces or underscores."""
         if self._columns.keys() <= cells.keys():
             return cells
-        by_folded_name = {_folded(name): value for name, value in cells.items()}
+        by_folded_name = {_fold_name(name): value for name, value in cells.items()}
         return {
-            name: by_folded_name[_folded(name)] for name in self._columns if _folded(name) in by_folded_name
+            name: by_folded_name[_fold_name(name)] for name in self._columns if _fold_name(name) in by_folded_name
         } | cells
 
     def _as_array(self, given: Any) -> FloatArray | None:
@@ -268,21 +270,21 @@ def has_table_for(other: Problem, problem: Problem) -> bool:
     return other.preparation is not None and shapes[0] == shapes[1]
 
 
-def with_encoder(problem: Problem, encoder: Any) -> Problem:
+def replace_encoder(problem: Problem, encoder: Any) -> Problem:
     """Return the problem of a saved policy with another text encoder: a name, a folder or a function."""
     if problem.preparation is None or (table := problem.preparation()).encoder is None:
         raise BadParameter(f"the policy embeds no text: leave out encoder={encoder!r:.80}")
     return problem.replace(preparation=dataclasses.replace(table, encoder=name_of(encoder)))
 
 
-def _one_row(row: Any) -> Any:
+def _reshape_row(row: Any) -> Any:
     """Reshape one row of a sparse or dense matrix to (1, d)."""
     if row.ndim not in (1, 2) or row.shape[:-1] not in ((), (1,)):
         raise BadParameter(f"context must be one row, got the shape {row.shape}: for several, use act_many")
     return row.reshape((1, -1))
 
 
-def _cells_of(column: pd.Series) -> Any:
+def _get_cells(column: pd.Series) -> Any:
     """Return a column of pandas as an array of numbers, or else as a list."""
     return column.to_numpy() if column.dtype.kind in "biuf" else column.tolist()
 
@@ -296,7 +298,7 @@ def _as_numbers(rows: Any) -> FloatArray | None:
     return None
 
 
-def _most_extreme(contexts: FloatArray) -> int:
+def _find_most_extreme(contexts: FloatArray) -> int:
     """Return the index of the first context with a NaN, or else of the context with the largest magnitude.
 
     If any context is invalid, then this context is.
@@ -304,7 +306,7 @@ def _most_extreme(contexts: FloatArray) -> int:
     return int(np.abs(contexts).argmax()) // int(contexts[0].size)
 
 
-def _why_off_scale(table: Preparation, context: FloatArray) -> str | None:
+def _explain_off_scale(table: Preparation, context: FloatArray) -> str | None:
     """Return the reason why an array (d,) is clearly not a prepared row; None if it may be prepared.
 
     Large raw values lie far outside the standardised range. Small raw values, as in an embedding, lie inside the raw
@@ -324,11 +326,15 @@ def _why_off_scale(table: Preparation, context: FloatArray) -> str | None:
         return f"'{table.sources[i].column}' is {x[i]:g}, and was standardised to between {low:.2g} and {high:.2g}"
 
     inside = (table.low <= x) & (x <= table.high)
-    if table.encoder is None and np.count_nonzero(inside) >= 0.9 * len(x) and np.log(table.sd[inside]).sum() < _RARE:
+    if (
+        table.encoder is None
+        and np.count_nonzero(inside) >= 0.9 * len(x)
+        and np.log(table.sd[inside]).sum() < _RAW_LOG_PROBABILITY
+    ):
         return "its values are as small as those of the table before standardisation"
     return None
 
 
-def _folded(name: object) -> str:
+def _fold_name(name: object) -> str:
     """Return a name without letter case, spaces and underscores."""
     return "".join(filter(str.isalnum, str(name).casefold())) or str(name)

@@ -22,7 +22,7 @@ def standardised(table: Preparation, values: FloatArray) -> FloatArray:
     return context
 
 
-def rescaler(
+def make_rescaler(
     policy_table: Preparation | None, other: Problem, label: str, warn: Warn
 ) -> Callable[[FloatArray], FloatArray]:
     """Return a function that brings the contexts (d,) of an environment to the scale of the policy's table."""
@@ -34,7 +34,7 @@ def rescaler(
         raise BadParameter(f"{label} has another encoder than the policy: declare it with '{policy_table.encoder}'")
     if policy_table.hashed != other_table.hashed:
         warn(f"hashed {label}", f"{label} hashes other columns than the policy's table, or in another way")
-    if (split_column := _find_unlike_split(policy_table, other_table)) is not None:
+    if (split_column := _find_split_mismatch(policy_table, other_table)) is not None:
         warn(
             f"split {label}",
             f"column '{split_column}' is split into labels in only one of {label} and the policy's table: give both as "
@@ -46,7 +46,9 @@ def rescaler(
     encoded |= {(column, "missing") for column in other_table.fills}
     encoded |= {(source.column, "missing") for source in positions if source.kind == "number"}
     constants = {
-        source: _constant(other_table, source, encoded) for source in policy_table.sources if source not in positions
+        source: _find_constant(other_table, source, encoded)
+        for source in policy_table.sources
+        if source not in positions
     }
     if None in constants.values():
         warn(label, f"{label} has other features than the policy's table: they are taken by position")
@@ -73,11 +75,11 @@ def rescaler(
         )
 
     if other.context is not None and other.context.sparse:
-        return partial(_rescaled_entries, rescale, len(positions))
+        return partial(_rescale_entries, rescale, len(positions))
     return rescale
 
 
-def _find_unlike_split(policy_table: Preparation, other_table: Preparation) -> str | None:
+def _find_split_mismatch(policy_table: Preparation, other_table: Preparation) -> str | None:
     """Return a column that one table splits into labels, and whose cells with several labels the other may keep."""
     for split, whole in ((policy_table, other_table), (other_table, policy_table)):
         for name in sorted(split.separators.keys() - whole.separators.keys()):
@@ -87,7 +89,7 @@ def _find_unlike_split(policy_table: Preparation, other_table: Preparation) -> s
     return None
 
 
-def _constant(table: Preparation, source: Source, encoded: Collection[tuple[str, str]]) -> float | None:
+def _find_constant(table: Preparation, source: Source, encoded: Collection[tuple[str, str]]) -> float | None:
     """Return the constant value of a feature that a table has dropped; None if the value is unknown.
 
     ``encoded`` lists the (column, kind) pairs that the table encodes as indicators. Such a dropped indicator is 0,
@@ -100,7 +102,7 @@ def _constant(table: Preparation, source: Source, encoded: Collection[tuple[str,
     return None
 
 
-def _rescaled_entries(rescale: Callable[[FloatArray], FloatArray], n_numbers: int, entries: Entries) -> Entries:
+def _rescale_entries(rescale: Callable[[FloatArray], FloatArray], n_numbers: int, entries: Entries) -> Entries:
     """Apply ``rescale`` to the numeric features of a sparse context, which are the first ``n_numbers`` indices."""
     entries = entries[entries["value"] != 0]
     is_number = entries["index"] < n_numbers

@@ -28,14 +28,14 @@ from ...simulation.validation import RoundValidator
 from ...simulation.wrappers.slate import SlateAgent
 from .arms import Absence
 from .batches import Outcomes, Requests, each
-from .bulk import Bulk, played_features
-from .chances import Chances, exact_probabilities
+from .bulk import Bulk, select_played_features
+from .chances import Chances, compute_exact_probabilities
 from .items import PairedContexts, make_converter
 from .knowledge import difference, put, take, wipe
 from .names import ArmNames
 from .observed import budgets_of, repeated
 from .problem import described, problem_of
-from .sparse_requests import check_pools, of_arm
+from .sparse_requests import check_pools, select_arm_entries
 
 Waiting = tuple[Any, Sequence[NDArray[Any]]]  # a pending round: the arm, and the arrays saved by `RoundState`
 _TRIAL_ROUNDS_PER_ARM = 100  # gives a horizon that any agent accepts, to test whether only the horizon is missing
@@ -116,7 +116,7 @@ class ServedAgent:
 
         notes = [np.array(note[..., 0]) for note in self._round_state.notes(context, repeated(arm))]
         if self._reads_sparse and self._round_state.played_arm_only and isinstance(arm, int):
-            notes = [of_arm(note, arm) if note.dtype == ENTRY else note for note in notes]
+            notes = [select_arm_entries(note, arm) if note.dtype == ENTRY else note for note in notes]
         if supports(self._agent, SupportsPendingPlays):
             self._agent.played(t, repeated(arm))
 
@@ -178,7 +178,7 @@ class ServedAgent:
 
         arms = self._bulk.choose(self.problem, self.t + 1, contexts, requests.absent)
         # Copy each row: a view would keep the whole batch in memory.
-        notes = zip(map(np.ndarray.copy, played_features(contexts, arms)[..., None]))
+        notes = zip(map(np.ndarray.copy, select_played_features(contexts, arms)[..., None]))
         self._waiting.update(enumerate(zip(arms.tolist(), notes, strict=True), start=self.t + 1))
         self.t = self.t + n
         self._reminded = True
@@ -216,7 +216,7 @@ class ServedAgent:
             return
 
         played = np.array(arms)
-        self._bulk.learn(played_features(contexts, played), played, outcomes.rewards)
+        self._bulk.learn(select_played_features(contexts, played), played, outcomes.rewards)
         self._learnt = max(self._learnt, self.t) + n
         self.t += n
         self._reminded = True
@@ -252,7 +252,7 @@ class ServedAgent:
             for i, context in enumerate(requests):
                 if requests.absent is not None:
                     absence.mark(requests.absent[i])
-                probabilities[i] = exact_probabilities(self._agent, self._agent.drawn_from, t, context)
+                probabilities[i] = compute_exact_probabilities(self._agent, self._agent.drawn_from, t, context)
         finally:
             absence.clear()
         return probabilities

@@ -9,7 +9,7 @@ import numpy as np
 
 from ...errors import BadParameter
 from ...io.tables.frames import is_frame, pandas_frame
-from ...io.tables.named_features import Named, RowBuilder, named_in_dict, named_in_request
+from ...io.tables.named_features import NamedFeatures, RowBuilder, name_dict_features, parse_wabbit_request
 from ...io.tables.sparse_files import read_events
 from ...numerics.sparse_rows import ENTRY, SHARED, Entries, SparseRows, is_scipy
 from ...protocol import BoolArray, Context, FloatArray, Problem
@@ -17,7 +17,7 @@ from ...text.wording import one_line, some
 from .observed import LARGEST_FEATURE
 
 
-def sparse_rows(problem: Problem, requests: Any) -> SparseRows:
+def convert_sparse_requests(problem: Problem, requests: Any) -> SparseRows:
     """Convert the contexts of n requests: a matrix, a data frame, or a list of contexts as `Policy.act` takes them."""
     declared = problem.context
     assert declared is not None  # the problem has sparse contexts
@@ -28,11 +28,11 @@ def sparse_rows(problem: Problem, requests: Any) -> SparseRows:
     elif not declared.per_arm and _is_matrix(requests):
         rows = SparseRows.of_matrix(requests)
     elif is_scipy(requests) or isinstance(requests, str | Mapping) or not isinstance(requests, Collection):
-        raise BadParameter(f"contexts must be a list with one for each request, got {_brief(requests)}")
+        raise BadParameter(f"contexts must be a list with one for each request, got {_describe_briefly(requests)}")
     else:
         builder = RowBuilder(declared.n_features)
         for request in requests:
-            shared, arms = _parts(declared, request)
+            shared, arms = _split_request(declared, request)
             builder.add(shared, arms)
         rows = builder.rows()
 
@@ -73,7 +73,7 @@ def check_pools(problem: Problem, contexts: Any, absent: BoolArray | None, arms:
             raise BadParameter(f"arm must be a position from 0 to {size - 1} in the pool of request {i}, got {arms[i]}")
 
 
-def logged_events(problem: Problem, path: str) -> tuple[SparseRows, list[int], Any]:
+def read_logged_events(problem: Problem, path: str) -> tuple[SparseRows, list[int], Any]:
     """Return the contexts, arms and rewards of a log of Vowpal Wabbit."""
     if problem.context is None or not problem.context.sparse or problem.preparation is not None:
         raise BadParameter(
@@ -96,53 +96,55 @@ def logged_events(problem: Problem, path: str) -> tuple[SparseRows, list[int], A
     return rows, shown, events.table.numbers("reward", "rewards")
 
 
-def of_arm(entries: Entries, arm: int) -> Entries:
+def select_arm_entries(entries: Entries, arm: int) -> Entries:
     """Return the shared entries and the entries of one arm, which suffice to learn from that arm's reward."""
     kept: Entries = entries[((entries["arm"] == SHARED) | (entries["arm"] == arm)) & (entries["value"] != 0)]
     return kept
 
 
-def _parts(declared: Context, request: Any) -> tuple[Named, list[Named]]:
+def _split_request(declared: Context, request: Any) -> tuple[NamedFeatures, list[NamedFeatures]]:
     """Split a request into the features of the round and those of each arm."""
     if isinstance(request, str) and "|" in request:
-        return named_in_request(request, declared.per_arm)
+        return parse_wabbit_request(request, declared.per_arm)
     if declared.per_arm and isinstance(request, list) and request and all(isinstance(x, str) for x in request):
-        return named_in_request("\n".join(request), per_arm=True)  # as Vowpal Wabbit's own predict takes them
+        return parse_wabbit_request("\n".join(request), per_arm=True)  # as Vowpal Wabbit's own predict takes them
     if not declared.per_arm:
-        return _features(declared, request), []
+        return _read_features(declared, request), []
 
     is_pair = isinstance(request, tuple | list) and len(request) == 2
     if not is_pair or not (isinstance(request[1], tuple | list) or _is_matrix(request[1])):
         raise BadParameter(
             "context must be a pair of its features and a list of the arms' features, such as ({'town': 'Graz'}, "
-            f"[{{'topic': 'sport'}}, {{'topic': 'arts'}}]), got {_brief(request)}"
+            f"[{{'topic': 'sport'}}, {{'topic': 'arts'}}]), got {_describe_briefly(request)}"
         )
 
     shared, pool = request
     if is_scipy(pool):
         pool = pool.tocsr()
         pool = [pool[[k]] for k in range(pool.shape[0])]
-    arms = [[(key, value) for key, value in _features(declared, arm) if value != 0] for arm in pool]
+    arms = [[(key, value) for key, value in _read_features(declared, arm) if value != 0] for arm in pool]
     if not all(arms):
         raise BadParameter(f"arm {arms.index([])} of the pool has no feature: give it one, such as {{'id': 'a17'}}")
-    return () if shared is None else _features(declared, shared), list(arms)
+    return () if shared is None else _read_features(declared, shared), list(arms)
 
 
-def _features(declared: Context, given: Any) -> Named:
+def _read_features(declared: Context, given: Any) -> NamedFeatures:
     """Read the features of a dict, a matrix row, a line of Vowpal Wabbit, or an environment's context."""
     if isinstance(given, str) and "|" in given:
         if "\n" in given.strip():
-            raise BadParameter(f"each part of a pair must be one line, got {_brief(given)}: give each arm its own")
-        return named_in_request(given, per_arm=False)[0]
+            raise BadParameter(
+                f"each part of a pair must be one line, got {_describe_briefly(given)}: give each arm its own"
+            )
+        return parse_wabbit_request(given, per_arm=False)[0]
     if isinstance(given, Mapping) or (hasattr(given, "iloc") and given.ndim == 1):
-        return named_in_dict(given)
+        return name_dict_features(given)
     if isinstance(given, np.ndarray) and given.dtype == ENTRY:
         return zip(given["index"].tolist(), given["value"].tolist(), strict=True)
 
     row = given if is_scipy(given) else _as_array(given)
     if row is None:
         raise BadParameter(
-            f"features must be a dict, a row of a matrix or a line of Vowpal Wabbit, got {_brief(given)}"
+            f"features must be a dict, a row of a matrix or a line of Vowpal Wabbit, got {_describe_briefly(given)}"
             + (": begin the features of a line with '|'" if isinstance(given, str) else "")
         )
     if row.shape not in ((declared.n_features,), (1, declared.n_features)):
@@ -164,5 +166,5 @@ def _is_matrix(given: Any) -> bool:
     return bool(is_array and given.ndim == 2 and given.dtype.kind in "biuf")
 
 
-def _brief(given: Any) -> str:
+def _describe_briefly(given: Any) -> str:
     return f"a matrix of shape {given.shape}" if is_scipy(given) else one_line(f"{given!r:.80}")

@@ -19,7 +19,7 @@ from ...simulation.observation_checks import guard_step
 from ...simulation.specs import Spec
 from .cells import Warn
 from .observed import repeated
-from .scales import rescaler
+from .scales import make_rescaler
 
 LAST_WITH_WHOLE_CELLS = "0.5.0"  # the last release in which "a|b" was one category, and a user's id a quantity
 
@@ -56,7 +56,7 @@ class Training:
         elif policy_table and other_table and type(policy_table) is not type(other_table):
             raise BadParameter(f"only one of {label} and the policy's table has item_features: name the same columns")
         else:
-            self._convert = rescaler(policy_table, world.problem, label, warn)
+            self._convert = make_rescaler(policy_table, world.problem, label, warn)
 
     def observe(self, t: int) -> tuple[FloatArray | None, BoolArray]:
         """Return the context of round t, and which arms are absent, (K,)."""
@@ -89,8 +89,8 @@ class _PairConverter:
         label: str,
         warn: Warn,
     ) -> None:
-        self._rescale_user = rescaler(policy_table, other, label, warn)
-        rescale_item = rescaler(policy_table.items, other.replace(preparation=other_table.items), label, warn)
+        self._rescale_user = make_rescaler(policy_table, other, label, warn)
+        rescale_item = make_rescaler(policy_table.items, other.replace(preparation=other_table.items), label, warn)
         items: list[Any] = [*map(rescale_item, other_table.catalogue)]
         self._arms = arms
         self._n_item_features = len(other_table.items.sources) + 1

@@ -17,7 +17,7 @@ def index_of(data: object) -> pd.Index | None:
     return data.index if isinstance(data, pd.Series | pd.DataFrame) else None
 
 
-def is_default(index: pd.Index) -> bool:
+def is_default_index(index: pd.Index) -> bool:
     """Return whether an index is 0, 1, 2 and so on, which pandas gives to rows without labels."""
     import pandas as pd
 
@@ -48,7 +48,7 @@ def aligned(values: Any, index: pd.Index, name: str, table: str) -> Any:
     labels = index_of(values)
     if labels is None or labels.equals(index) or not labels.isin(index).any():
         return values
-    if is_default(labels) or is_default(index):
+    if is_default_index(labels) or is_default_index(index):
         if not is_reordering(labels, index):
             return values
         raise BadParameter(

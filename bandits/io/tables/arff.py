@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
-from .cells import DECIMAL, quoted
+from .cells import DECIMAL, quote_cell
 from .layout import unique
 from .size import check_size
 from .sparse_columns import SparseColumn
@@ -62,7 +62,7 @@ class Attribute(NamedTuple):
     def default(self) -> str:
         """The cell that a sparse row omits, as in CSV: 0, or the first category."""
         if self.categories:
-            return _in_quotes(self.categories[0])
+            return _quote(self.categories[0])
         return "0" if self.is_numeric else MISSING
 
 
@@ -80,17 +80,17 @@ def read_arff(content: bytes, *, former: bool = False) -> tuple[pd.DataFrame, di
         ValueError: The header is incomplete, or a row does not fit it.
     """
     header, *body = DATA.split(content.decode(), maxsplit=1)
-    attributes = _attributes_in(header)
+    attributes = _parse_attributes(header)
     if not body or not attributes:
         raise ValueError("it begins as an ARFF file, but lacks the lines @attribute or @data: check that it is whole")
 
     lines = [line for line in map(str.strip, body[0].split("\n")) if line and not line.startswith("%")]
-    lines = [*map(_only_sparse_cells if former else _without_comment, lines)]
+    lines = [*map(_clean_former_row if former else _strip_comment, lines)]
 
     dense = attributes
     sparse: dict[str, SparseColumn] = {}
     if any(line.startswith("{") for line in lines):
-        cells = _cells_by_attribute(lines, len(attributes))
+        cells = _group_cells_by_attribute(lines, len(attributes))
         for attribute, column_cells in zip(attributes, cells, strict=True):
             column = None if former else _as_sparse(attribute, column_cells, len(lines))
             if column is not None:
@@ -107,40 +107,40 @@ def read_arff(content: bytes, *, former: bool = False) -> tuple[pd.DataFrame, di
         check_size(len(content), len(lines) * len(dense))
         for number, line in enumerate(lines, start=1):
             _check_width(QUOTED_CELL.sub("", line).count(",") + 1, len(dense), number)
-        lines = [QUOTED_CELL.sub(lambda cell: _in_quotes(_unquoted(cell[1])), line) for line in lines]
+        lines = [QUOTED_CELL.sub(lambda cell: _quote(_unquote(cell[1])), line) for line in lines]
 
     schema = Schema(
         categories=tuple(attribute.name for attribute in attributes if attribute.categories),
         columns=tuple(attribute.name for attribute in attributes),
         numbered=not former,
     )
-    frame = _frame(lines, dense)
+    frame = _parse_rows(lines, dense)
     for attribute in dense:
         if attribute.categories and not former:
             _check_categories(attribute, frame[attribute.name])
     return frame, sparse, schema
 
 
-def _attributes_in(header: str) -> list[Attribute]:
-    declared = [(_unquoted(name).strip(), _without_comment(kind)) for name, kind in ATTRIBUTE.findall(header)]
+def _parse_attributes(header: str) -> list[Attribute]:
+    declared = [(_unquote(name).strip(), _strip_comment(kind)) for name, kind in ATTRIBUTE.findall(header)]
     attributes = []
     for name, (_, kind) in zip(unique([name for name, _ in declared]), declared, strict=True):
         if kind.lower().startswith("relational"):
             raise ValueError("it is an ARFF file with a relational attribute: flatten it to one row for each example")
         categories = []
         if kind.startswith("{"):
-            categories = [_unquoted(cell.strip()) for cell in CELL.findall(kind[1:].rsplit("}", 1)[0] + ",")]
+            categories = [_unquote(cell.strip()) for cell in CELL.findall(kind[1:].rsplit("}", 1)[0] + ",")]
         attributes.append(Attribute(name, kind.lower(), categories))
     return attributes
 
 
-def _without_comment(line: str) -> str:
+def _strip_comment(line: str) -> str:
     if "%" not in line:
         return line
     return COMMENT.sub(r"\1", line).strip()
 
 
-def _only_sparse_cells(line: str) -> str:
+def _clean_former_row(line: str) -> str:
     """Return a sparse row as release 0.4.0 read it: without a weight, and with the last cell of each index."""
     if not line.startswith("{"):
         return line
@@ -148,21 +148,21 @@ def _only_sparse_cells(line: str) -> str:
     return "{" + ",".join(f"{index} {cell}" for index, cell in cells.items()) + "}"
 
 
-def _cells_by_attribute(lines: Sequence[str], n_attributes: int) -> list[Cells]:
+def _group_cells_by_attribute(lines: Sequence[str], n_attributes: int) -> list[Cells]:
     """Return the cells that rows list for each attribute, quoted as in CSV."""
     columns: dict[int, Cells] = defaultdict(dict)
     for row, line in enumerate(lines):
-        for index, cell in _cells_in(line, n_attributes, row + 1):
+        for index, cell in _split_row(line, n_attributes, row + 1):
             if index >= n_attributes or row in columns[index]:
                 raise ValueError(
                     f"ARFF row {row + 1} has the index {index}, expected 0 to {n_attributes - 1}, each at most once"
                 )
             cell = cell.strip()
-            columns[index][row] = _in_quotes(_unquoted(cell)) if cell.startswith(("'", '"')) else cell
+            columns[index][row] = _quote(_unquote(cell)) if cell.startswith(("'", '"')) else cell
     return [columns[index] for index in range(n_attributes)]
 
 
-def _cells_in(line: str, n_attributes: int, number: int) -> list[tuple[int, str]]:
+def _split_row(line: str, n_attributes: int, number: int) -> list[tuple[int, str]]:
     """Split a dense or sparse row into the indices of attributes and their cells."""
     if not line.startswith("{"):
         cells = CELL.findall(f"{line},")
@@ -172,8 +172,8 @@ def _cells_in(line: str, n_attributes: int, number: int) -> list[tuple[int, str]
     inside = f"{line[1:-1]},"
     if not line.endswith("}") or not SPARSE_ROW.fullmatch(inside):
         raise ValueError(
-            f"ARFF row {number} is {quoted(line)}, expected {{index value, index value}} and no weight: correct it, or "
-            "remove it"
+            f"ARFF row {number} is {quote_cell(line)}, expected {{index value, index value}} and no weight: "
+            "correct it, or remove it"
         )
     return [(int(index), cell) for index, cell in SPARSE_CELL.findall(inside.rstrip(", \t") + ",")]
 
@@ -202,7 +202,7 @@ def _as_sparse(attribute: Attribute, cells: Cells, n_rows: int) -> SparseColumn 
     return SparseColumn(rows[values != 0], values[values != 0], attribute.categories)
 
 
-def _frame(lines: Sequence[str], attributes: Sequence[Attribute]) -> pd.DataFrame:
+def _parse_rows(lines: Sequence[str], attributes: Sequence[Attribute]) -> pd.DataFrame:
     """Parse rows of CSV."""
     import pandas as pd
 
@@ -232,16 +232,16 @@ def _check_categories(attribute: Attribute, column: pd.Series) -> None:
     for cell in column.dropna().unique():
         if cell.strip() not in declared:
             raise ValueError(
-                f"ARFF row {(column == cell).argmax() + 1} has {quoted(cell)} for {quoted(attribute.name)}, which its "
-                "@attribute does not list: correct the row, or declare the value"
+                f"ARFF row {(column == cell).argmax() + 1} has {quote_cell(cell)} for {quote_cell(attribute.name)}, "
+                "which its @attribute does not list: correct the row, or declare the value"
             )
 
 
-def _in_quotes(text: str) -> str:
+def _quote(text: str) -> str:
     return '"' + text.replace('"', '""') + '"'
 
 
-def _unquoted(text: str) -> str:
+def _unquote(text: str) -> str:
     if not re.fullmatch(QUOTED, text):
         return text
     return re.sub(r"\\(.)", lambda escape: ESCAPES.get(escape[1], escape[1]), text[1:-1])

@@ -32,7 +32,7 @@ LONGEST_NUMBER = 400  # characters; written out, the largest float has 309 digit
 LONGEST_SHOWN = 60  # characters of a cell in a message
 UNCLEAR = re.compile(r"[1-9]\d{0,2}[.,]\d{3}")
 GROUPED = re.compile(r"\d{1,3}(?P<mark>[., '])(?:\d{2,3}(?P=mark))*\d{3}")  # Indian thousands are groups of two
-TYPED = str.maketrans({"\N{MINUS SIGN}": "-", "\N{RIGHT SINGLE QUOTATION MARK}": "'", "\N{FIGURE DASH}": "-"})
+TO_ASCII = str.maketrans({"\N{MINUS SIGN}": "-", "\N{RIGHT SINGLE QUOTATION MARK}": "'", "\N{FIGURE DASH}": "-"})
 
 
 class Number(NamedTuple):
@@ -60,7 +60,7 @@ def is_missing(cell: object) -> bool:
     return cell is None or cell != cell or (isinstance(cell, str) and cell.strip().lower() in MISSING)
 
 
-def quoted(cell: object) -> str:
+def quote_cell(cell: object) -> str:
     """Quote a cell or a line of a file for a message, and truncate long text."""
     text = visible(str(cell)[: LONGEST_SHOWN + 1])
     return f"'{text}'" if len(text) <= LONGEST_SHOWN else f"'{text[:LONGEST_SHOWN]}...'"
@@ -75,7 +75,7 @@ def numbers_in(cells: Iterable[str]) -> dict[str, Number] | None:
     for cell in cells:
         if is_missing(cell):
             continue
-        if (number := _number(cell)) is None:
+        if (number := _parse_number(cell)) is None:
             return None
         numbers[cell] = number
 
@@ -97,9 +97,9 @@ def value_of(number: Number, decimal: str) -> float:
     return value / 100 if number.unit == "%" else value
 
 
-def _number(cell: str) -> Number | None:
+def _parse_number(cell: str) -> Number | None:
     """Parse one cell; None if it is no number."""
-    text = unicodedata.normalize("NFKC", cell).translate(TYPED).strip()
+    text = unicodedata.normalize("NFKC", cell).translate(TO_ASCII).strip()
     match = NUMBER.fullmatch(text) if len(text) <= LONGEST_NUMBER else None
     if match is None or (match["first"] == "(") != (match["last"] == ")"):
         return None

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from .cells import FACTORS, Number, is_missing, numbers_in, quoted, value_of
+from .cells import FACTORS, Number, is_missing, numbers_in, quote_cell, value_of
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -22,7 +22,7 @@ KINDS = (r"[^.,]*", UNCLEAR % ",", UNCLEAR % r"\.", ".*,.*", ".*")
 
 
 @dataclass(frozen=True)
-class _Numbers:
+class _NumericTexts:
     """A numeric column in which some cells are stored as text.
 
     `numbers_in` reads cell by cell, which is too slow for a long column. So pandas converts the plain cells at once.
@@ -89,14 +89,15 @@ def cleaned(
         The frame, the original text of columns whose numbers have a unit, and remarks on what was assumed.
     """
     remarks: list[str] = []
-    numeric: dict[str, _Numbers] = {}
+    numeric: dict[str, _NumericTexts] = {}
     for name in [name for name in frame.columns if is_words(frame[name])]:
         frame[name], numbers, similar = _read(frame[name])
         if numbers is not None and not (typed and numbers.plain.all() and all(map(str.isdecimal, numbers.read))):
             numeric[name] = numbers
         elif similar is not None:
             remarks.append(
-                f"column {quoted(name)} has {quoted(similar[0])} and {quoted(similar[1])}, which count as two"
+                f"column {quote_cell(name)} has {quote_cell(similar[0])} and {quote_cell(similar[1])}, "
+                "which count as two"
             )
 
     marks = {numbers.mark for numbers in numeric.values()} - {None}
@@ -105,7 +106,7 @@ def cleaned(
     written = {}
     for name, numbers in numeric.items():
         unclear = numbers.unclear
-        mark = numbers.mark or decimal or table_mark or _usual_decimal(separator, numbers)
+        mark = numbers.mark or decimal or table_mark or _guess_decimal_mark(separator, numbers)
         if mark is None:
             continue
 
@@ -139,7 +140,7 @@ def is_words(column: pd.Series) -> bool:
     return pd.api.types.infer_dtype(column, skipna=True) in ("string", "mixed", "mixed-integer")
 
 
-def _read(column: pd.Series) -> tuple[pd.Series, _Numbers | None, tuple[str, str] | None]:
+def _read(column: pd.Series) -> tuple[pd.Series, _NumericTexts | None, tuple[str, str] | None]:
     """Strip the texts of a column, and try to parse them as numbers.
 
     Returns:
@@ -168,15 +169,15 @@ def _read(column: pd.Series) -> tuple[pd.Series, _Numbers | None, tuple[str, str
             column = pd.Series(words.reindex([*range(len(words)), -1]).to_numpy()[codes], column.index, column.dtype)
 
     non_texts = [word for word in words[~is_text] if not is_missing(word)]
-    parsed = numbers_in([*words[is_text & ~plain], *_examples(words[plain].astype(str))])
+    parsed = numbers_in([*words[is_text & ~plain], *_pick_examples(words[plain].astype(str))])
     if parsed is None or not (parsed or non_texts) or any(not isinstance(cell, int | float) for cell in non_texts):
         if len(words) > MOST_CHOICES:
             return column, None, None
-        return column, None, _near_duplicates(words[is_text].dropna())
-    return column, _Numbers(codes, words, plain, parsed), None
+        return column, None, _find_near_duplicates(words[is_text].dropna())
+    return column, _NumericTexts(codes, words, plain, parsed), None
 
 
-def _examples(plain: pd.Series) -> Iterator[str]:
+def _pick_examples(plain: pd.Series) -> Iterator[str]:
     """Yield the first plain cell of each of the `KINDS`."""
     for kind in KINDS:
         if plain.empty:
@@ -186,7 +187,7 @@ def _examples(plain: pd.Series) -> Iterator[str]:
         plain = plain[~of_kind]
 
 
-def _near_duplicates(words: Iterable[str]) -> tuple[str, str] | None:
+def _find_near_duplicates(words: Iterable[str]) -> tuple[str, str] | None:
     """Find two words that differ only in letter case, character width, spaces or a final point."""
     seen: dict[str, str] = {}
     for word in words:
@@ -196,7 +197,7 @@ def _near_duplicates(words: Iterable[str]) -> tuple[str, str] | None:
     return None
 
 
-def _usual_decimal(separator: str, numbers: _Numbers) -> str | None:
+def _guess_decimal_mark(separator: str, numbers: _NumericTexts) -> str | None:
     """Guess the decimal mark of a number such as 1,250 from the column separator; None if the user must say."""
     unclear = numbers.unclear
     if unclear is None or separator == ",":
@@ -213,10 +214,10 @@ def with_plain_types(frame: pd.DataFrame) -> pd.DataFrame:
     """Convert categories, Arrow's and nullable types, decimals, dates and bytes to the types that NumPy has."""
     import pandas as pd
 
-    return pd.DataFrame({name: _plain(frame[name]) for name in frame.columns}, index=frame.index)
+    return pd.DataFrame({name: _convert_to_plain_type(frame[name]) for name in frame.columns}, index=frame.index)
 
 
-def _plain(column: pd.Series) -> pd.Series:
+def _convert_to_plain_type(column: pd.Series) -> pd.Series:
     import pandas as pd
 
     if column.dtype.kind == "S":

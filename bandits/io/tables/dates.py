@@ -48,7 +48,7 @@ def looks_like_date(cell: str) -> bool:
     return bool(re.search(r"\d{4}|[-/:]|[^\W\d]{3}", cell))
 
 
-def readings_of(cells: Any) -> list[Any]:
+def parse_readings(cells: Any) -> list[Any]:
     """Parse distinct texts in each of the `ORDERS`, and return the readings that leave the fewest texts unparsed.
 
     A reading is an array of times, with NaT for an unparsed text. Time zones are dropped, so times are local.
@@ -64,7 +64,7 @@ def readings_of(cells: Any) -> list[Any]:
 
     starts = list(starts)
     ends = [ZONE.sub("", end[:LONGEST]) for end in ends]
-    dates = [_dates(f"{starts[pair // len(ends)]} {ends[pair % len(ends)]}") for pair in pairs]
+    dates = [_parse_in_all_orders(f"{starts[pair // len(ends)]} {ends[pair % len(ends)]}") for pair in pairs]
     days = {order: np.array([by_order.get(order) for by_order in dates], "datetime64[D]") for order in ORDERS}
 
     unread = {order: int(np.isnat(days[order]).sum()) for order in ORDERS}
@@ -77,11 +77,11 @@ def readings_of(cells: Any) -> list[Any]:
         orders = ["ymd"] if years_if_first < min(years.values()) else list(years)
 
     distinct_readings = {days[order].tobytes(): days[order] for order in orders}
-    time = _time_of_day(parts)
+    time = _parse_time_of_day(parts)
     return [reading[codes] + time for reading in distinct_readings.values()]
 
 
-def _time_of_day(parts: Any) -> Any:
+def _parse_time_of_day(parts: Any) -> Any:
     """Return the microseconds since midnight; NaT for an invalid time."""
     import pyarrow.compute as pc
 
@@ -95,7 +95,7 @@ def _time_of_day(parts: Any) -> Any:
     return np.where(is_valid, np.round(1e6 * seconds), np.nan).astype("timedelta64[us]")
 
 
-def _dates(text: str) -> dict[str, date]:
+def _parse_in_all_orders(text: str) -> dict[str, date]:
     """Parse a text in each of the `ORDERS`, and return the valid dates by order."""
     if len(text) > LONGEST:
         return {}
@@ -107,11 +107,11 @@ def _dates(text: str) -> dict[str, date]:
     dates = {}
     for order in ORDERS:
         with suppress(ValueError, OverflowError):
-            dates[order] = _date(plain, order)
+            dates[order] = _parse_date(plain, order)
     return dates
 
 
-def _date(text: str, order: str) -> date:
+def _parse_date(text: str, order: str) -> date:
     """Parse a date, or raise ValueError. ``order`` applies unless the text itself determines the order."""
     if week := WEEK.fullmatch(text):
         return date.fromisocalendar(int(week[1]), int(week[2]), int(week[3] or 1))
@@ -142,10 +142,10 @@ def _date(text: str, order: str) -> date:
         year += 2000 if year < 69 else 1900  # as POSIX has it
     if not 1678 <= year <= 2261 or len(part["d"]) > 2:
         raise ValueError(text)
-    return date(year, _month(part["m"]), int(part["d"]))
+    return date(year, _parse_month(part["m"]), int(part["d"]))
 
 
-def _month(word: str) -> int:
+def _parse_month(word: str) -> int:
     if word.isdecimal():
         return int(word)
     months = [k for k, names in enumerate(MONTH_NAMES, 1) if len(word) >= 3 and f" {word}" in f" {names}"]

@@ -26,7 +26,7 @@ from numpy.typing import ArrayLike, NDArray
 from ...errors import BadParameter, in_one_line
 from ...text.installing import import_of_extra
 from ..model_loading import weights_only
-from .hashing import HASHING, hashed_texts
+from .hashing import HASHING, hash_texts
 
 Encode = Callable[[Sequence[str]], NDArray[Any]]
 
@@ -63,19 +63,19 @@ def load(encoder: Any) -> Encode:
         function = getattr(encoder, "encode", encoder)
         if not callable(function):
             raise BadParameter(f"encoder must be a model's name, a folder or a function of texts, got {encoder!r:.80}")
-        return partial(_checked, function)
+        return partial(_call_user_encoder, function)
 
     name = str(encoder)
     if name == HASHING:
-        return hashed_texts
+        return hash_texts
     if name.startswith(_FUNCTION) and name not in _functions:
         raise BadParameter(
             f"the encoder is the {name}, which files do not keep: pass it again, as in Policy.load(path, encoder=...)"
         )
-    return _functions.get(name) or _model(name, files_of(name))
+    return _functions.get(name) or _load_model(name, files_of(name))
 
 
-def sentence_transformer(name: str) -> Any:
+def load_sentence_transformer(name: str) -> Any:
     """Return the sentence-transformers model behind a name, in double precision; None for another kind of encoder."""
     encode = load(name)
     return encode.model if isinstance(encode, _Model) else None
@@ -95,16 +95,16 @@ def files_of(name: str) -> str | None:
         files = sorted(path for path in folder.resolve().rglob("*") if path.is_file())
         return str([(str(path), path.stat().st_size, path.stat().st_mtime_ns) for path in files])
     with suppress(ImportError, ValueError):
-        return _cached_files(name if "/" in name else f"sentence-transformers/{name}")
+        return _list_cached_files(name if "/" in name else f"sentence-transformers/{name}")
     return None
 
 
-def truncation_warning(encode: Encode, texts: Sequence[str]) -> str | None:
+def describe_truncation(encode: Encode, texts: Sequence[str]) -> str | None:
     """Return a warning if the model truncates some texts; else None, as always for a user's function."""
     return encode.truncation_warning(texts) if isinstance(encode, _Model) else None
 
 
-def _cached_files(repository: str) -> str | None:
+def _list_cached_files(repository: str) -> str | None:
     """List the cached files that define a hub model; None if a file is missing. The paths include the revision.
 
     sentence-transformers takes a file that is not cached for one that does not exist, and builds another model, such
@@ -126,7 +126,7 @@ def _cached_files(repository: str) -> str | None:
 
 @lru_cache(maxsize=2)
 @weights_only()
-def _model(name: str, files: str | None) -> Encode:
+def _load_model(name: str, files: str | None) -> Encode:
     """Load a model. A downloaded model is never fetched again, so an update on the hub changes nothing."""
     folder = Path(name).expanduser()
     if files is None and (folder.is_absolute() or name.startswith(".")):
@@ -177,7 +177,7 @@ def _is_half_cached(name: str) -> bool:
 
         for repository in (name, f"sentence-transformers/{name}"):
             if isinstance(try_to_load_from_cache(repository, "config.json"), str):
-                return _cached_files(repository) is None
+                return _list_cached_files(repository) is None
     return False
 
 
@@ -214,7 +214,7 @@ class _Model:
         )
 
 
-def _checked(function: Callable[[list[str]], Any], texts: Sequence[str]) -> NDArray[np.float64]:
+def _call_user_encoder(function: Callable[[list[str]], Any], texts: Sequence[str]) -> NDArray[np.float64]:
     """Call a user's encoder, and check that it returns finite numbers (n, m)."""
     result = function(list(texts))
     got = f"{result!r:.60}"

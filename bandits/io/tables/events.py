@@ -72,7 +72,7 @@ class EventTable(NamedTuple):
     remarks: list[str]
 
 
-def table_of_events(read: Callable[[], Iterator[Event | str]], costs: bool) -> EventTable:
+def tabulate_events(read: Callable[[], Iterator[Event | str]], costs: bool) -> EventTable:
     """Build a table of the events that offered the most common set of arms, with remarks on what was left out.
 
     Args:
@@ -84,7 +84,7 @@ def table_of_events(read: Callable[[], Iterator[Event | str]], costs: bool) -> E
     # First pass: count the sets of arms under each way of naming them.
     skipped = Counter[str]()
     offers = [Counter[tuple[str, ...]]() for _ in NAMINGS]
-    name_arms = lru_cache(maxsize=1024)(_names)
+    name_arms = lru_cache(maxsize=1024)(_apply_namings)
     for event in read():
         if isinstance(event, str):
             skipped[event] += 1
@@ -123,7 +123,7 @@ def table_of_events(read: Callable[[], Iterator[Event | str]], costs: bool) -> E
         rows.append((shown, event.outcome, event.propensity, event.pdrop))
     frame = pd.DataFrame(rows, columns=["action", "reward", "propensity", "pdrop"])
     pdrop = frame.pop("pdrop").to_numpy()
-    frame["reward"] = rewards_of(frame["reward"], costs, remarks)
+    frame["reward"] = convert_to_rewards(frame["reward"], costs, remarks)
 
     columns = {  # a feature may be called "reward"
         f"{name}_of_visitor" if name in frame else name: column for name, column in features.build_columns().items()
@@ -145,7 +145,7 @@ def table_of_events(read: Callable[[], Iterator[Event | str]], costs: bool) -> E
     return EventTable(frame, sparse, order, remarks)
 
 
-def rewards_of(outcomes: pd.Series, costs: bool, remarks: list[str]) -> pd.Series:
+def convert_to_rewards(outcomes: pd.Series, costs: bool, remarks: list[str]) -> pd.Series:
     """Convert outcomes, which may be ``costs``, to rewards. Add a remark if costs of 0 and 1 are read as clicks."""
     if costs and set(outcomes) <= {0.0, 1.0}:
         remarks.append("a cost of 0 counts as a click, and one of 1 as none")
@@ -201,23 +201,23 @@ class _Columns:
                 for row, value in zip(rows, values, strict=True):
                     rows_by_word[f"{full_name}={value}"].append(row)
                 columns |= {
-                    word: _summed(word_rows, [1.0] * len(word_rows)) for word, word_rows in rows_by_word.items()
+                    word: _sum_by_row(word_rows, [1.0] * len(word_rows)) for word, word_rows in rows_by_word.items()
                 }
             elif any(isinstance(value, str) for value in values):
-                columns[full_name] = _coded(rows, values)
+                columns[full_name] = _encode_words(rows, values)
             else:
-                columns[full_name] = _summed(rows, values)
+                columns[full_name] = _sum_by_row(rows, values)
         return columns
 
 
-def _coded(rows: Sequence[int], values: Sequence[Any]) -> SparseColumn:
+def _encode_words(rows: Sequence[int], values: Sequence[Any]) -> SparseColumn:
     """Number the words of a column from 1; the rows are in ascending order."""
     codes = {"": 0}
     cells = {row: codes.setdefault(str(value), len(codes)) for row, value in zip(rows, values, strict=True)}
     return SparseColumn(np.array([*cells], dtype=np.int64), np.array([*cells.values()], dtype=np.float64), [*codes])
 
 
-def _summed(rows: Sequence[int], values: Sequence[Any]) -> SparseColumn:
+def _sum_by_row(rows: Sequence[int], values: Sequence[Any]) -> SparseColumn:
     """Add up the values of each row; the rows are in ascending order."""
     totals: dict[int, float] = defaultdict(float)
     for row, value in zip(rows, values, strict=True):
@@ -225,7 +225,7 @@ def _summed(rows: Sequence[int], values: Sequence[Any]) -> SparseColumn:
     return SparseColumn(np.array([*totals], dtype=np.int64), np.array([*totals.values()]))
 
 
-def _name(features: Sequence[Feature]) -> str:
+def _name_arm(features: Sequence[Feature]) -> str:
     """Name an arm by its id, by its only feature, or by all its features."""
     for key in ("_tag", "id"):
         if values := [feature.value for feature in features if feature.name == key]:
@@ -241,14 +241,14 @@ def _name(features: Sequence[Feature]) -> str:
 # Ways to name an arm, given the arm and its features that not all arms of the event share. The naming that finds the
 # same set of arms in the most events is used; ties go to the first.
 NAMINGS: dict[str, Callable[[Arm, Sequence[Feature]], str]] = {
-    "all their features": lambda arm, unshared: _name(arm.features) or arm.tag,
+    "all their features": lambda arm, unshared: _name_arm(arm.features) or arm.tag,
     "their tags": lambda arm, unshared: arm.tag,
-    "the features in which they differ": lambda arm, unshared: _name(unshared),
-    "their categorical features": lambda arm, unshared: _name([feature for feature in unshared if feature.is_word]),
+    "the features in which they differ": lambda arm, unshared: _name_arm(unshared),
+    "their categorical features": lambda arm, unshared: _name_arm([feature for feature in unshared if feature.is_word]),
 }
 
 
-def _names(arms: tuple[Arm, ...]) -> list[list[str] | None]:
+def _apply_namings(arms: tuple[Arm, ...]) -> list[list[str] | None]:
     """Name an event's arms by each of the `NAMINGS`; None for a naming that does not give distinct names."""
     common = set(arms[0].features).intersection(*(arm.features for arm in arms)) if arms else set()
     unshared = [[f for f in arm.features if f not in common] for arm in arms]

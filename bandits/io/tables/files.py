@@ -21,10 +21,10 @@ from .columns import cleaned, is_number, is_words, with_plain_types
 from .first_line import names_first_line
 from .formats import Raw, raw_table, unpacked
 from .frames import digest_of, is_frame, keep, pandas_frame, path_in_cache
-from .labels import labels_of
-from .layout import numbers_rows, only_rows, rows_of_data, unique
-from .revisions import MULTI_HOT, REVISED, is_former, revised_digest
-from .size import check_size, out_of_memory
+from .labels import recover_labels
+from .layout import find_data_rows, numbers_rows, select_rows, unique
+from .revisions import MULTI_HOT, REVISED, compute_revised_digest, is_former
+from .size import check_size, describe_memory_error
 from .table import Table, as_text
 
 if TYPE_CHECKING:
@@ -36,7 +36,7 @@ def is_file(data: object) -> bool:
     return isinstance(data, str) and any(mark in data for mark in "./\\")
 
 
-def with_path(parameters: Mapping[str, Any], built_in: Collection[str]) -> dict[str, Any]:
+def resolve_data_path(parameters: Mapping[str, Any], built_in: Collection[str]) -> dict[str, Any]:
     """Prefix ``data`` with "./" if it names an existing file without a suffix, such as LIBSVM's a9a."""
     data = parameters.get("data")
     if isinstance(data, str | Path) and str(data) not in built_in and not is_file(str(data)) and Path(data).is_file():
@@ -68,7 +68,7 @@ def choose_digest(data: object, given: Iterable[object]) -> str | None:
     if is_frame(data):
         return None
     content = content_of(str(data))
-    return digest_of(content) if names_first_line(content, given) else revised_digest(content)
+    return digest_of(content) if names_first_line(content, given) else compute_revised_digest(content)
 
 
 @read_on_driver
@@ -90,7 +90,7 @@ def content_of(path: str) -> bytes:
     except ValueError as error:
         raise BadParameter(f"cannot read {path}: {error}") from error
     except MemoryError as error:
-        raise BadParameter(f"cannot read {path}: {out_of_memory()}") from error
+        raise BadParameter(f"cannot read {path}: {describe_memory_error()}") from error
 
 
 @contextmanager
@@ -99,7 +99,7 @@ def reading(path: str) -> Iterator[None]:
     try:
         yield
     except MemoryError as error:
-        raise BadParameter(f"cannot read {path}: {out_of_memory()}") from error
+        raise BadParameter(f"cannot read {path}: {describe_memory_error()}") from error
     except Exception as error:
         raise BadParameter(f"cannot read {path}: {in_one_line(error).removeprefix('ValueError: ')}") from error
 
@@ -139,7 +139,7 @@ def read_sparse_table(data: Any, digest: str | None = None, decimal: str | None 
     return table
 
 
-def checked_content(path: str, digest: str | None) -> bytes:
+def read_checked_content(path: str, digest: str | None) -> bytes:
     """Read a file, and refuse it if it is empty or has another digest."""
     content = content_of(path)
     if digest is not None and digest_of(content) != digest.removesuffix(MULTI_HOT).removesuffix(REVISED):
@@ -153,7 +153,7 @@ def checked_content(path: str, digest: str | None) -> bytes:
 
 
 def _read(path: str, digest: str | None, decimal: str | None) -> Table:
-    content = checked_content(path, digest)
+    content = read_checked_content(path, digest)
     with reading(path):
         return clean_table(path, raw_table(unpacked(content), decimal, former=is_former(digest)), decimal)
 
@@ -163,10 +163,10 @@ def clean_table(name: str, raw: Raw, decimal: str | None) -> Table:
     frame, head = raw.frame, raw.head
     names = [str(column).strip() for column in frame.columns] if head is None else head.names
     columns = unique([*names, *[""] * (frame.shape[1] - len(names))])
-    rows, footer_remarks = rows_of_data(frame)
+    rows, footer_remarks = find_data_rows(frame)
     if raw.sparse:  # a row that looks empty may have values in the sparse columns
         rows, footer_remarks = np.ones(len(frame), dtype=np.bool_), []
-    frame = only_rows(frame.set_axis(columns, axis=1), rows)
+    frame = select_rows(frame.set_axis(columns, axis=1), rows)
 
     empty = frame.columns[frame.isna().all() & (len(frame) > 0)].tolist()
     if names[:1] == [""] and numbers_rows(frame.iloc[:, 0]):
@@ -183,7 +183,7 @@ def clean_table(name: str, raw: Raw, decimal: str | None) -> Table:
             written[column] = _as_percentages(frame[column], percent)
             labels[column] = written[column].copy
         elif is_words(unparsed[column]):
-            labels[column] = cache(partial(labels_of, frame[column], unparsed[column]))
+            labels[column] = cache(partial(recover_labels, frame[column], unparsed[column]))
         elif raw.texts is not None and frame[column].dtype != bool:
             labels[column] = cache(partial(_read_labels, name, frame[column], partial(raw.texts, c), rows))
 
@@ -203,7 +203,7 @@ def clean_table(name: str, raw: Raw, decimal: str | None) -> Table:
 
 def _read_labels(name: str, numbers: pd.Series, texts: Callable[[], Any], rows: Any) -> pd.Series:
     with reading(name):
-        return labels_of(numbers, texts()[rows])
+        return recover_labels(numbers, texts()[rows])
 
 
 def _as_percentages(shares: pd.Series, percent: pd.Series) -> pd.Series:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from contextlib import suppress
 
-from .formats import headers_in, unpacked
+from .formats import read_headers, unpacked
 from .text_encodings import in_utf8
 from .workbooks import is_workbook
 
@@ -19,8 +19,8 @@ def find_doubtful_names(content: bytes) -> list[str]:
         content = unpacked(content)
         if not is_workbook(content):
             content = in_utf8(content)[0]
-        names = headers_in(content, former=True)[0]
-        if names != headers_in(content, former=False)[0] and all(map(str.isdecimal, names)):
+        names = read_headers(content, former=True)[0]
+        if names != read_headers(content, former=False)[0] and all(map(str.isdecimal, names)):
             return names
     return []
 

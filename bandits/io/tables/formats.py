@@ -19,24 +19,24 @@ import numpy as np
 
 from .arff import is_arff, read_arff
 from .frames import pandas_frame
-from .json_files import frame_of_json
+from .json_files import read_json_table
 from .layout import Head, head_of, is_empty
-from .libsvm import LABEL, frame_of_libsvm, is_libsvm
-from .logs import frame_of_arrays, is_arrays, is_log, table_of_log
+from .libsvm import LABEL, is_libsvm, read_dense_libsvm
+from .logs import is_arrays, is_log, read_feedback_arrays, tabulate_log
 from .size import check_size
 from .sparse_columns import SparseColumn
 from .table import Schema
-from .text import layout_of, parse_text, rows_of_text
+from .text import detect_layout, parse_text, rows_of_text
 from .text_encodings import in_utf8
-from .workbooks import ZIP, Sheet, is_workbook, sheets_of
+from .workbooks import ZIP, Sheet, is_workbook, read_workbook
 
 if TYPE_CHECKING:
     import pandas as pd
 
 PACKED: dict[bytes, Any] = {rb"\x1f\x8b": gzip.open, rb"BZh[1-9](1AY&SY|\x17rE)": bz2.open, rb"\xfd7zXZ": lzma.open}
 NPY = b"\x93NUMPY"  # the first bytes of what numpy.save writes
-PART = 1 << 24  # bytes that are unpacked at once
-CELL = 4  # bytes that a cell takes in text
+CHUNK_BYTES = 1 << 24  # bytes that are unpacked at once
+BYTES_PER_CELL = 4  # bytes that a cell takes in text
 SPREADSHEET = {"[Content_Types].xml", "mimetype"}  # members that mark a zip archive as a workbook
 MARKUP = re.compile(rb"\s*<(!|\?xml|(html|head|body|meta|table|div|style)\b[^>]*>\s*(<|$))", re.IGNORECASE)
 JSON = re.compile(rb'\s*(\{\s*["}]|\[\s*([\[{]|\]\s*$)|\[[^\]]*\]\s*$)')  # but not a first column [id]
@@ -66,7 +66,7 @@ def unpacked(content: bytes) -> bytes:
         if re.match(signature, content):
             decompressed = bytearray()
             with open_compressed(io.BytesIO(content)) as file:
-                while part := file.read(PART):
+                while part := file.read(CHUNK_BYTES):
                     decompressed += part
                     check_size(len(decompressed))
             return bytes(decompressed)
@@ -87,15 +87,15 @@ def raw_table(content: bytes, decimal: str | None, *, former: bool = False) -> R
     if is_arrays(content):
         archive = zipfile.ZipFile(io.BytesIO(content))
         if len(archive.namelist()) != 1:
-            return Raw(frame_of_arrays(content))
+            return Raw(read_feedback_arrays(content))
         check_size(archive.infolist()[0].file_size)
-        return _saved_array(archive.read(archive.namelist()[0]))
+        return _read_npy(archive.read(archive.namelist()[0]))
     if content.startswith(NPY):
-        return _saved_array(content)
-    if (frame := _columnar(content)) is not None:
+        return _read_npy(content)
+    if (frame := _read_columnar(content)) is not None:
         return Raw(pandas_frame(frame))
     if is_workbook(content):
-        return _first_sheet(content, former)
+        return _read_first_sheet(content, former)
 
     content, encoding = in_utf8(content)
     remarks = []
@@ -106,27 +106,29 @@ def raw_table(content: bytes, decimal: str | None, *, former: bool = False) -> R
         frame, sparse, schema = read_arff(content, former=former)
         return Raw(frame, remarks=remarks, schema=schema, sparse=sparse)
     if is_libsvm(content):
-        return Raw(frame_of_libsvm(content), schema=Schema(label=LABEL, omits_zeros=True))
-    if (log := table_of_log(content, former=former)) is not None:
+        return Raw(read_dense_libsvm(content), schema=Schema(label=LABEL, omits_zeros=True))
+    if (log := tabulate_log(content, former=former)) is not None:
         schema = Schema(columns=log.columns, numbered=not former, omits_zeros=True)
         return Raw(log.frame, remarks=[*remarks, *log.remarks], schema=schema, sparse=log.sparse)
     if MARKUP.match(content):
         raise ValueError("it is a web page: open it in a spreadsheet, and save it as a workbook or CSV")
     if JSON.match(content):
-        frame, left_out = frame_of_json(content)
+        frame, left_out = read_json_table(content)
         return Raw(frame, remarks=[*remarks, *left_out])
 
     frame, head, separator, texts = parse_text(content, decimal, former=former)
     return Raw(frame, head, separator, remarks, texts)
 
 
-def headers_in(content: bytes, *, former: bool) -> list[list[str]]:
+def read_headers(content: bytes, *, former: bool) -> list[list[str]]:
     """Return the names of the columns of each table in a workbook or in delimited text, which is in UTF-8."""
     if is_workbook(content):
-        return [raw.head.names for raw in raw_sheets(sheets_of(content)[0], former=former).values() if raw.head]
+        return [
+            raw.head.names for raw in find_sheet_tables(read_workbook(content)[0], former=former).values() if raw.head
+        ]
     if is_libsvm(content) or is_log(content) or JSON.match(content):
         return []
-    return [layout_of(content, former=former).head.names]
+    return [detect_layout(content, former=former).head.names]
 
 
 def rows_in(content: bytes) -> list[tuple[int, list[Any]]]:
@@ -136,8 +138,8 @@ def rows_in(content: bytes) -> list[tuple[int, list[Any]]]:
     """
     content = unpacked(content)
     if is_workbook(content):
-        frame = next((sheet.cells for sheet in sheets_of(content)[0].values() if len(sheet.cells)), None)
-    elif (frame := _columnar(content)) is None:
+        frame = next((sheet.cells for sheet in read_workbook(content)[0].values() if len(sheet.cells)), None)
+    elif (frame := _read_columnar(content)) is None:
         return rows_of_text(in_utf8(content)[0])
     if frame is None:
         return []
@@ -146,7 +148,7 @@ def rows_in(content: bytes) -> list[tuple[int, list[Any]]]:
     return [(r, row) for r, row in enumerate(rows, start=1) if row]
 
 
-def _saved_array(content: bytes) -> Raw:
+def _read_npy(content: bytes) -> Raw:
     """Read a file of ``numpy.save``: a matrix, whose columns are called 1, 2, 3, or records with named fields."""
     import pandas as pd
 
@@ -162,7 +164,7 @@ def _saved_array(content: bytes) -> Raw:
     return Raw(pd.DataFrame(array), Head(names, first=0, named=False))
 
 
-def _columnar(content: bytes) -> pd.DataFrame | None:
+def _read_columnar(content: bytes) -> pd.DataFrame | None:
     """Read a Parquet or Feather file; None for other files, even text that begins with the same signature."""
     import pandas as pd
     import pyarrow as pa
@@ -173,11 +175,11 @@ def _columnar(content: bytes) -> pd.DataFrame | None:
     if not content.startswith(b"PAR1"):
         return pd.read_feather(pa.BufferReader(content))
     metadata = parquet.read_metadata(pa.BufferReader(content))
-    check_size(metadata.num_rows * metadata.num_columns * CELL)
+    check_size(metadata.num_rows * metadata.num_columns * BYTES_PER_CELL)
     return pd.read_parquet(pa.BufferReader(content))  # Arrow's own file, as in `RunFolder.cells`
 
 
-def raw_sheets(sheets: Mapping[str, Sheet], *, former: bool = False) -> dict[str, Raw]:
+def find_sheet_tables(sheets: Mapping[str, Sheet], *, former: bool = False) -> dict[str, Raw]:
     """Return the table of each sheet that has a table. A single column of text counts as notes."""
     tables = {}
     for name, (cells, percent) in sheets.items():
@@ -198,10 +200,10 @@ def raw_sheets(sheets: Mapping[str, Sheet], *, former: bool = False) -> dict[str
     return tables
 
 
-def _first_sheet(content: bytes, former: bool) -> Raw:
+def _read_first_sheet(content: bytes, former: bool) -> Raw:
     """Read the first visible sheet with a table, preferably of several columns. A remark names the other sheets."""
-    sheets, hidden = sheets_of(content)
-    tables = raw_sheets(sheets, former=former)
+    sheets, hidden = read_workbook(content)
+    tables = find_sheet_tables(sheets, former=former)
     if not tables and hidden:
         raise ValueError(f"no sheet holds a table, unless the hidden '{hidden[0]}': unhide it")
     if not tables:

@@ -30,32 +30,32 @@ _IDEOGRAPHS = "\u3400-\u9fff"
 _WORD = re.compile(rf"[^\W{_IDEOGRAPHS}]+|\S")
 
 
-def bucket_of(word: str, n_buckets: int) -> int:
+def hash_to_bucket(word: str, n_buckets: int) -> int:
     """Return the bucket of a category, from 0 to ``n_buckets - 1``: the same on any machine."""
     digest = blake2b(word.encode(errors="surrogatepass"), digest_size=8).digest()
     return int.from_bytes(digest, "little") % n_buckets
 
 
 @lru_cache(maxsize=2**16)
-def index_of_name(name: str) -> int:
+def hash_feature_name(name: str) -> int:
     """Return the index of a named feature in a sparse context."""
-    return bucket_of(name, MOST_FEATURES)
+    return hash_to_bucket(name, MOST_FEATURES)
 
 
-def words_in(text: str) -> Iterable[str]:
+def list_distinct_words(text: str) -> Iterable[str]:
     """Return the distinct words of a text, in lower case."""
     return dict.fromkeys(_WORD.findall(text.lower()))
 
 
-def hashed_texts(texts: Sequence[str]) -> FloatArray:
+def hash_texts(texts: Sequence[str]) -> FloatArray:
     """Encode texts as hashed bags of words of norm 1, (n, `BUCKETS`): the encoder "hashing" for dense contexts."""
     vectors = np.zeros((len(texts), BUCKETS))
     for row, text in enumerate(texts):
-        vectors[row, [index_of_name(word) % BUCKETS for word in words_in(text)]] = 1.0
+        vectors[row, [hash_feature_name(word) % BUCKETS for word in list_distinct_words(text)]] = 1.0
     return np.asarray(vectors / np.sqrt(np.maximum(vectors.sum(axis=1, keepdims=True), 1.0)))
 
 
-def hashed_table(
+def hash_table_rows(
     numbers: FloatArray | SparseRows, cells: Mapping[str, Sequence[Cell]], kinds: Mapping[str, str]
 ) -> SparseRows:
     """Return the sparse contexts of n rows of a table, or of n requests.
@@ -71,10 +71,10 @@ def hashed_table(
         for row, cell in enumerate(cells[column]):
             words: Iterable[str] = cell
             if isinstance(cell, str):
-                words = words_in(cell) if kind == "text" else (cell,)
+                words = list_distinct_words(cell) if kind == "text" else (cell,)
             for word in words:
                 rows.append(row)
-                indices.append(index_of_name(f"{column}={word}"))
+                indices.append(hash_feature_name(f"{column}={word}"))
 
     numeric = numbers if isinstance(numbers, SparseRows) else SparseRows.of_matrix(numbers)
     return SparseRows.of_entries(

@@ -54,7 +54,9 @@ def without_identifiers(
         BadParameter: All columns are identifiers.
     """
     candidates = [name for name in names if name not in keep and name not in table.sparse]
-    identifiers = [name for name in candidates if is_identifier(table, name) or (words and _names_rows(table, name))]
+    identifiers = [
+        name for name in candidates if is_identifier(table, name) or (words and _is_text_identifier(table, name))
+    ]
     features = [name for name in names if name not in identifiers]
     if identifiers and not features:
         raise BadParameter(
@@ -65,21 +67,21 @@ def without_identifiers(
     doubtful = [name for name in candidates if name not in identifiers and _may_be_identifier(table, name)]
     notes = []
     if identifiers:
-        notes.append(f"Identifiers and row numbers are left out of the features: {_quoted(identifiers)}.")
+        notes.append(f"Identifiers and row numbers are left out of the features: {_quote_names(identifiers)}.")
     if doubtful and len(features) > 1:
         notes.append(
-            f"Used as quantities, but perhaps identifiers or row numbers: {_quoted(doubtful)}. To leave a column out, "
-            "name the others in features."
+            f"Used as quantities, but perhaps identifiers or row numbers: {_quote_names(doubtful)}. To leave a "
+            "column out, name the others in features."
         )
     return features, " ".join(notes) or None
 
 
-def numeric_ids(table: Table, names: Sequence[str]) -> list[str]:
+def find_numeric_ids(table: Table, names: Sequence[str]) -> list[str]:
     """Return the columns of whole numbers that are called an id, such as user_id: hashing takes them as words."""
     return [name for name in names if ID_NAME.fullmatch(phrase(name)) and _holds_whole_numbers(table.frame[name])]
 
 
-def may_be_codes(columns: Mapping[str, FloatArray]) -> list[str]:
+def find_possible_codes(columns: Mapping[str, FloatArray]) -> list[str]:
     """Return the integer columns whose values repeat like codes. Code-like names, then large values, come first."""
     codes = [
         name
@@ -134,7 +136,7 @@ def is_key(table: Table, name: str) -> bool:
     return not any(table.frame[other].is_monotonic_increasing for other in table.others(name))
 
 
-def _names_rows(table: Table, name: str) -> bool:
+def _is_text_identifier(table: Table, name: str) -> bool:
     """Return whether a column of words is called an id or a name, and most rows have a word of their own."""
     column = table.frame[name]
     called = phrase(name)
@@ -156,5 +158,5 @@ def _is_first(table: Table, name: str) -> bool:
     return bool(name == table.frame.columns[0])
 
 
-def _quoted(names: Sequence[str]) -> str:
+def _quote_names(names: Sequence[str]) -> str:
     return some([repr(name) for name in names], "and")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING, Any
 
-from .cells import quoted
+from .cells import quote_cell
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -15,7 +15,7 @@ class _SeveralValues(ValueError):
     """A text goes on after its first value, as JSON lines do."""
 
 
-def frame_of_json(content: bytes) -> tuple[pd.DataFrame, list[str]]:
+def read_json_table(content: bytes) -> tuple[pd.DataFrame, list[str]]:
     """Read the table in a JSON file. Return the frame, and a remark if the file has further tables.
 
     Raises:
@@ -25,18 +25,22 @@ def frame_of_json(content: bytes) -> tuple[pd.DataFrame, list[str]]:
     from pyarrow import ArrowInvalid
 
     try:
-        data = _parsed(content, 1)
+        data = _parse_json(content, 1)
     except _SeveralValues:
         try:
-            return _lines(content), []
+            return _read_json_lines(content), []
         except ArrowInvalid:  # a column mixes words and numbers
-            data = [_parsed(line, number) for number, line in enumerate(content.splitlines(), start=1) if line.strip()]
+            data = [
+                _parse_json(line, number) for number, line in enumerate(content.splitlines(), start=1) if line.strip()
+            ]
 
     remarks = []
     if isinstance(data, dict):  # the table may be one entry beside metadata
         tables = [name for name, part in data.items() if isinstance(part, list) and part and isinstance(part[0], dict)]
         if len(tables) > 1:
-            remarks.append(f"read the list {quoted(tables[0])}, and left out {', '.join(map(quoted, tables[1:]))}")
+            remarks.append(
+                f"read the list {quote_cell(tables[0])}, and left out {', '.join(map(quote_cell, tables[1:]))}"
+            )
         if tables:
             data = data[tables[0]]
 
@@ -50,7 +54,7 @@ def frame_of_json(content: bytes) -> tuple[pd.DataFrame, list[str]]:
     return pd.json_normalize(data), remarks
 
 
-def _parsed(text: bytes, first_line: int) -> Any:
+def _parse_json(text: bytes, first_line: int) -> Any:
     try:
         return json.loads(text)
     except json.JSONDecodeError as error:
@@ -63,7 +67,7 @@ def _parsed(text: bytes, first_line: int) -> Any:
         ) from None
 
 
-def _lines(content: bytes) -> pd.DataFrame:
+def _read_json_lines(content: bytes) -> pd.DataFrame:
     """Read JSON lines. Times stay text, because Arrow would convert them to UTC."""
     import pyarrow as pa
     from pyarrow.json import ParseOptions, read_json

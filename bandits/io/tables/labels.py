@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 SPELT_BY_NUMBER = r"-?(?:0|[1-9][0-9]{0,14})(?:\.[0-9]*[1-9]|\.0+)?"
 
 
-def labels_of(numbers: pd.Series, cells: pd.Series) -> pd.Series:
+def recover_labels(numbers: pd.Series, cells: pd.Series) -> pd.Series:
     """Return the cells as text if conversion to numbers loses information, as for 007 or 2.10; else the numbers."""
     import pandas as pd
 

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from ...text.wording import count, shortened, some
-from .cells import is_missing, numbers_in, quoted, value_of
+from .cells import is_missing, numbers_in, quote_cell, value_of
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -58,14 +58,14 @@ def head_of(rows: Sequence[Row], *, former: bool = False) -> Head | None:
 
     ``former`` is explained in `revisions`.
     """
-    rows = [_trimmed(row) for row in rows]
+    rows = [_trim_row(row) for row in rows]
     filled = [r for r, row in enumerate(rows) if row]
     if not filled:
         return None
 
     widths = [len(rows[r]) for r in filled]
     width = max(widths, key=lambda cells: (widths.count(cells), cells))
-    top = next((r for r in filled if _spans(rows[r], width)), filled[0])
+    top = next((r for r in filled if _spans_table(rows[r], width)), filled[0])
     above = filled.index(top)
     below = [rows[r] for r in filled[above + 1 :]]
 
@@ -79,7 +79,7 @@ def head_of(rows: Sequence[Row], *, former: bool = False) -> Head | None:
 
     remarks = [f"left out {count(above, 'line')} above the table"] if above else []
     is_data = _is_data(rows[top], below)
-    numbers = [] if is_data else _uncounted_numbers(rows[top])
+    numbers = [] if is_data else _parse_non_counting_row(rows[top])
     if numbers:
         is_data = not former and _are_like_rows(numbers, below)
         role = "data, not as names" if is_data else "the names of the columns"
@@ -122,11 +122,11 @@ def phrase(name: object) -> str:
 
 def without_foot(frame: pd.DataFrame) -> tuple[pd.DataFrame, list[str]]:
     """Drop empty rows, and the totals and notes below the data. Return the frame, and remarks on the footer."""
-    rows, remarks = rows_of_data(frame)
-    return only_rows(frame, rows), remarks
+    rows, remarks = find_data_rows(frame)
+    return select_rows(frame, rows), remarks
 
 
-def rows_of_data(frame: pd.DataFrame) -> tuple[Any, list[str]]:
+def find_data_rows(frame: pd.DataFrame) -> tuple[Any, list[str]]:
     """Return a mask of the rows that hold data, and remarks on the totals and notes below the data."""
     filled = frame.notna()
     rows = filled.any(axis=1).to_numpy().copy()
@@ -143,7 +143,7 @@ def rows_of_data(frame: pd.DataFrame) -> tuple[Any, list[str]]:
     return rows, remarks[::-1]
 
 
-def only_rows(frame: pd.DataFrame, rows: Any) -> pd.DataFrame:
+def select_rows(frame: pd.DataFrame, rows: Any) -> pd.DataFrame:
     """Return a frame with the rows where ``rows`` is true."""
     if rows.all():
         return frame.reset_index(drop=True)
@@ -162,7 +162,7 @@ def numbers_rows(column: pd.Series) -> bool:
     return bool(column.iloc[0] in (0, 1) and (column.to_numpy() == np.arange(len(column)) + column.iloc[0]).all())
 
 
-def _trimmed(row: Row) -> Row:
+def _trim_row(row: Row) -> Row:
     """Return a row without the empty cells at its end."""
     end = len(row)
     while end and is_empty(row[end - 1]):
@@ -170,7 +170,7 @@ def _trimmed(row: Row) -> Row:
     return row[:end]
 
 
-def _spans(row: Row, width: int) -> bool:
+def _spans_table(row: Row, width: int) -> bool:
     """Return whether a row is full enough to be the header: a title has one cell, and group names leave gaps.
 
     The first name is often missing, where rows are numbered.
@@ -179,7 +179,7 @@ def _spans(row: Row, width: int) -> bool:
     return len(row) >= min(width, 2) and len(row) >= 0.8 * width and (empty in ([], [0]) or len(empty) <= 0.2 * width)
 
 
-def _numeric(rows: Sequence[Row]) -> list[int]:
+def _find_numeric_columns(rows: Sequence[Row]) -> list[int]:
     """Return the positions of the columns that hold mostly numbers."""
     width = max(map(len, rows), default=0)
     cells = [[row[c] for row in rows if c < len(row) and not is_missing(row[c])] for c in range(width)]
@@ -192,7 +192,7 @@ def _is_number(cell: object) -> bool:
 
 def _is_data(row: Row, below: Sequence[Row]) -> bool:
     """Return whether a row holds data, and not column names. Names may also be distinct numbers, such as years."""
-    numeric = _numeric(below)
+    numeric = _find_numeric_columns(below)
     words = [(c, cell) for c, cell in enumerate(row) if c not in numeric and not is_missing(cell)]
     cells = [str(row[c]).strip() for c in numeric if c < len(row) and not is_missing(row[c])]
     if any(not _is_number(cell) for cell in cells):
@@ -210,7 +210,7 @@ def _is_data(row: Row, below: Sequence[Row]) -> bool:
     return bool(words) and not (counted and (rest or first == 0 or first >= FIRST_YEAR))
 
 
-def _uncounted_numbers(row: Row) -> list[int]:
+def _parse_non_counting_row(row: Row) -> list[int]:
     """Parse a row of whole numbers. Return an empty list for other rows, and if the numbers count columns or years."""
     cells = [str(cell).strip() for cell in row]
     if not all(cell.isdecimal() and _is_number(cell) for cell in cells):
@@ -229,7 +229,7 @@ def _are_like_rows(numbers: Sequence[int], below: Sequence[Row]) -> bool:
     Names are usually sorted, so sorted numbers must all fit their columns, and must not rise in equal steps. Small
     numbers may rise in equal steps: as names, they would be mistaken for the positions of other columns.
     """
-    fits = [_fits(number, [row[c] for row in below if c < len(row)]) for c, number in enumerate(numbers)]
+    fits = [_fits_column(number, [row[c] for row in below if c < len(row)]) for c, number in enumerate(numbers)]
     steps = set(np.diff(numbers).tolist())
     if min(steps, default=1) < 0:
         return 2 * sum(fits) >= len(fits)
@@ -237,7 +237,7 @@ def _are_like_rows(numbers: Sequence[int], below: Sequence[Row]) -> bool:
     return all(fits) and not is_grid
 
 
-def _fits(number: int, cells: Sequence[Any]) -> bool:
+def _fits_column(number: int, cells: Sequence[Any]) -> bool:
     """Return whether a column has whole numbers, and ``number`` is within one range width of the column's range."""
     read = numbers_in(map(str, cells)) or {}
     values = [value_of(parsed, ".") for parsed in read.values()]
@@ -249,16 +249,16 @@ def _fits(number: int, cells: Sequence[Any]) -> bool:
 
 def _are_units(row: Row, below: Sequence[Row]) -> bool:
     """Return whether a row holds only the units of the columns."""
-    numeric = _numeric(below)
+    numeric = _find_numeric_columns(below)
     units = [row[c] for c in numeric if c < len(row) and not is_missing(row[c])]
     others = [cell for c, cell in enumerate(row) if c not in numeric and not is_missing(cell)]
-    return bool(units) and not any(map(_is_number, units)) and all(map(_in_brackets, others))
+    return bool(units) and not any(map(_is_number, units)) and all(map(_is_in_brackets, others))
 
 
-def _in_brackets(cell: object) -> bool:
+def _is_in_brackets(cell: object) -> bool:
     return isinstance(cell, str) and cell.strip()[:1] in "([" and cell.strip()[-1:] in ")]"
 
 
 def _shown(row: Row) -> str:
-    cells = [quoted(cell) for cell in row if not is_empty(cell)]
+    cells = [quote_cell(cell) for cell in row if not is_empty(cell)]
     return " ".join(cells) if len(cells) <= 10 else some(cells, "and")

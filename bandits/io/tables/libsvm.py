@@ -14,7 +14,7 @@ import numpy as np
 
 from ...numerics.arrays import IntArray
 from ...numerics.sparse_rows import MOST_FEATURES, SparseRows
-from .cells import DECIMAL, quoted
+from .cells import DECIMAL, quote_cell
 from .size import check_size
 
 if TYPE_CHECKING:
@@ -82,8 +82,8 @@ def read_libsvm(content: bytes) -> Libsvm:
             line_labels, line_indices, line_values = _parse_line(words)
         except ValueError:
             raise ValueError(
-                f"line {number} of this LIBSVM file is {quoted(line.decode(errors='replace'))}, expected a label and "
-                "index:value with rising indices below 2**32: correct it, or remove it"
+                f"line {number} of this LIBSVM file is {quote_cell(line.decode(errors='replace'))}, expected a label "
+                "and index:value with rising indices below 2**32: correct it, or remove it"
             ) from None
         labels.append(line_labels)
         lengths.append(len(line_indices))
@@ -93,7 +93,7 @@ def read_libsvm(content: bytes) -> Libsvm:
     used = np.unique(indices)
     shape = (len(labels), int(used.max(initial=0)) + 1)
     rows = SparseRows.of_entries(shape, np.repeat(np.arange(len(labels)), lengths), indices, values)
-    return Libsvm(rows, _typed(labels), used)
+    return Libsvm(rows, _convert_labels(labels), used)
 
 
 def _parse_line(words: list[bytes]) -> tuple[list[float], list[int], list[float]]:
@@ -113,7 +113,7 @@ def _parse_line(words: list[bytes]) -> tuple[list[float], list[int], list[float]
     return labels, indices, values
 
 
-def _typed(labels: list[list[float]]) -> Any:
+def _convert_labels(labels: list[list[float]]) -> Any:
     """Return the labels, as integers if all are whole numbers, and as an array if each row has exactly one label."""
     flat = np.array([label for row in labels for label in row])
     are_classes = bool((np.abs(flat) < 2**53).all() and (flat % 1 == 0).all())
@@ -122,7 +122,7 @@ def _typed(labels: list[list[float]]) -> Any:
     return [[*map(int, row)] for row in labels] if are_classes else labels
 
 
-def frame_of_libsvm(content: bytes) -> pd.DataFrame:
+def read_dense_libsvm(content: bytes) -> pd.DataFrame:
     """Return a dense table: the `LABEL`, and a column for each feature that occurs.
 
     Raises:

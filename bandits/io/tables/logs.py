@@ -25,10 +25,10 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from .events import Arm, Event, EventTable, table_of_events
+from .events import Arm, Event, EventTable, tabulate_events
 from .size import LOG_TIMES, check_size
 from .table import Schema, Table
-from .wabbit import features_in, is_wabbit, lines_of, read_dsjson, read_wabbit
+from .wabbit import decode_lines, is_wabbit, parse_features, read_dsjson, read_wabbit
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -45,39 +45,39 @@ def is_arrays(content: bytes) -> bool:
 def frame_of_log(content: bytes) -> tuple[pd.DataFrame, list[str]] | None:
     """Read another program's log as a dense table with remarks; None for any other file."""
     if is_arrays(content):
-        return frame_of_arrays(content), []
-    if (log := table_of_log(content)) is None:
+        return read_feedback_arrays(content), []
+    if (log := tabulate_log(content)) is None:
         return None
     table = Table("the log", log.frame, schema=Schema(columns=log.columns), sparse=log.sparse)
     return table.with_columns(log.sparse).frame, log.remarks
 
 
-def table_of_log(content: bytes, *, former: bool = False) -> EventTable | None:
+def tabulate_log(content: bytes, *, former: bool = False) -> EventTable | None:
     """Return the table of a log of Vowpal Wabbit or Yahoo; None for any other file."""
-    log = events_of(content, former=former)
-    return None if log is None else table_of_events(*log)
+    log = open_events(content, former=former)
+    return None if log is None else tabulate_events(*log)
 
 
 def is_log(content: bytes) -> bool:
     """Return whether a file is a log of Vowpal Wabbit or Yahoo."""
-    return _reader_of(content, False) is not None
+    return _choose_reader(content, False) is not None
 
 
-def events_of(content: bytes, *, former: bool = False) -> tuple[Callable[[], Iterator[Event | str]], bool] | None:
+def open_events(content: bytes, *, former: bool = False) -> tuple[Callable[[], Iterator[Event | str]], bool] | None:
     """Return a function that reads a log's events, and whether the outcomes are costs; None for any other file.
 
     ``former`` is explained in `revisions`.
     """
-    if (reader := _reader_of(content, former)) is None:
+    if (reader := _choose_reader(content, former)) is None:
         return None
     check_size(LOG_TIMES * len(content))
-    return partial(reader, lines_of(content)), reader is not _yahoo
+    return partial(reader, decode_lines(content)), reader is not _read_yahoo
 
 
-def _reader_of(content: bytes, former: bool) -> Callable[[Sequence[str]], Iterator[Event | str]] | None:
+def _choose_reader(content: bytes, former: bool) -> Callable[[Sequence[str]], Iterator[Event | str]] | None:
     begin = content[:SAMPLE].decode("utf-8-sig", errors="replace").lstrip()
     if YAHOO.match(begin):
-        return _yahoo
+        return _read_yahoo
     if begin.startswith("{") and ('"_label_cost"' in begin or '"_multi"' in begin):
         return read_dsjson
     if is_wabbit(begin.split("\n")):
@@ -85,7 +85,7 @@ def _reader_of(content: bytes, former: bool) -> Callable[[Sequence[str]], Iterat
     return None
 
 
-def _yahoo(lines: Sequence[str]) -> Iterator[Event | str]:
+def _read_yahoo(lines: Sequence[str]) -> Iterator[Event | str]:
     """Parse ``time arm click |user feature:value ... |arm ... |arm ...``. R6B has features without values."""
     for line in filter(str.strip, lines):
         head, _, rest = line.partition("|user")
@@ -95,11 +95,11 @@ def _yahoo(lines: Sequence[str]) -> Iterator[Event | str]:
         if time_arm_click[2:] not in (["0"], ["1"]) or Arm(tag=time_arm_click[1]) not in arms:
             yield "whose line is broken"  # R6A has some broken lines
             continue
-        features = [f._replace(name=f"feature {f.name}") for f in features_in(user) if f.name != "1"]  # always 1
+        features = [f._replace(name=f"feature {f.name}") for f in parse_features(user) if f.name != "1"]  # always 1
         yield Event(features, time_arm_click[1], float(time_arm_click[2]), 1 / len(arms), arms)
 
 
-def frame_of_arrays(content: bytes) -> pd.DataFrame:
+def read_feedback_arrays(content: bytes) -> pd.DataFrame:
     """Read ``bandit_feedback`` from a file of ``numpy.savez``. Object arrays, such as None, are skipped."""
     arrays = {}
     with np.load(io.BytesIO(content), allow_pickle=False) as archive:

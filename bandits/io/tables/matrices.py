@@ -16,7 +16,7 @@ import numpy as np
 from ...errors import in_one_line
 from .cells import numbers_in
 from .files import content_of
-from .formats import _columnar, rows_in, unpacked
+from .formats import _read_columnar, rows_in, unpacked
 from .frames import is_frame, pandas_frame
 from .number_files import ENDINGS, number_in
 from .workbooks import is_workbook
@@ -72,10 +72,12 @@ class Cells(NamedTuple):
         if self.named_axes:
             return True
         if set(self.row_labels) == set(self.header):
-            return not _counts(self.header)
+            return not _is_range(self.header)
         # A selection of a frame's rows has arbitrary numbers as its index.
         return (
-            not _counts(self.row_labels) and not _counts(self.header) and bool(set(self.row_labels) & set(self.header))
+            not _is_range(self.row_labels)
+            and not _is_range(self.header)
+            and bool(set(self.row_labels) & set(self.header))
         )
 
     @property
@@ -103,7 +105,7 @@ def read_matrix(source: Any, name: str, size: int | None = None) -> Matrix:
     Raises:
         ValueError: The file cannot be read, a cell is not a number, or the labels are in doubt.
     """
-    return _aligned(read_cells(source, name, size))
+    return _align_matrix(read_cells(source, name, size))
 
 
 def read_cells(source: Any, name: str, size: int | None = None) -> Cells:
@@ -124,13 +126,13 @@ def cells_of(source: Any, name: str) -> Cells:
     if is_frame(source):
         frame = source if hasattr(source, "iloc") else pandas_frame(source)
         if frame.ndim == 2:
-            return _of_frame(frame, name)
+            return _extract_frame_cells(frame, name)
     if hasattr(source, "toarray"):
         source = source.toarray()
     rows = source.tolist() if isinstance(source, np.ndarray) else source
     if not isinstance(rows, Iterable) or isinstance(rows, Mapping):
         raise ValueError(f"{name} must be a matrix, a list of edges, a graph or a file, got a {type(rows).__name__}")
-    return Cells(name, [(r, _cells_in(row)) for r, row in enumerate(rows, start=1)])
+    return Cells(name, [(r, _list_cells(row)) for r, row in enumerate(rows, start=1)])
 
 
 def is_text(content: bytes) -> bool:
@@ -142,7 +144,7 @@ def file_cells(content: bytes, file: str, *, skip_comments: bool = True) -> Cell
     """Return the cells of an unpacked file, by default without the rows that begin with #."""
     if content.startswith(_NUMPY):
         return cells_of(np.load(io.BytesIO(content), allow_pickle=False), file)
-    if (frame := _columnar(content)) is not None:
+    if (frame := _read_columnar(content)) is not None:
         return cells_of(frame, file)
     lines = rows_in(content)
     if skip_comments:
@@ -152,51 +154,51 @@ def file_cells(content: bytes, file: str, *, skip_comments: bool = True) -> Cell
 
 def with_labels(table: Cells, size: int | None) -> Cells:
     """Separate the index and the header, if present, from the rows of a file with about ``size`` columns."""
-    lines = _without_margins(table.lines, size)
+    lines = _drop_margins(table.lines, size)
     if not lines:
         raise ValueError(f"{table.name} holds no numbers")
     table = table._replace(lines=lines)
-    top = [_label(cell) for cell in lines[0][1]]
+    top = [_format_label(cell) for cell in lines[0][1]]
     if len(lines) == 1 or any(len(row) != len(top) for _, row in lines):
         return table
 
-    side = [_label(row[0]) for _, row in lines]
+    side = [_format_label(row[0]) for _, row in lines]
     has_names = all(map(is_word, top[1:] or top))
     is_side_unique = len(side) > 2 and len(set(side[1:])) == len(side) - 1
     same_labels = is_side_unique and sorted(top[1:]) == sorted(side[1:])
     overlap = is_side_unique and bool(set(top[1:]) & set(side[1:]))
 
     if top[0] == "":
-        has_index = has_names or (_counts(top[1:]) and _counts(side[1:]) and len(side) > 2)
+        has_index = has_names or (_is_range(top[1:]) and _is_range(side[1:]) and len(side) > 2)
         if same_labels and not has_index and size is None:
             raise ValueError(
                 f"{table.name}: the first row and column may be labels or entries. Label them from 0, or write inf or "
                 "0 into the first cell."
             )
         if has_index or (same_labels and size == len(top) - 1):
-            return table._replace(lines=_without_index(lines[1:]), row_labels=side[1:], header=top[1:])
+            return table._replace(lines=_drop_index(lines[1:]), row_labels=side[1:], header=top[1:])
 
     if is_word(top[0]) and overlap:  # the index has a name
-        return table._replace(lines=_without_index(lines[1:]), row_labels=side[1:], header=top[1:], named_axes=True)
+        return table._replace(lines=_drop_index(lines[1:]), row_labels=side[1:], header=top[1:], named_axes=True)
     if has_names and is_word(top[0]):
         return table._replace(lines=lines[1:], header=top)
-    if len(top) == len(lines) - 1 and (len(top) > 3 or len(top) == size) and _counts(top) and size != len(lines):
+    if len(top) == len(lines) - 1 and (len(top) > 3 or len(top) == size) and _is_range(top) and size != len(lines):
         return table._replace(lines=lines[1:], header=top)
-    if len(side) == len(top) - 1 and (all(map(is_word, side)) or (len(side) > 2 and _counts(side))):
-        return table._replace(lines=_without_index(lines), row_labels=side, header=side)
+    if len(side) == len(top) - 1 and (all(map(is_word, side)) or (len(side) > 2 and _is_range(side))):
+        return table._replace(lines=_drop_index(lines), row_labels=side, header=side)
     return table
 
 
 def square_matrix(table: Cells) -> Matrix:
     """Return the numbers of a table whose rows and columns are nodes. A crosstab is padded to all nodes."""
     if not table.is_crosstab:
-        return _aligned(table)
+        return _align_matrix(table)
     index = table.row_labels or []
     header = table.header or []
-    order = _sorted([*dict.fromkeys([*index, *header])])
+    order = _sort_labels([*dict.fromkeys([*index, *header])])
     if index[-1] == header[-1] == "All":  # the totals of crosstab(margins=True)
-        order = _sorted([label for label in order if label != "All"])
-    rows = {label: dict(zip(header, row, strict=True)) for label, row in zip(index, _numbers(table), strict=True)}
+        order = _sort_labels([label for label in order if label != "All"])
+    rows = {label: dict(zip(header, row, strict=True)) for label, row in zip(index, _parse_entries(table), strict=True)}
     return Matrix([[rows.get(i, {}).get(j) for j in order] for i in order], order)
 
 
@@ -209,33 +211,33 @@ def is_word(label: str) -> bool:
     return False
 
 
-def _cells_in(row: object) -> list[Any]:
+def _list_cells(row: object) -> list[Any]:
     return list(row) if isinstance(row, Iterable) and not isinstance(row, str) else [row]
 
 
-def _of_frame(frame: pd.DataFrame, name: str) -> Cells:
+def _extract_frame_cells(frame: pd.DataFrame, name: str) -> Cells:
     if frame.shape[1] and frame.columns[0] in ("", "Unnamed: 0"):  # an index that was read as a column
         frame = frame.set_index(frame.columns[0])
     cells = frame.astype(object).where(frame.notna(), None).to_numpy().tolist()
     return Cells(
         name,
         list(enumerate(cells, start=1)),
-        row_labels=[*map(_label, frame.index)],
-        header=[*map(_label, frame.columns)],
+        row_labels=[*map(_format_label, frame.index)],
+        header=[*map(_format_label, frame.columns)],
         named_axes=frame.index.name is not None and frame.columns.name is not None,
     )
 
 
-def _without_margins(lines: list[Line], size: int | None) -> list[Line]:
+def _drop_margins(lines: list[Line], size: int | None) -> list[Line]:
     """Drop the empty rows and columns at the end, which spreadsheets write, unless a square matrix needs them."""
-    if not lines or any(map(_label, lines[-1][1][-1:])):
+    if not lines or any(map(_format_label, lines[-1][1][-1:])):
         return lines
 
-    filled = [[c for c, cell in enumerate(row, start=1) if _label(cell)] for _, row in lines]
+    filled = [[c for c, cell in enumerate(row, start=1) if _format_label(cell)] for _, row in lines]
     height = max((r for r, columns in enumerate(filled, start=1) if columns), default=0)
     width = max((columns[-1] for columns in filled if columns), default=0)
     full_width = len(lines[0][1])
-    top = [_label(cell) for cell in lines[0][1][:width]]
+    top = [_format_label(cell) for cell in lines[0][1][:width]]
     header_rows = int(all(map(is_word, top)))
     full_height = len(lines) - header_rows
     if len(lines) == 1 or (full_height == full_width and size in (None, full_width)):
@@ -248,43 +250,43 @@ def _without_margins(lines: list[Line], size: int | None) -> list[Line]:
     return [(r, row[:width]) for r, row in lines[:height]]
 
 
-def _without_index(lines: list[Line]) -> list[Line]:
+def _drop_index(lines: list[Line]) -> list[Line]:
     return [(r, row[1:]) for r, row in lines]
 
 
-def _aligned(table: Cells) -> Matrix:
+def _align_matrix(table: Cells) -> Matrix:
     """Return the numbers, with rows and columns in one order if they have the same labels."""
-    rows = _numbers(table)
+    rows = _parse_entries(table)
     header = table.header
     index = table.row_labels or header
     if not index or not header or not len(rows) == len(header) == len(set(header)) or set(index) != set(header):
         return Matrix(rows, header)
 
-    order = _sorted(index)
+    order = _sort_labels(index)
     row_of = dict(zip(index, rows, strict=True))
     column_of = {label: c for c, label in enumerate(header)}
     return Matrix([[row_of[i][column_of[j]] for j in order] for i in order], order)
 
 
-def _sorted(labels: list[str]) -> list[str]:
+def _sort_labels(labels: list[str]) -> list[str]:
     """Sort labels that are whole numbers; leave names in their order."""
     return sorted(labels, key=float) if all(map(str.isdecimal, labels)) else labels
 
 
-def _label(cell: object) -> str:
+def _format_label(cell: object) -> str:
     return "" if cell is None else str(cell).strip().removesuffix(".0")
 
 
-def _counts(labels: list[str]) -> bool:
+def _is_range(labels: list[str]) -> bool:
     """Return whether the labels are 0..n-1, in any order."""
     return sorted(labels) == sorted(map(str, range(len(labels))))
 
 
-def _numbers(table: Cells) -> list[list[float | None]]:
-    return [[_entry(cell, table.name, r, c) for c, cell in enumerate(row, start=1)] for r, row in table.lines]
+def _parse_entries(table: Cells) -> list[list[float | None]]:
+    return [[_parse_entry(cell, table.name, r, c) for c, cell in enumerate(row, start=1)] for r, row in table.lines]
 
 
-def _entry(cell: Any, name: str, row: int, column: int) -> float | None:
+def _parse_entry(cell: Any, name: str, row: int, column: int) -> float | None:
     if isinstance(cell, int | float):
         return float(cell)
     if isinstance(cell, Mapping):  # the attributes of an edge

@@ -15,16 +15,16 @@ import numpy as np
 from ...errors import BadParameter
 from ...numerics.sparse_rows import MOST_FEATURES, SHARED, SparseRows
 from .events import Arm, Feature
-from .hashing import index_of_name
+from .hashing import hash_feature_name
 from .table import as_text
-from .wabbit import features_in, parts_of_block
+from .wabbit import parse_block, parse_features
 
-Named = Iterable[tuple[Any, float]]  # names or indices, with their values
+NamedFeatures = Iterable[tuple[Any, float]]  # names or indices, with their values
 
 _NUMBERS = (float, int, np.bool_, Real)  # the abstract class is slow to check
 
 
-def named_in_dict(features: Mapping[Any, Any], namespace: str = "") -> Iterator[tuple[Any, float]]:
+def name_dict_features(features: Mapping[Any, Any], namespace: str = "") -> Iterator[tuple[Any, float]]:
     """Yield the features of a dict: a number, a category, a list of either, or a dict, which is a namespace.
 
     None and NaN are missing, and give no feature. A key that is a whole number is an index.
@@ -37,17 +37,17 @@ def named_in_dict(features: Mapping[Any, Any], namespace: str = "") -> Iterator[
             if value == value:
                 yield name, float(value)
         elif isinstance(value, Mapping):
-            yield from named_in_dict(value, str(key))
+            yield from name_dict_features(value, str(key))
         elif isinstance(value, list | tuple | np.ndarray):
             for i, item in enumerate(value):  # words keep no position
-                yield from named_in_dict({key if isinstance(item, str) else f"{key} {i}": item}, namespace)
+                yield from name_dict_features({key if isinstance(item, str) else f"{key} {i}": item}, namespace)
         elif value is not None:
             raise BadParameter(
                 f"feature {key!r} must be a number, a word, or a list or dict of them, got {value!r:.60}"
             )
 
 
-def named_in_wabbit(features: Iterable[Feature]) -> Iterator[tuple[str, float]]:
+def name_wabbit_features(features: Iterable[Feature]) -> Iterator[tuple[str, float]]:
     """Yield the features of a line or an object of Vowpal Wabbit."""
     for namespace, key, value, is_word in features:
         name = f"{namespace}^{key}" if namespace else key
@@ -57,25 +57,25 @@ def named_in_wabbit(features: Iterable[Feature]) -> Iterator[tuple[str, float]]:
             yield name, float(value)
 
 
-def named_in_request(text: str, per_arm: bool) -> tuple[Named, list[Named]]:
+def parse_wabbit_request(text: str, per_arm: bool) -> tuple[NamedFeatures, list[NamedFeatures]]:
     """Return the features of the round and of each arm in an example of Vowpal Wabbit. Its label is ignored."""
     lines = [(number, line) for number, line in enumerate(text.split("\n"), start=1) if line.strip()]
     if not per_arm and len(lines) > 1:
         raise BadParameter("context has a line for each arm, but the problem does not: declare Context(per_arm=True)")
     try:
         if not per_arm:
-            return named_in_wabbit(features_in(text.partition("|")[2].rstrip("\n"))), []
-        shared, arms, _ = parts_of_block(lines)
+            return name_wabbit_features(parse_features(text.partition("|")[2].rstrip("\n"))), []
+        shared, arms, _ = parse_block(lines)
     except ValueError as error:
         raise BadParameter(f"context is no example of Vowpal Wabbit: {error}") from None
-    return named_in_wabbit(shared), named_in_pool(arms)
+    return name_wabbit_features(shared), name_pool_features(arms)
 
 
-def named_in_pool(arms: Iterable[Arm]) -> list[Named]:
+def name_pool_features(arms: Iterable[Arm]) -> list[NamedFeatures]:
     """Return each arm's features. An arm without features is identified by its tag, or else by its position."""
-    pool: list[Named] = []
+    pool: list[NamedFeatures] = []
     for position, arm in enumerate(arms):
-        features = [(name, value) for name, value in named_in_wabbit(arm.features) if value != 0]
+        features = [(name, value) for name, value in name_wabbit_features(arm.features) if value != 0]
         pool.append(features or [(f"id={arm.tag or position}", 1.0)])
     return pool
 
@@ -95,7 +95,7 @@ class RowBuilder:
         self._indices = array("q")
         self._values = array("d")
 
-    def add(self, shared: Named, arms: Iterable[Named] = ()) -> None:
+    def add(self, shared: NamedFeatures, arms: Iterable[NamedFeatures] = ()) -> None:
         """Add a row with the round's shared features, and the features of each arm in the pool."""
         for arm, features in enumerate((shared, *arms), start=SHARED):
             for key, value in features:
@@ -107,7 +107,7 @@ class RowBuilder:
 
     def _find_index(self, key: Any) -> int:
         if isinstance(key, str) and self._n_features == MOST_FEATURES:
-            return index_of_name(key)
+            return hash_feature_name(key)
         if isinstance(key, int | np.integer) and 0 <= key < self._n_features:
             return int(key)
         remedy = "; for names, declare n_features=2**32" if isinstance(key, str) else ""

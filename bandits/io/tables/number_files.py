@@ -6,7 +6,7 @@ import os
 from typing import Any
 
 from ...errors import in_one_line
-from .cells import numbers_in, quoted, value_of
+from .cells import numbers_in, quote_cell, value_of
 from .files import content_of
 from .formats import rows_in
 
@@ -46,7 +46,7 @@ def number_in(cell: Any, where: str, rule: str) -> float | None:
     except (TypeError, ValueError, OverflowError):
         numbers = numbers_in([cell]) if isinstance(cell, str) else None
     if not numbers:
-        raise ValueError(f"{where}: {quoted(cell)} is not a number; {rule}")
+        raise ValueError(f"{where}: {quote_cell(cell)} is not a number; {rule}")
 
     number = numbers[cell]
     if number.unclear:

@@ -12,7 +12,7 @@ from ...errors import UnsupportedProblem
 from ...numerics.arrays import FloatArray, IntArray
 from ...numerics.sparse_rows import MOST_FEATURES, SparseRows
 from ...problem import Preparation
-from .hashing import index_of_name
+from .hashing import hash_feature_name
 
 
 @dataclass(frozen=True, eq=False, kw_only=True)
@@ -52,7 +52,7 @@ def add_item_names(items: SparseRows, names: Sequence[str | None]) -> SparseRows
     return SparseRows.of_entries(
         (len(items), MOST_FEATURES),
         np.append(items.row, named),
-        np.append(items.entries["index"], [index_of_name(f"id={names[k]}") for k in named]),
+        np.append(items.entries["index"], [hash_feature_name(f"id={names[k]}") for k in named]),
         np.append(items.entries["value"], np.ones(len(named))),
     )
 

@@ -20,7 +20,7 @@ from __future__ import annotations
 import re
 
 from .arff import is_arff, read_arff
-from .formats import headers_in, unpacked
+from .formats import read_headers, unpacked
 from .frames import digest_of
 from .logs import is_log
 from .text_encodings import in_utf8
@@ -35,7 +35,7 @@ _IN_ARFF = re.compile(rf"^[ \t]*+(?:\{{|[^%\n][^\n]*%|@attribute[^{{\n]*+\{{.*{_
 _IN_WABBIT = re.compile(rf"{_LONG_NUMBER}|[ \t]:|[^\S \t\r\n]")
 
 
-def revised_digest(content: bytes) -> str:
+def compute_revised_digest(content: bytes) -> str:
     """Return the digest with which a file is declared today."""
     try:
         is_revised = _may_be_revised(unpacked(content))
@@ -61,4 +61,4 @@ def _may_be_revised(content: bytes) -> bool:
             return False
         if (is_log(content) or is_labelled(content)) and _IN_WABBIT.search(content.decode()):
             return True
-    return headers_in(content, former=True) != headers_in(content, former=False)
+    return read_headers(content, former=True) != read_headers(content, former=False)

@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import Any
 
 from .files import clean_table, content_of, reading
-from .formats import raw_sheets, unpacked
+from .formats import find_sheet_tables, unpacked
 from .frames import is_frame
 from .logs import is_arrays
 from .table import Table
-from .workbooks import is_workbook, sheets_of
+from .workbooks import is_workbook, read_workbook
 
 
 def read_sheets(path: Any, decimal: str | None = None) -> dict[str, Table]:
@@ -25,6 +25,6 @@ def read_sheets(path: Any, decimal: str | None = None) -> dict[str, Table]:
         content = unpacked(content)
         if not is_workbook(content) or is_arrays(content):
             return {}
-        sheets = raw_sheets(sheets_of(content)[0])
+        sheets = find_sheet_tables(read_workbook(content)[0])
         tables = {name: clean_table(f"{path}, sheet '{name}'", raw, decimal) for name, raw in sheets.items()}
     return {name: table for name, table in tables.items() if len(table)}

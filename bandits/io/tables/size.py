@@ -25,7 +25,7 @@ def check_size(size: int, cells: int = 0) -> None:
         )
 
 
-def out_of_memory() -> str:
+def describe_memory_error() -> str:
     """Return the message for a `MemoryError` that the check did not foresee."""
     return (
         f"ran out of memory, of which this process may use {memory() / 1e9:.1f} GB: use fewer rows, or only the "

@@ -14,21 +14,21 @@ from ...numerics.sparse_rows import SHARED, SparseRows
 from ...numerics.streams import Streams
 from ...text.wording import count
 from ..store.cache import write_whole
-from .events import Arm, Event, rewards_of, thinned
-from .files import checked_content, clean_table, reading
+from .events import Arm, Event, convert_to_rewards, thinned
+from .files import clean_table, read_checked_content, reading
 from .formats import Raw, unpacked
 from .frames import digest_of, path_in_cache
 from .libsvm import LABEL, is_libsvm, read_libsvm
-from .logs import events_of, is_log
-from .named_features import RowBuilder, named_in_pool, named_in_wabbit
+from .logs import is_log, open_events
+from .named_features import RowBuilder, name_pool_features, name_wabbit_features
 from .revisions import is_former
-from .table import Schema, Table, in_numeric_order
+from .table import Schema, Table, sort_numerically
 from .wabbit_labels import is_labelled, read_labelled_lines
 
 if TYPE_CHECKING:
     import pandas as pd
 
-_KEPT = b"\x93SPARSE ROWS 1\n"  # the first bytes of a matrix in the cache; arrays in NumPy's format follow
+_CACHE_SIGNATURE = b"\x93SPARSE ROWS 1\n"  # the first bytes of a matrix in the cache; arrays in NumPy's format follow
 
 
 class SparseFile(NamedTuple):
@@ -48,10 +48,10 @@ class SparseFile(NamedTuple):
     is_shuffled: bool = False
 
 
-def keep_rows(rows: SparseRows, labels: Any) -> tuple[str, str]:
+def cache_sparse_rows(rows: SparseRows, labels: Any) -> tuple[str, str]:
     """Write rows and their labels (n,) to the cache. Return the name and the digest of the cached file."""
     file = io.BytesIO()
-    file.write(_KEPT)
+    file.write(_CACHE_SIGNATURE)
     plain_labels = labels if labels.dtype.kind in "biuf" else labels.astype(str)
     for part in (rows.starts, rows.entries, np.int64(rows.n_features), plain_labels):
         np.save(file, part, allow_pickle=False)
@@ -70,25 +70,25 @@ def read_labelled(path: str, digest: str | None, label: str | None) -> SparseFil
     A headerless table separated by bars looks like Vowpal Wabbit's format. It counts as a table if ``label`` is given
     and is not "label".
     """
-    content = checked_content(path, digest)
+    content = read_checked_content(path, digest)
     with reading(path):
         content = unpacked(content).removeprefix(codecs.BOM_UTF8)
-        if content.startswith(_KEPT):
-            file = io.BytesIO(content[len(_KEPT) :])
+        if content.startswith(_CACHE_SIGNATURE):
+            file = io.BytesIO(content[len(_CACHE_SIGNATURE) :])
             starts, entries, n_features, labels = (np.load(file, allow_pickle=False) for _ in range(4))
-            return SparseFile(_label_table(path, labels), SparseRows(starts, entries, int(n_features)))
+            return SparseFile(_make_label_table(path, labels), SparseRows(starts, entries, int(n_features)))
         if is_libsvm(content, expected=label is None):
             rows, labels, _ = read_libsvm(content)
             is_table = is_libsvm(content) and not isinstance(labels, list)
-            return SparseFile(_label_table(path, labels), rows, is_libsvm=is_table)
+            return SparseFile(_make_label_table(path, labels), rows, is_libsvm=is_table)
         if label in (None, LABEL) and is_labelled(content):
             former = is_former(digest)
             rows, labels = read_labelled_lines(content, former=former)
-            return SparseFile(_label_table(path, labels, numbered=not former), rows)
+            return SparseFile(_make_label_table(path, labels, numbered=not former), rows)
     return None
 
 
-def _label_table(path: str, labels: Any, *, numbered: bool = False) -> Table:
+def _make_label_table(path: str, labels: Any, *, numbered: bool = False) -> Table:
     import pandas as pd
 
     frame = pd.DataFrame({LABEL: labels})
@@ -100,7 +100,7 @@ def _label_table(path: str, labels: Any, *, numbered: bool = False) -> Table:
 
 def has_events(path: str) -> bool:
     """Return whether `read_events` can read a file."""
-    content = checked_content(path, None)
+    content = read_checked_content(path, None)
     with reading(path):
         return is_log(unpacked(content))
 
@@ -112,26 +112,26 @@ def read_events(path: str, digest: str | None = None) -> SparseFile | None:
     """
     import pandas as pd
 
-    content = checked_content(path, digest)
+    content = read_checked_content(path, digest)
     with reading(path):
         former = is_former(digest)
-        if (log := events_of(unpacked(content), former=former)) is None:
+        if (log := open_events(unpacked(content), former=former)) is None:
             return None
         read, costs = log
 
         skipped = Counter[str]()
         builder = RowBuilder()
         outcomes = []
-        for event in _with_pools(read, skipped, former):
+        for event in _add_pools(read, skipped, former):
             shared = (feature for feature in event.context if feature[:2] != ("", "Timestamp"))
-            builder.add(named_in_wabbit(shared), named_in_pool(event.arms))
+            builder.add(name_wabbit_features(shared), name_pool_features(event.arms))
             outcomes.append((event.shown, event.outcome, event.propensity, event.pdrop))
         if not outcomes:
             raise ValueError("the log has no event with both an action and an outcome")
 
         frame = pd.DataFrame(outcomes, columns=["action", "reward", "propensity", "pdrop"])
         remarks = [f"left out {count(times, 'event')} {why}" for why, times in skipped.items()]
-        frame["reward"] = rewards_of(frame["reward"], costs, remarks)
+        frame["reward"] = convert_to_rewards(frame["reward"], costs, remarks)
         kept = thinned(frame.pop("pdrop").to_numpy(), frame["action"], remarks)
         frame = frame[kept].reset_index(drop=True)
         rows = builder.rows()[kept]
@@ -161,7 +161,7 @@ def _rotate_pools(rows: SparseRows) -> tuple[SparseRows, Any]:
     return SparseRows.of_entries(shape, row, rows.entries["index"], rows.entries["value"], moved), position
 
 
-def _with_pools(read: Callable[[], Iterator[Event | str]], skipped: Counter[str], former: bool) -> Iterator[Event]:
+def _add_pools(read: Callable[[], Iterator[Event | str]], skipped: Counter[str], former: bool) -> Iterator[Event]:
     """Yield the usable events, and count the other events in ``skipped``.
 
     If any event has a pool, every event gets a pool, and ``shown`` becomes a position in the pool.
@@ -175,7 +175,7 @@ def _with_pools(read: Callable[[], Iterator[Event | str]], skipped: Counter[str]
             names.update((event.shown, *(arm.tag for arm in event.arms)))
         has_pools |= not isinstance(event, str) and bool(event.arms)
 
-    ordered = sorted(names) if former else in_numeric_order(sorted(names))
+    ordered = sorted(names) if former else sort_numerically(sorted(names))
     all_arms: Sequence[Arm] = [Arm(tag=name) for name in ordered]
     for event in read():
         if isinstance(event, str):

@@ -13,7 +13,7 @@ import numpy as np
 
 from ...errors import BadParameter
 from ...protocol import FloatArray, IntArray
-from .cells import is_missing, numbers_in, quoted
+from .cells import is_missing, numbers_in, quote_cell
 from .columns import MOST_CHOICES, cleaned, is_lists, is_words
 from .size import check_size
 from .sparse_columns import SparseColumn
@@ -125,17 +125,17 @@ class Table:
         if len(matches) == 1 and not self.is_empty(name):
             return matches[0]
 
-        names = ", ".join(quoted(column)[1:-1] for column in columns[:10])
+        names = ", ".join(quote_cell(column)[1:-1] for column in columns[:10])
         if len(columns) > 10:
             names += ", ..."
         if self.is_empty(name):
-            raise BadParameter(f"{self.name}: column {quoted(name)} is empty; those with values are {names}")
+            raise BadParameter(f"{self.name}: column {quote_cell(name)} is empty; those with values are {names}")
         if not self.named:
             raise BadParameter(
-                f"{self.name} has no column {quoted(name)}: its first line holds data, not names. Put a line of "
+                f"{self.name} has no column {quote_cell(name)}: its first line holds data, not names. Put a line of "
                 f"names above it, or call the columns by their numbers: {names}"
             )
-        raise BadParameter(f"{self.name} has no column {quoted(name)}: it has {names}")
+        raise BadParameter(f"{self.name} has no column {quote_cell(name)}: it has {names}")
 
     def label_column(self, name: str | None, what: str) -> str:
         """Return the label column: ``name``, or else the format's own. ``what`` describes the labels in messages."""
@@ -143,7 +143,7 @@ class Table:
         if name is None:
             raise BadParameter(
                 f"label is missing: name the column of {self.name} that holds the {what}, such as "
-                f"label={quoted(self.columns[-1])}"
+                f"label={quote_cell(self.columns[-1])}"
             )
         return name
 
@@ -192,17 +192,17 @@ class Table:
             return np.full(len(self), empty)
 
         column = self.column(name)
-        where = f"{self.name}: column {quoted(name)}"
+        where = f"{self.name}: column {quote_cell(name)}"
         if is_words(column):
             decimal = None
-            unclear = _unclear(column) if whole else None
+            unclear = _find_ambiguous_cell(column) if whole else None
             if unclear:  # in a count, the mark is a thousands separator
                 decimal = "." if "," in unclear else ","
             column = cleaned(column.to_frame("x"), decimal, "")[0]["x"]
         if is_words(column):
             words = column.dropna().astype(str).str.lower()
             if not words.isin(YES).all():
-                raise BadParameter(f"{where} {_what_is_wrong(column, what)}")
+                raise BadParameter(f"{where} {_explain_non_numeric(column, what)}")
             column = column.astype(str).str.lower().map(YES)
 
         try:
@@ -234,7 +234,7 @@ class Table:
             vectors = np.empty(0)
         if vectors.ndim != 2 or not np.isfinite(vectors).all():
             raise BadParameter(
-                f"{self.name}: column {quoted(name)} holds lists, which must have the same length and only "
+                f"{self.name}: column {quote_cell(name)} holds lists, which must have the same length and only "
                 "finite numbers. Correct it, or leave it out of the features"
             )
         return vectors
@@ -268,7 +268,7 @@ class Table:
     def choices(self, name: str, what: str, most: float = MOST_CHOICES) -> tuple[list[Any], IntArray]:
         """Return a column's sorted distinct values, and each row's index into them. ``what`` is for messages."""
         column = self.as_written(name)
-        where = f"{self.name}: column {quoted(name)}"
+        where = f"{self.name}: column {quote_cell(name)}"
         expected = f"an {what}" if what[0] in "aeiou" else f"a {what}"
         missing = np.flatnonzero(column.isna().to_numpy())
         if missing.size:
@@ -276,7 +276,7 @@ class Table:
         if is_lists(column):
             raise BadParameter(
                 f"{where} holds lists, expected {expected} in each row. Rows with several labels play in the "
-                f"environment 'scored', with labels=[{quoted(name)}]"
+                f"environment 'scored', with labels=[{quote_cell(name)}]"
             )
 
         codes, distinct = column.factorize()
@@ -288,7 +288,7 @@ class Table:
 
         values = sorted(distinct.tolist(), key=lambda value: (isinstance(value, str), value))
         if self.schema.numbered:
-            values = in_numeric_order(values)
+            values = sort_numerically(values)
         if self.find(name) in self.labels:  # 9 before 010
             numeric_value = dict(zip(distinct.tolist(), self.column(name).groupby(codes).first(), strict=True))
             values.sort(key=numeric_value.__getitem__)
@@ -313,7 +313,7 @@ def standardised(features: FloatArray, name: str) -> FloatArray:
     return np.ascontiguousarray(np.array(columns).T)
 
 
-def in_numeric_order(labels: list[Any]) -> list[Any]:
+def sort_numerically(labels: list[Any]) -> list[Any]:
     """Sort labels by their value if all are digits, so that 10 comes after 2; else leave their order."""
     if not all(isinstance(label, str) and label.isdecimal() for label in labels):
         return labels
@@ -331,15 +331,15 @@ def match_key(name: object) -> str:
     return "".join(letter for letter in text if letter.isalnum()) or text
 
 
-def _unclear(column: pd.Series) -> str | None:
+def _find_ambiguous_cell(column: pd.Series) -> str | None:
     """Find an ambiguous cell such as 1,250 in a column of numbers."""
     numbers = numbers_in(cell for cell in column.unique() if isinstance(cell, str))
     return next((cell for cell, number in (numbers or {}).items() if number.unclear), None)
 
 
-def _what_is_wrong(column: pd.Series, what: str) -> str:
+def _explain_non_numeric(column: pd.Series, what: str) -> str:
     """Explain why a column of texts cannot be read as numbers."""
-    if unclear := _unclear(column):
+    if unclear := _find_ambiguous_cell(column):
         mark = "comma" if "," in unclear else "point"
         return (
             f"holds {unclear}, whose {mark} may be a decimal mark or a thousands "
@@ -352,5 +352,5 @@ def _what_is_wrong(column: pd.Series, what: str) -> str:
         return "has decimal points and decimal commas, or several units: write all its numbers in one way"
     if 0 < len(words) < len(cells) / 2:
         row = int(np.flatnonzero((column == words[0]).to_numpy())[0])
-        return f"is not made of numbers; row {row + 1} is {quoted(words[0])}"
+        return f"is not made of numbers; row {row + 1} is {quote_cell(words[0])}"
     return f"is not made of numbers; {what} are numbers{REMEDIES.get(what, '')}"

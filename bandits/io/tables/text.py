@@ -50,7 +50,7 @@ class Layout(NamedTuple):
     quote: str
 
 
-def layout_of(content: bytes, *, former: bool = False) -> Layout:
+def detect_layout(content: bytes, *, former: bool = False) -> Layout:
     """Detect the separator and the header of a table in UTF-8; ``former`` is explained in `revisions`.
 
     Raises:
@@ -61,7 +61,7 @@ def layout_of(content: bytes, *, former: bool = False) -> Layout:
         content = content[hint.end() :]
     # Google Analytics writes comments that may outnumber the rows of the table.
     if notes := re.match(rb"(#.*\r?\n){2,}\s*", content):
-        below = layout_of(content[notes.end() :], former=former)
+        below = detect_layout(content[notes.end() :], former=former)
         remark = f"left out {len(re.findall(rb'^#', notes[0], re.M))} lines above the table"
         return below._replace(head=replace(below.head, remarks=(remark, *below.head.remarks)))
 
@@ -71,15 +71,15 @@ def layout_of(content: bytes, *, former: bool = False) -> Layout:
         lines.pop()  # the sample cuts the last line
     lines = lines[:MOST_ROWS]
     if not former and _has_double_colons(lines):
-        return layout_of(b"sep=\t\n" + content.replace(b"::", b"\t"))
+        return detect_layout(b"sep=\t\n" + content.replace(b"::", b"\t"))
 
     quote = "'" if sample.lstrip().startswith("'") and '"' not in sample else '"'
-    separator = hint[1].decode() if hint else _separator(lines, quote)
-    rows, ends = _rows(lines, separator, quote)
+    separator = hint[1].decode() if hint else _detect_separator(lines, quote)
+    rows, ends = _split_rows(lines, separator, quote)
     if _are_quoted(rows):
-        unquoted = _without_quotes(content)
+        unquoted = _unquote_lines(content)
         if unquoted != content:
-            return layout_of(unquoted, former=former)
+            return detect_layout(unquoted, former=former)
 
     head = head_of(rows, former=former)
     if head is None:
@@ -113,7 +113,7 @@ def parse_text(content: bytes, decimal: str | None, *, former: bool = False) -> 
     """
     import pandas as pd
 
-    content, lines, rows, ends, head, separator, quote = layout_of(content, former=former)
+    content, lines, rows, ends, head, separator, quote = detect_layout(content, former=former)
     lines_above = ends[head.first - 1] if head.first else 0
     begin = len("".join(lines[:lines_above]).encode())
     width = max(len(head.names), *(len(row) for row in rows[head.first :]), 0) + 1
@@ -163,15 +163,15 @@ def _read_csv(content: bytes, begin: int, separator: str, quote: str, width: int
 def rows_of_text(content: bytes) -> list[tuple[int, list[str]]]:
     """Return the line number and the cells of each line that is not blank."""
     lines = list(io.StringIO(content.decode(), newline=""))
-    rows, ends = _rows(lines, _separator(lines[:MOST_ROWS], '"'), '"')
+    rows, ends = _split_rows(lines, _detect_separator(lines[:MOST_ROWS], '"'), '"')
     return [(end, row) for end, row in zip(ends, rows, strict=True) if len(row) > 1 or any(map(str.strip, row))]
 
 
-def _separator(lines: Sequence[str], quote: str) -> str:
+def _detect_separator(lines: Sequence[str], quote: str) -> str:
     """Detect the separator, which splits the most lines into the same number of cells."""
 
     def measure_agreement(separator: str) -> float:
-        widths = [len(row) for row in _rows(lines, separator, quote)[0] if any(row)]
+        widths = [len(row) for row in _split_rows(lines, separator, quote)[0] if any(row)]
         if separator in IN_WORDS and 1 in widths:
             return 0.0
         return max((widths.count(width) / len(widths) for width in set(widths) - {1}), default=0.0)
@@ -180,7 +180,7 @@ def _separator(lines: Sequence[str], quote: str) -> str:
     return best if measure_agreement(best) else ","
 
 
-def _rows(lines: Iterable[str], separator: str, quote: str) -> tuple[list[list[str]], list[int]]:
+def _split_rows(lines: Iterable[str], separator: str, quote: str) -> tuple[list[list[str]], list[int]]:
     """Return the cells of each row, and the number of lines up to the end of each row."""
     if separator == " ":
         lines = (line.strip(" ") for line in lines)
@@ -210,11 +210,11 @@ def _has_double_colons(lines: Sequence[str]) -> bool:
 def _are_quoted(rows: Sequence[Sequence[str]]) -> bool:
     """Return whether most rows are a single quoted cell that holds a whole delimited row."""
     cells = [row[0] for row in rows if len(row) == 1]
-    separator = _separator(cells, '"')
+    separator = _detect_separator(cells, '"')
     return len(cells) > len(rows) / 2 and all(separator in cell for cell in cells)
 
 
-def _without_quotes(content: bytes) -> bytes:
+def _unquote_lines(content: bytes) -> bytes:
     """Remove the quotes around lines that were each quoted as a whole."""
     rows = csv.reader(io.StringIO(content.decode(), newline=""))
     return "\n".join(",".join(row) for row in rows).encode()

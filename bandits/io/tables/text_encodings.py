@@ -5,13 +5,13 @@ from __future__ import annotations
 import codecs
 import re
 
-MARKED = {
+BYTE_ORDER_MARKS = {
     "utf-32": (codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE),  # first: its mark begins like that of UTF-16
     "utf-16": (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE),
 }
 SAMPLE = 200_000  # bytes that chardet looks at
 PART = 1 << 20
-TELLING = re.compile(rb"(?<![^\r\n])[^\r\n\x80-\xff]*+[\x80-\xff][^\r\n]*")  # a line that is not ASCII
+NON_ASCII_LINE = re.compile(rb"(?<![^\r\n])[^\r\n\x80-\xff]*+[\x80-\xff][^\r\n]*")  # a line that is not ASCII
 WORD = re.compile(r"\w*[^\x00-\x7f]\w*")
 
 
@@ -21,36 +21,38 @@ def in_utf8(content: bytes) -> tuple[bytes, str | None]:
     Raises:
         ValueError: The file, or a part of the file, is not text.
     """
-    text, guess = _recoded(content)
+    text, guess = _recode(content)
     text = text.rstrip(b"\0\x1a")  # padding, and the end of a file in DOS
     zero = text.find(b"\0")
     if zero >= 0:  # pandas would silently end the cell there
-        raise ValueError(f"line {_line(text, zero)} has a zero byte, so the file is damaged: export it again")
+        raise ValueError(
+            f"line {_find_line_number(text, zero)} has a zero byte, so the file is damaged: export it again"
+        )
     return text, guess
 
 
-def _recoded(content: bytes) -> tuple[bytes, str | None]:
-    for encoding, marks in MARKED.items():
+def _recode(content: bytes) -> tuple[bytes, str | None]:
+    for encoding, marks in BYTE_ORDER_MARKS.items():
         if content.startswith(marks):
             return content.decode(encoding).encode(), None
     content = content.removeprefix(codecs.BOM_UTF8)
     if b"\0" in content[:1000].rstrip(b"\0"):  # UTF-16 without a mark, or no text
-        return _decoded(content, _guess(content))
+        return _recode_from(content, _guess_encoding(content))
     if content.isascii() or _is_utf8(content):
         return content, None
 
-    lines = dict.fromkeys(match[0] for match in TELLING.finditer(content))
+    lines = dict.fromkeys(match[0] for match in NON_ASCII_LINE.finditer(content))
     utf8_lines = [line for line in lines if _is_utf8(line)]
     legacy_lines = [line for line in lines if not _is_utf8(line)]
     if len(utf8_lines) < len(legacy_lines):
-        sample = content if len(content) <= SAMPLE and not utf8_lines else _sample_of(legacy_lines)
-        encoding = _guess(sample)
-        words = set(WORD.findall(_sample_of(legacy_lines).decode(encoding, errors="replace")))
+        sample = content if len(content) <= SAMPLE and not utf8_lines else _sample_lines(legacy_lines)
+        encoding = _guess_encoding(sample)
+        words = set(WORD.findall(_sample_lines(legacy_lines).decode(encoding, errors="replace")))
         # A word that occurs in both encodings shows that the file really mixes them.
-        if words.isdisjoint(WORD.findall(_sample_of(utf8_lines).decode())):
-            return _decoded(content, encoding)
+        if words.isdisjoint(WORD.findall(_sample_lines(utf8_lines).decode())):
+            return _recode_from(content, encoding)
     else:
-        encoding = _guess(_sample_of(legacy_lines))
+        encoding = _guess_encoding(_sample_lines(legacy_lines))
 
     # The file mixes encodings, so recode it line by line.
     if codecs.lookup(encoding).name == "utf-8":
@@ -60,7 +62,7 @@ def _recoded(content: bytes) -> tuple[bytes, str | None]:
         if not _is_utf8(line):
             line = line.decode(encoding, "replace").encode()
         recoded.append(line)
-    first_legacy = _line(content, content.find(legacy_lines[0]))
+    first_legacy = _find_line_number(content, content.find(legacy_lines[0]))
     return b"".join(recoded), f"UTF-8, and as {encoding} in line {first_legacy} and others like it"
 
 
@@ -74,12 +76,12 @@ def _is_utf8(content: bytes) -> bool:
     return True
 
 
-def _sample_of(lines: list[bytes]) -> bytes:
+def _sample_lines(lines: list[bytes]) -> bytes:
     """Return an evenly spaced sample of the lines."""
     return b"\n".join(lines[:: sum(map(len, lines)) // SAMPLE + 1]) + b"\n"
 
 
-def _guess(sample: bytes) -> str:
+def _guess_encoding(sample: bytes) -> str:
     import chardet
 
     usual = chardet.EncodingEra.MODERN_WEB | chardet.EncodingEra.LEGACY_ISO | chardet.EncodingEra.LEGACY_MAC
@@ -91,14 +93,15 @@ def _guess(sample: bytes) -> str:
     return encoding
 
 
-def _decoded(content: bytes, encoding: str) -> tuple[bytes, str]:
+def _recode_from(content: bytes, encoding: str) -> tuple[bytes, str]:
     try:
         return content.decode(encoding).encode(), encoding
     except UnicodeDecodeError as error:
         raise ValueError(
-            f"line {_line(content, error.start)} is not in {encoding}, as the others seem to be: save the file as UTF-8"
+            f"line {_find_line_number(content, error.start)} is not in {encoding}, as the others seem to be: "
+            "save the file as UTF-8"
         ) from error
 
 
-def _line(content: bytes, position: int) -> int:
+def _find_line_number(content: bytes, position: int) -> int:
     return content.count(b"\n", 0, position) + 1

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from ...protocol import FloatArray
-from .cells import is_missing, quoted
-from .dates import looks_like_date, readings_of
+from .cells import is_missing, quote_cell
+from .dates import looks_like_date, parse_readings
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -41,7 +41,7 @@ class UnreadableTimes(ValueError):
         self.reason = f"{problem} Write dates like 2026-03-31"
 
     def __str__(self) -> str:
-        return f"column {quoted(self.column)} holds {self.reason}"
+        return f"column {quote_cell(self.column)} holds {self.reason}"
 
 
 def times_in(column: pd.Series) -> Any:
@@ -67,11 +67,11 @@ def time_readings(column: pd.Series, *, dated: bool = False) -> list[pd.Series]:
     """
     import pandas as pd
 
-    dated = dated or bool(DATED.search(_words(column.name)))
+    dated = dated or bool(DATED.search(_normalise_name(column.name)))
     if column.dtype.kind == "M":
         return [column.dt.tz_localize(None)]
     if column.dtype.kind in "iuf":
-        times = _times_of_numbers(column, dated) if column.notna().any() else None
+        times = _parse_numeric_times(column, dated) if column.notna().any() else None
         return [] if times is None else [times]
 
     try:
@@ -82,10 +82,10 @@ def time_readings(column: pd.Series, *, dated: bool = False) -> list[pd.Series]:
     sample = [text for text in texts[:SAMPLE] if not is_missing(text)]
     if not sample or np.mean([len(re.findall(r"\d", text)) < FEWEST_DIGITS for text in sample]) > 0.5:
         return []
-    if np.isnat(readings_of(sample)[0]).mean() > 0.5:
+    if np.isnat(parse_readings(sample)[0]).mean() > 0.5:
         return []
 
-    readings = readings_of(texts)
+    readings = parse_readings(texts)
     blank = texts.str.fullmatch(r"\W*").to_numpy(bool)
     unread = (k for k in np.flatnonzero(np.isnat(readings[0])) if not is_missing(texts[k]))
     k = next(unread, None)
@@ -93,14 +93,14 @@ def time_readings(column: pd.Series, *, dated: bool = False) -> list[pd.Series]:
         if not all(map(looks_like_date, sample)) and not dated:
             return []
         row = np.argmax(codes == k) + 1
-        raise UnreadableTimes(column.name, f"{quoted(texts[k])} in row {row}, which is no date like the others.")
+        raise UnreadableTimes(column.name, f"{quote_cell(texts[k])} in row {row}, which is no date like the others.")
 
     not_a_time = np.datetime64("NaT", "us")
     rows = [np.append(np.where(blank, not_a_time, times), not_a_time)[codes] for times in readings]
     return sorted((pd.Series(times, column.index, name=column.name) for times in rows), key=lambda t: t.max() - t.min())
 
 
-def _times_of_numbers(column: pd.Series, dated: bool) -> pd.Series | None:
+def _parse_numeric_times(column: pd.Series, dated: bool) -> pd.Series | None:
     """Parse numbers like 20260501; if the column's name suggests times, also Unix times and spreadsheet serials."""
     import pandas as pd
 
@@ -120,7 +120,7 @@ def _times_of_numbers(column: pd.Series, dated: bool) -> pd.Series | None:
     return None
 
 
-def _words(name: object) -> str:
+def _normalise_name(name: object) -> str:
     """Return a name in lower case, with spaces between its words and without what follows in brackets."""
     return " ".join(re.findall(r"[^\W_]+", re.sub(r"(?<=[a-z])(?=[A-Z])|\(.*", " ", str(name)))).lower()
 

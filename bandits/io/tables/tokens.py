@@ -9,11 +9,11 @@ import numpy as np
 
 from ...errors import BadParameter, UnsupportedProblem
 from ...numerics.arrays import FloatArray
-from .encoders import sentence_transformer
+from .encoders import load_sentence_transformer
 
 PADDING = -1  # in place of a token, after the end of a text
 MOST_TOKENS = 512  # every context has room for the longest text, and some models read tens of thousands
-_AT_ONCE = 1024  # texts for the tokeniser
+_BATCH_SIZE = 1024  # texts for the tokeniser
 
 
 def transformer_encoder(name: str) -> Any:
@@ -23,7 +23,7 @@ def transformer_encoder(name: str) -> Any:
         UnsupportedProblem: The encoder cannot be loaded, or is a function or a model of static embeddings.
     """
     try:
-        model = sentence_transformer(name)
+        model = load_sentence_transformer(name)
     except BadParameter as error:
         raise UnsupportedProblem(f"needs the encoder itself, not only its embeddings: {error}") from error
     if model is None or not hasattr(model[0], "auto_model"):
@@ -41,8 +41,8 @@ def token_ids(name: str, texts: Sequence[str]) -> FloatArray:
     prompt = model.prompts.get(model.default_prompt_name)
 
     tokens = np.full((len(texts), length), float(PADDING))
-    for first in range(0, len(texts), _AT_ONCE):
-        batch = model.preprocess(list(texts[first : first + _AT_ONCE]), prompt=prompt)
+    for first in range(0, len(texts), _BATCH_SIZE):
+        batch = model.preprocess(list(texts[first : first + _BATCH_SIZE]), prompt=prompt)
         masks = batch["attention_mask"].numpy().astype(bool)
         for row, ids, mask in zip(tokens[first:], batch["input_ids"].numpy(), masks, strict=False):
             kept = ids[mask][:length]  # a tokeniser may pad on either side

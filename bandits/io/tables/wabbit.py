@@ -10,7 +10,7 @@ from itertools import count, groupby
 from typing import Any
 
 from ...text.wording import shortened
-from .cells import DECIMAL, LONGEST_SHOWN, quoted
+from .cells import DECIMAL, LONGEST_SHOWN, quote_cell
 from .events import Arm, Event, Feature
 from .labels import SPELT_BY_NUMBER
 
@@ -23,7 +23,7 @@ UNLABELLED = "without a label"
 Line = tuple[int, str]  # the line number and the text
 
 
-def lines_of(content: bytes) -> list[str]:
+def decode_lines(content: bytes) -> list[str]:
     """Split a file into lines. Vowpal Wabbit hashes bytes, so invalid UTF-8 is escaped to stay distinct."""
     return [line.decode(errors="backslashreplace") for line in content.removeprefix(codecs.BOM_UTF8).splitlines()]
 
@@ -36,14 +36,14 @@ def is_wabbit(lines: Sequence[str]) -> bool:
 def read_wabbit(lines: Sequence[str], *, former: bool = False) -> Iterator[Event | str]:
     """Yield the events: single lines ``arm:cost:probability | features``, or blocks with a line for each arm."""
     is_multiline = _has_line_for_each_arm(lines)
-    for block in _blocks(lines):
+    for block in _split_blocks(lines):
         if is_multiline:
-            yield _event_of_block(block, former)
+            yield _parse_block_event(block, former)
         else:
-            yield from (_event_of_line(line, former) for line in block)
+            yield from (_parse_line_event(line, former) for line in block)
 
 
-def _blocks(lines: Sequence[str]) -> Iterator[list[Line]]:
+def _split_blocks(lines: Sequence[str]) -> Iterator[list[Line]]:
     numbered = groupby(enumerate(lines, start=1), key=lambda line: bool(line[1].strip()))
     return (list(block) for filled, block in numbered if filled)
 
@@ -51,7 +51,7 @@ def _blocks(lines: Sequence[str]) -> Iterator[list[Line]]:
 def _has_line_for_each_arm(lines: Sequence[str]) -> bool:
     """Return whether there are shared lines, or most labelled blocks have several lines but only one label."""
     votes = 0
-    for block in _blocks(lines):
+    for block in _split_blocks(lines):
         if any(_is_shared(text) for _, text in block):
             return True
         if labels := sum(bool(SHOWN.search(text.partition("|")[0])) for _, text in block):
@@ -63,7 +63,7 @@ def _is_shared(text: str) -> bool:
     return text.partition("|")[0].split()[:1] == ["shared"]
 
 
-def labels_and_tag(line: str) -> tuple[list[str], str]:
+def split_labels_and_tag(line: str) -> tuple[list[str], str]:
     """Split the part before the features. Its last word is a tag if it begins with ' or touches the bar."""
     head = line.partition("|")[0]
     words = head.split()
@@ -72,9 +72,9 @@ def labels_and_tag(line: str) -> tuple[list[str], str]:
     return words, ""
 
 
-def _head(line: Line) -> tuple[list[str], list[tuple[str, float, float]], str]:
+def _parse_head(line: Line) -> tuple[list[str], list[tuple[str, float, float]], str]:
     """Parse the part before the features: the listed arms, (arm, cost, probability) of the shown arms, and the tag."""
-    words, tag = labels_and_tag(line[1])
+    words, tag = split_labels_and_tag(line[1])
     listed = []
     shown = []
     for word in words:
@@ -85,13 +85,15 @@ def _head(line: Line) -> tuple[list[str], list[tuple[str, float, float]], str]:
                 cost, probability = map(float, outcome)
                 shown.append((listed[-1], cost, probability))
         except ValueError:
-            raise ValueError(f"line {line[0]} has the label {quoted(word)}, expected action:cost:probability") from None
+            raise ValueError(
+                f"line {line[0]} has the label {quote_cell(word)}, expected action:cost:probability"
+            ) from None
     if "|" not in line[1] and not shown:
         raise ValueError(f"line {line[0]} has no '|' and no label: complete it, or remove it")
     return listed, shown, tag
 
 
-def _single_label(shown: Sequence[Any], line: Line) -> Any:
+def _get_single_label(shown: Sequence[Any], line: Line) -> Any:
     """Return the one label of an event."""
     if len(shown) > 1:
         raise ValueError(
@@ -101,16 +103,16 @@ def _single_label(shown: Sequence[Any], line: Line) -> Any:
     return shown[0]
 
 
-def _event_of_line(line: Line, former: bool) -> Event | str:
-    listed, shown, _ = _head(line)
+def _parse_line_event(line: Line, former: bool) -> Event | str:
+    listed, shown, _ = _parse_head(line)
     if not shown:
         return UNLABELLED
     arms = tuple(Arm(tag=arm) for arm in listed) if len(listed) > 1 else ()
-    arm, cost, probability = _single_label(shown, line)
-    return Event(features_in(line[1].partition("|")[2], former=former), arm, cost, probability, arms)
+    arm, cost, probability = _get_single_label(shown, line)
+    return Event(parse_features(line[1].partition("|")[2], former=former), arm, cost, probability, arms)
 
 
-def parts_of_block(
+def parse_block(
     block: Sequence[Line], *, former: bool = False
 ) -> tuple[list[Feature], list[Arm], list[tuple[int, float, float]]]:
     """Return the shared features of an event with a line for each arm, its arms, and its labels."""
@@ -118,25 +120,25 @@ def parts_of_block(
     arms: list[Arm] = []
     shown: list[tuple[int, float, float]] = []
     for line in block:
-        features = features_in(line[1].partition("|")[2], former=former)
+        features = parse_features(line[1].partition("|")[2], former=former)
         if _is_shared(line[1]):
             context += features
             continue
-        _, labels, tag = _head(line)
+        _, labels, tag = _parse_head(line)
         shown += [(len(arms), cost, probability) for _, cost, probability in labels]
         arms.append(Arm(tuple(features), tag))
     return context, arms, shown
 
 
-def _event_of_block(block: Sequence[Line], former: bool) -> Event | str:
-    context, arms, shown = parts_of_block(block, former=former)
+def _parse_block_event(block: Sequence[Line], former: bool) -> Event | str:
+    context, arms, shown = parse_block(block, former=former)
     if not shown:
         return UNLABELLED
-    index, cost, probability = _single_label(shown, block[0])
+    index, cost, probability = _get_single_label(shown, block[0])
     return Event(context, index, cost, probability, tuple(arms))
 
 
-def features_in(text: str, *, former: bool = False) -> list[Feature]:
+def parse_features(text: str, *, former: bool = False) -> list[Feature]:
     """Parse the features after the first bar: ``age:33``, ``city=paris`` or a bare word. ``|user:2`` doubles values.
 
     Unnamed features, as in ``|e :0.9 :0.1``, are called 0, 1 and so on. ``former`` is explained in `revisions`.
@@ -152,7 +154,7 @@ def features_in(text: str, *, former: bool = False) -> list[Feature]:
             namespace, _, factor = words.pop(0).partition(":")
         if factor and not re.fullmatch(DECIMAL, factor):
             raise ValueError(
-                f"the namespace {quoted(f'{namespace}:{factor}')} has no number behind its colon: remove it"
+                f"the namespace {quote_cell(f'{namespace}:{factor}')} has no number behind its colon: remove it"
             )
         scale = float(factor or 1)
 
@@ -169,11 +171,11 @@ def features_in(text: str, *, former: bool = False) -> list[Feature]:
             if colon or factor:
                 features.append(Feature(namespace, name, number, False))
             else:
-                features.append(_word(namespace, name))
+                features.append(_parse_word(namespace, name))
     return features
 
 
-def _word(namespace: str, word: str) -> Feature:
+def _parse_word(namespace: str, word: str) -> Feature:
     """Return a feature without a value, or with a category in its name: ``city=paris``."""
     name, equals, value = word.partition("=")
     if not equals:
@@ -188,7 +190,7 @@ def read_dsjson(lines: Sequence[str]) -> Iterator[Event | str]:
     for number, line in enumerate(lines, start=1):
         try:
             if line.strip():
-                yield _event_of_json(json.loads(line))
+                yield _parse_json_event(json.loads(line))
         except (ValueError, LookupError, TypeError, AttributeError, OverflowError, RecursionError) as error:
             if isinstance(error, json.JSONDecodeError):
                 why = error.msg
@@ -199,7 +201,7 @@ def read_dsjson(lines: Sequence[str]) -> Iterator[Event | str]:
             raise ValueError(f"line {number} is no event in dsjson ({why}): correct it, or remove it") from error
 
 
-def _event_of_json(event: dict[str, Any]) -> Event | str:
+def _parse_json_event(event: dict[str, Any]) -> Event | str:
     if "_outcomes" in event:
         raise ValueError("it has several slots, which are not supported")
     if "_label_cost" not in event:
@@ -211,7 +213,7 @@ def _event_of_json(event: dict[str, Any]) -> Event | str:
         return "marked _skipLearn, or with a pdrop of 1"
 
     context = event["c"]
-    features = list(_flat(context))
+    features = list(_flatten_features(context))
     if "Timestamp" in event:
         features.append(Feature("", "Timestamp", event["Timestamp"], True))
 
@@ -219,35 +221,35 @@ def _event_of_json(event: dict[str, Any]) -> Event | str:
     probability = float(event["_label_probability"])
     if "_multi" not in context:
         return Event(features, str(event["_label_Action"]), cost, probability, pdrop=pdrop)
-    arms = tuple(map(_arm_of_json, context["_multi"]))
+    arms = tuple(map(_parse_json_arm, context["_multi"]))
     index = event["_labelIndex"] if "_labelIndex" in event else event["_label_Action"] - 1
     if not isinstance(index, int) or not 0 <= index < len(arms):
         raise ValueError(f"it shows the arm with index {index} of {len(arms)}")
     return Event(features, index, cost, probability, arms, pdrop)
 
 
-def _arm_of_json(arm: dict[str, Any]) -> Arm:
-    features = list(_flat(arm))
+def _parse_json_arm(arm: dict[str, Any]) -> Arm:
+    features = list(_flatten_features(arm))
     if "_tag" in arm:
         features.insert(0, Feature("", "_tag", arm["_tag"], True))
     return Arm(tuple(features))
 
 
-def _flat(data: Any, namespace: str = "", name: str = "") -> Iterator[Feature]:
+def _flatten_features(data: Any, namespace: str = "", name: str = "") -> Iterator[Feature]:
     """Yield the features in nested objects and lists. An object is a namespace; keys starting with _ are skipped."""
     if isinstance(data, dict):
         for key, value in data.items():
             if key == "_text":
                 yield from (Feature(name, word, True, True) for word in value.split())
             elif not key.startswith("_"):
-                yield from _flat(value, name, key)
+                yield from _flatten_features(value, name, key)
     elif isinstance(data, list) and not all(isinstance(item, int | float) for item in data):
         for item in data:
-            yield from _flat(item, namespace, name)
+            yield from _flatten_features(item, namespace, name)
     elif isinstance(data, list):
         yield from (Feature(namespace, f"{name} {i}", value, False) for i, value in enumerate(data))
     elif data == 1 and "=" in name:
-        yield _word(namespace, name)
+        yield _parse_word(namespace, name)
     elif data is False:
         yield Feature(namespace, name, 0.0, True)
     elif data is not None:

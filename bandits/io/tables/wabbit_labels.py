@@ -8,9 +8,9 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from ...numerics.sparse_rows import SparseRows
-from .cells import DECIMAL, quoted
-from .named_features import RowBuilder, named_in_wabbit
-from .wabbit import features_in, labels_and_tag, lines_of
+from .cells import DECIMAL, quote_cell
+from .named_features import RowBuilder, name_wabbit_features
+from .wabbit import decode_lines, parse_features, split_labels_and_tag
 
 SAMPLE = 1 << 16  # bytes used to detect the format
 SAMPLE_LINES = 20
@@ -42,7 +42,7 @@ def is_labelled(content: bytes) -> bool:
     if not lines or not all("|" in line for line in lines):
         return False
 
-    heads = [" ".join(labels_and_tag(line)[0]) for line in lines]
+    heads = [" ".join(split_labels_and_tag(line)[0]) for line in lines]
     filled = [head for head in heads if head]
     if 2 * len(filled) <= len(heads) or not all(CLASSES.fullmatch(head) or COSTS.fullmatch(head) for head in filled):
         return False
@@ -63,20 +63,20 @@ def read_labelled_lines(content: bytes, *, former: bool = False) -> LabelledLine
     """
     builder = RowBuilder()
     heads = {}
-    for number, line in enumerate(lines_of(content), start=1):
+    for number, line in enumerate(decode_lines(content), start=1):
         if not line.strip():
             continue
         if "|" not in line:
             raise ValueError(
                 f"line {number} has no '|', expected Vowpal Wabbit's labels and features, as in '3 | a b:2'"
             )
-        heads[number] = " ".join(labels_and_tag(line)[0])
-        builder.add(named_in_wabbit(features_in(line.partition("|")[2], former=former)))
+        heads[number] = " ".join(split_labels_and_tag(line)[0])
+        builder.add(name_wabbit_features(parse_features(line.partition("|")[2], former=former)))
 
     if any(":" in head for head in heads.values()):
-        return LabelledLines(builder.rows(), [_costs(head, number, former) for number, head in heads.items()])
+        return LabelledLines(builder.rows(), [_parse_costs(head, number, former) for number, head in heads.items()])
 
-    labels = [*_classes(heads, former)]
+    labels = [*_parse_classes(heads, former)]
     if all(len(row) <= 1 for row in labels):
         if [] in labels:
             number = [*heads][labels.index([])]
@@ -85,7 +85,7 @@ def read_labelled_lines(content: bytes, *, former: bool = False) -> LabelledLine
     return LabelledLines(builder.rows(), labels)
 
 
-def _classes(heads: dict[int, str], former: bool) -> Iterator[list[str]]:
+def _parse_classes(heads: dict[int, str], former: bool) -> Iterator[list[str]]:
     """Yield the classes of each line. ``heads`` maps line numbers to the text before the features."""
     weights = set()
     for number, head in heads.items():
@@ -94,7 +94,7 @@ def _classes(heads: dict[int, str], former: bool) -> Iterator[list[str]]:
             continue
         if (match := CLASSES.fullmatch(head)) is None:
             raise ValueError(
-                f"line {number} has the label {quoted(head)}, expected a class of Vowpal Wabbit, as in '3 | a b:2'"
+                f"line {number} has the label {quote_cell(head)}, expected a class of Vowpal Wabbit, as in '3 | a b:2'"
             )
 
         weight = float(match["weight"] or 1)
@@ -104,28 +104,28 @@ def _classes(heads: dict[int, str], former: bool) -> Iterator[list[str]]:
                 f"line {number} has the importance weight {weight:g}, but rows are drawn uniformly: "
                 "remove Vowpal Wabbit's weights, and repeat the rows that count more"
             )
-        yield [_class(name, number, former) for name in match["classes"].split(",")]
+        yield [_normalise_class(name, number, former) for name in match["classes"].split(",")]
 
 
-def _costs(head: str, number: int, former: bool) -> dict[str, float]:
+def _parse_costs(head: str, number: int, former: bool) -> dict[str, float]:
     if COSTS.fullmatch(head):
         pairs = [word.split(":") for word in head.split(" ")]
-        costs = {_class(name, number, former): float(cost) for name, cost in pairs}
+        costs = {_normalise_class(name, number, former): float(cost) for name, cost in pairs}
         if len(costs) == len(pairs) and all(map(math.isfinite, costs.values())):
             return costs
     raise ValueError(
-        f"line {number} has the label {quoted(head)}, expected one cost for each class, as in Vowpal Wabbit's "
+        f"line {number} has the label {quote_cell(head)}, expected one cost for each class, as in Vowpal Wabbit's "
         "'1:0 2:1.5 | a b:2'"
     )
 
 
-def _class(name: str, number: int, former: bool) -> str:
+def _normalise_class(name: str, number: int, former: bool) -> str:
     """Normalise the name of a class: 01 becomes 1, and a fraction such as 0.5 is refused."""
     if NUMBERED.fullmatch(name):
         return name if former else re.sub(r"^\+?0*(?=\d)", "", name)
     if re.fullmatch(DECIMAL, name):
         raise ValueError(
-            f"line {number} has the label {quoted(name)}, as for regression in Vowpal Wabbit, expected a class: a "
+            f"line {number} has the label {quote_cell(name)}, as for regression in Vowpal Wabbit, expected a class: a "
             "whole number or a word"
         )
     return name

@@ -40,7 +40,7 @@ def is_workbook(content: bytes) -> bool:
     return content.startswith((ZIP, XLS))
 
 
-def sheets_of(content: bytes) -> tuple[dict[str, Sheet], list[str]]:
+def read_workbook(content: bytes) -> tuple[dict[str, Sheet], list[str]]:
     """Return the visible sheets by name, and the names of the hidden sheets."""
     import pandas as pd
     from python_calamine import SheetTypeEnum, SheetVisibleEnum
@@ -50,9 +50,9 @@ def sheets_of(content: bytes) -> tuple[dict[str, Sheet], list[str]]:
         archive = zipfile.ZipFile(io.BytesIO(content))
         check_size(sum(part.file_size for part in archive.infolist()) // XML_PER_TEXT)
         if "xl/workbook.xml" in archive.namelist():
-            percent = _percent_in_xlsx(archive)
+            percent = _find_xlsx_percentages(archive)
         elif "content.xml" in archive.namelist():
-            percent = _percent_in_ods(archive)
+            percent = _find_ods_percentages(archive)
 
     with pd.ExcelFile(io.BytesIO(content), engine="calamine") as file:
         listed = [sheet for sheet in file.book.sheets_metadata if sheet.typ == SheetTypeEnum.WorkSheet]
@@ -72,7 +72,7 @@ def sheets_of(content: bytes) -> tuple[dict[str, Sheet], list[str]]:
     return sheets, hidden
 
 
-def _percent_in_xlsx(archive: zipfile.ZipFile) -> Cells:
+def _find_xlsx_percentages(archive: zipfile.ZipFile) -> Cells:
     if "xl/styles.xml" not in archive.namelist():
         return
     styles, book, links = (
@@ -93,7 +93,7 @@ def _percent_in_xlsx(archive: zipfile.ZipFile) -> Cells:
         path = paths[_attribute(sheet, "id")]
         path = path[1:] if path.startswith("/") else f"xl/{path}"
         r = 0
-        for row in _elements(archive, path, "row"):
+        for row in _iterate_elements(archive, path, "row"):
             r = int(row.get("r", r + 1))
             c = 0
             for cell in row:
@@ -103,8 +103,8 @@ def _percent_in_xlsx(archive: zipfile.ZipFile) -> Cells:
                     yield sheet.get("name", ""), slice(r - 1, r), slice(c - 1, c)
 
 
-def _percent_in_ods(archive: zipfile.ZipFile) -> Cells:
-    for table in _elements(archive, "content.xml", "table"):
+def _find_ods_percentages(archive: zipfile.ZipFile) -> Cells:
+    for table in _iterate_elements(archive, "content.xml", "table"):
         rows = slice(0, 0)
         for row in table.iterfind(".//{*}table-row"):
             rows = slice(rows.stop, rows.stop + int(_attribute(row, "number-rows-repeated") or 1))
@@ -115,7 +115,7 @@ def _percent_in_ods(archive: zipfile.ZipFile) -> Cells:
                     yield _attribute(table, "name"), rows, columns
 
 
-def _elements(archive: zipfile.ZipFile, path: str, tag: str) -> Iterator[ElementTree.Element]:
+def _iterate_elements(archive: zipfile.ZipFile, path: str, tag: str) -> Iterator[ElementTree.Element]:
     """Yield the XML elements with a tag, and free each element after use."""
     with archive.open(path) as file:
         for _, element in ElementTree.iterparse(file):

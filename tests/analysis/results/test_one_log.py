@@ -34,7 +34,7 @@ def test_intervals_contain_the_truth_as_often_as_they_say(monkeypatch):
     truth = play(env, coins.build_agent(env, Streams(0, 4000)), size=4000, checkpoints=(120,))["reward"].mean()
     inside = np.zeros((60, 2))
     for seed in range(len(inside)):
-        monkeypatch.setattr(logged, "click_log", lambda *given, seed=seed: log_of(500, seed))
+        monkeypatch.setattr(logged, "read_click_log", lambda *given, seed=seed: log_of(500, seed))
         env = cell.build_environment(Streams(seed, 60))
         found = play(env, cell.build_agent(env, Streams(seed, 60)), size=60, checkpoints=(120,))
         halves = np.moveaxis(found["halves"].astype(np.float64), 2, 0).swapaxes(1, 2)
@@ -62,7 +62,7 @@ def replayed():
     """Two agents on one log, without features, which takes no time."""
     spec = environment("logged", data="news_like").named("the log")
     with pytest.MonkeyPatch.context() as patched:
-        patched.setattr(logged, "click_log", lambda *given: log_of(2000, 1))
+        patched.setattr(logged, "read_click_log", lambda *given: log_of(2000, 1))
         players = [agent("kl_ucb"), agent("uniform")]
         return {n: simulate(spec, players, horizon=400, replications=n, checkpoints=10) for n in (20, 100)}
 

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 
-from bandits.environments.contextual._embeddings import embed
+from bandits.environments.contextual._embeddings import embed_texts
 from bandits.errors import BadParameter
 from bandits.io.tables import encoders
 
@@ -52,7 +52,7 @@ def download(tmp_path, monkeypatch):
     add("main", COMMIT, "refs")
     add("config.json")
     yield add
-    encoders._model.cache_clear()
+    encoders._load_model.cache_clear()
 
 
 def test_a_half_cached_model_is_refused_until_it_is_whole(download):
@@ -70,6 +70,6 @@ def test_texts_that_are_cut_are_counted_also_when_their_embeddings_are_cached(do
     download("modules.json", "", f".no_exist/{COMMIT}")  # a plain transformer
     for _ in range(2):
         with pytest.warns(UserWarning, match="first 3 tokens of a text, which cuts 1 of 2"):
-            embed(NAME, ["a b c", "a b c d"])
+            embed_texts(NAME, ["a b c", "a b c d"])
     with warnings.catch_warnings(action="error"):
-        embed(NAME, ["a b c"])
+        embed_texts(NAME, ["a b c"])

@@ -4,7 +4,7 @@ import pandas as pd
 import pytest
 
 from bandits.applications.active_learning.guesses import read_guesses
-from bandits.environments.dueling._votes import ratings_of_votes
+from bandits.environments.dueling._votes import fit_ratings
 from bandits.io.tables.files import read_table
 from bandits.io.tables.table import as_text
 
@@ -60,5 +60,5 @@ def test_a_prediction_is_compared_with_its_label_as_the_columns_spell_classes(tm
 
 def test_versions_are_different_options_of_a_vote(tmp_path):
     (tmp_path / "votes").write_text("model_a,model_b,winner\n2.1,2.10,2.10\n2.10,2.1,2.10\n")
-    (older, newer), _ = ratings_of_votes(str(tmp_path / "votes"), None)
+    (older, newer), _ = fit_ratings(str(tmp_path / "votes"), None)
     assert newer > older

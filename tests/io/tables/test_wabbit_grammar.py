@@ -9,8 +9,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from bandits.io.tables.named_features import RowBuilder, named_in_wabbit
-from bandits.io.tables.wabbit import features_in, parts_of_block, read_wabbit
+from bandits.io.tables.named_features import RowBuilder, name_wabbit_features
+from bandits.io.tables.wabbit import parse_block, parse_features, read_wabbit
 from bandits.io.tables.wabbit_labels import is_labelled, read_labelled_lines
 
 vowpalwabbit = pytest.importorskip("vowpalwabbit")
@@ -59,7 +59,7 @@ def ours(vw, features):
     """The same for our features, whose names it hashes."""
     values = Counter()
     for feature in features:
-        ((name, value),) = named_in_wabbit([feature._replace(namespace="")])
+        ((name, value),) = name_wabbit_features([feature._replace(namespace="")])
         values[vw.hash_feature(name, vw.hash_space(feature.namespace)) % BITS] += value
     return {index: value for index, value in values.items() if value}
 
@@ -72,7 +72,7 @@ def shown_by(example):
 @given(contexts)
 def test_features_have_its_indices_and_values(context):
     vw = workspace("--oaa 12")
-    assert ours(vw, features_in(context[1:])) == theirs(vw, vw.parse(f"1 {context}"))
+    assert ours(vw, parse_features(context[1:])) == theirs(vw, vw.parse(f"1 {context}"))
 
 
 @examples
@@ -83,7 +83,7 @@ def test_a_multiclass_line_has_its_class_and_its_features(label, weight, tag, co
     rows, labels = read_labelled_lines(line.encode())
     assert labels == [str(workspace("--oaa 12").parse(line).get_label().label)]
     builder = RowBuilder()
-    builder.add(named_in_wabbit(features_in(context[1:])))
+    builder.add(name_wabbit_features(parse_features(context[1:])))
     assert rows.entries.tolist() == builder.rows().entries.tolist()
 
 
@@ -134,7 +134,7 @@ def test_an_event_with_a_line_for_each_arm_has_its_pool(shared, arms, data, outc
     lines = [f"shared {shared}", *(f"0:{outcome} " * (k == shown) + arm for k, arm in enumerate(arms))]
     vw = workspace("--cb_adf")
     their_shared, *their_arms = (vw.parse([line])[0] for line in lines)
-    context, pool, labels = parts_of_block([*enumerate(lines)])
+    context, pool, labels = parse_block([*enumerate(lines)])
     assert ours(vw, context) == theirs(vw, their_shared)
     assert [ours(vw, arm.features) for arm in pool] == [theirs(vw, arm) for arm in their_arms]
     assert labels == [(shown, *shown_by(their_arms[shown])[0][1:])]
