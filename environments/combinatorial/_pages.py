@@ -80,9 +80,8 @@ def read_page_log(
         return draw_shop_log()
     if not is_file(data):
         raise ValueError(f"data must be a file with a row for each position of a slate, or {BUILT_IN}, got '{data}'")
-    log = read_click_log(
-        data, action, reward, propensity, (position,), digest, decimal
-    )  # checks propensities in each place
+    # checks propensities in each place
+    log = read_click_log(data, action, reward, propensity, (position,), digest, decimal)
     names, place = read_table(data, digest, decimal).choices(position, "place")
     if not 2 <= len(names) <= len(log.arms):
         raise ValueError(

@@ -2,8 +2,8 @@
 
 Self-normalised inverse propensity scoring (SNIPS) gives a row the weight 1 / propensity. A bandit starves the arm that
 looks worse, so a few of its rows outweigh all others. The estimate is then far from normal, and its variance seems
-smallest just where these rows happen to have no click. Adaptive weights [1] correct this. With the log cut into periods
-t, a row of arm a has the weight
+smallest just where these rows happen to have no click. Adaptive weights [1] stabilise the estimate. With the log cut
+into periods t, a row of arm a has the weight
 
     sqrt(share of a in t) / propensity,
 
@@ -67,9 +67,8 @@ def periods(
             size = rows.sum(axis=1, keepdims=True)
             expected = size * rows.sum(axis=0) / n
             chi_squared = float(((rows - expected) ** 2 / expected).sum())
-            sorted_by_arm = (
-                total - size > FAR * np.sqrt(squares)
-            ).any()  # shown more often than the propensities allow
+            # shown more often than the propensities allow
+            sorted_by_arm = (total - size > FAR * np.sqrt(squares)).any()
             if (
                 not sorted_by_arm
                 and len(rows) > 1
@@ -98,9 +97,8 @@ def arm_values(
         fit = plain  # the effects change over time, or the arms have no period in common
 
     if fit is plain:
-        n_heavy_rows = np.bincount(shown, weight**2) ** 2 / np.bincount(
-            shown, weight**4
-        )  # rows that decide the variance
+        # rows that decide the variance
+        n_heavy_rows = np.bincount(shown, weight**2) ** 2 / np.bincount(shown, weight**4)
         unusual_share = np.bincount(shown, reward != np.median(reward)) / np.bincount(shown)
         needs_floor = _find_uneven_arms(shown, propensity) & (n_heavy_rows * unusual_share < ENOUGH_REWARDS)
     else:
@@ -212,7 +210,7 @@ def _fit_effects(period: IntArray, shown: IntArray, reward: FloatArray, weight: 
 
 
 def _sums(period: IntArray, shown: IntArray, values: FloatArray) -> FloatArray:
-    """Sum of the values of each period and arm, (T, K)."""
+    """Sum the values of each period and arm, (T, K)."""
     n_periods = int(period.max()) + 1
     n_arms = int(shown.max()) + 1
     sums = np.bincount(period * n_arms + shown, values, n_periods * n_arms)

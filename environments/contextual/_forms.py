@@ -208,9 +208,8 @@ def make_hashed_features(
 def _scale_columns(n_rows: int, raw: Raw, standardise: Standardise) -> tuple[SparseRows, Preparation]:
     """Scale raw numeric columns. A sparse column takes time proportional to its non-zeros."""
     dense = [(source, column) for source, column in raw if isinstance(column, np.ndarray)]
-    table = record_preparation(
-        dense, intercept=False, keeps=None
-    )  # supplies the lengths of lists and the imputed values
+    # supplies the lengths of lists and the imputed values
+    table = record_preparation(dense, intercept=False, keeps=None)
     statistics = np.empty((4, len(raw)))
     rows = [np.empty(0, dtype=np.int64)]
     values = [np.empty(0)]

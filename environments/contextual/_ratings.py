@@ -111,9 +111,8 @@ def _merge_repeated(pair: IntArray, ratings: FloatArray, rule: Repeated) -> tupl
     elif rule == "max":
         merged = np.maximum.reduceat(ratings, first)
     elif rule in ("sum", "mean"):
-        sums = np.bincount(
-            np.repeat(np.arange(len(first)), counts), ratings
-        )  # in the order of the rows, on any machine
+        # in the order of the rows, on any machine
+        sums = np.bincount(np.repeat(np.arange(len(first)), counts), ratings)
         merged = sums / (counts if rule == "mean" else 1)
     else:
         merged = ratings[first]

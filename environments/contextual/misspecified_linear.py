@@ -40,9 +40,8 @@ from .linear import longest, to_sphere
 
 __all__ = ["MisspecifiedLinear"]
 
-SHARED_REPLICATION = (
-    2**32 - 1
-)  # a replication that is never played; its stream draws the features that all replications share
+# a replication that is never played; its stream draws the features that all replications share
+SHARED_REPLICATION = 2**32 - 1
 
 
 @register_environment("misspecified_linear", source="Dong and Yang (2023)")

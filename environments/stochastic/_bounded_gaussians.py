@@ -91,9 +91,8 @@ class Clipped(_Bounded):
 
     def __init__(self, centres: FloatArray, sd: float, interval: tuple[float, float]) -> None:
         super().__init__(centres, sd, interval)
-        self._log_tails = np.array(
-            [(_integrate_normal(-math.inf, a)[0], _integrate_normal(b, math.inf)[0]) for a, b in self._ends]
-        ).T
+        log_tails = [(_integrate_normal(-math.inf, a)[0], _integrate_normal(b, math.inf)[0]) for a, b in self._ends]
+        self._log_tails = np.array(log_tails).T
         self._shares = exponentials(np.vstack([self._log_tails, self._log_mass]))
         self._shares /= np.cumsum(self._shares, axis=0)[-1]
         below, above, inside = self._shares

@@ -117,9 +117,8 @@ class Cells:
             return _convert_column(name, cells, None)[:, 0]
 
         missing = [_is_empty(cell) or (isinstance(cell, str) and is_missing(cell)) for cell in cells]
-        numbers = _convert_column(
-            name, [fill if gap else cell for cell, gap in zip(cells, missing, strict=True)], None
-        )[:, 0]
+        filled = [fill if gap else cell for cell, gap in zip(cells, missing, strict=True)]
+        numbers = _convert_column(name, filled, None)[:, 0]
         if name in self._missing_at:
             values[:, self._missing_at[name]] = missing
         elif any(missing):

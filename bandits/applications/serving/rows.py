@@ -30,9 +30,8 @@ if TYPE_CHECKING:
 Row = Mapping[str, Any]
 Request = Any  # the context of a request: None, an array, a `Row`, or a sparse one in any form
 
-_RAW_LOG_PROBABILITY = math.log(
-    1e-6
-)  # A row counts as raw if a prepared row would look so raw with a log-probability below this.
+# A row counts as raw if a prepared row would look so raw with a log-probability below this.
+_RAW_LOG_PROBABILITY = math.log(1e-6)
 
 
 class Rows:
@@ -152,11 +151,12 @@ class Rows:
         if not len(given):
             return np.empty((0, *shape))
 
-        columns = self._as_columns(given) if self._table and self._cells else None
-        if self._table and self._cells and columns is not None:
-            features = standardised(self._table, self._cells.values(columns, self.warn))
-            context_of(self._problem, features[_find_most_extreme(features)])  # raises if any row is invalid
-            return features
+        if self._table and self._cells:
+            columns = self._as_columns(given)
+            if columns is not None:
+                features = standardised(self._table, self._cells.values(columns, self.warn))
+                context_of(self._problem, features[_find_most_extreme(features)])  # raises if any row is invalid
+                return features
 
         rows = given.to_numpy() if is_frame(given) else given
         array = _as_numbers(rows)

@@ -63,9 +63,10 @@ def make_rescaler(
     missing_indicators = np.array(
         [positions.get(Source(source.column, "missing"), -1) for source in policy_table.sources], dtype=np.int64
     )
-    missing_indicators[
-        [source.kind != "number" or source.column not in policy_table.fills for source in policy_table.sources]
-    ] = -1
+    has_no_fill = [
+        source.kind != "number" or source.column not in policy_table.fills for source in policy_table.sources
+    ]
+    missing_indicators[has_no_fill] = -1
     fills = np.array([policy_table.fills.get(source.column, 0.0) for source in policy_table.sources])
 
     def rescale(x: FloatArray) -> FloatArray:

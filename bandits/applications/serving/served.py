@@ -65,7 +65,7 @@ class ServedAgent:
         self._reads_sparse = entry.abilities.context_form == "sparse" and entry.abilities.leaves_out_arms
         # The state of some agents is too large to copy for a request. Query such agents in place, without a copy.
         self._in_place = self._reads_sparse or (entry.built_in and getattr(entry.target, "asked_in_place", False))
-        self._agent = self._get_absence_helper().twin if self._in_place else self._new_agent()
+        self._agent: Any = self._get_absence_helper().twin if self._in_place else self._new_agent()
         wipe(self._agent, self._new_agent())
 
         self._validator = RoundValidator(self.problem, MIN_LANES)
@@ -103,9 +103,8 @@ class ServedAgent:
         if absent is not None:
             if arm is not None:
                 raise BadParameter("arm and absent cannot be combined: pass only one of them")
-            arm = self._validator.action(self._get_absence_helper().choose(self._agent, t, context, absent))[
-                ..., 0
-            ].tolist()
+            action = self._get_absence_helper().choose(self._agent, t, context, absent)
+            arm = self._validator.action(action)[..., 0].tolist()
 
         chosen = self._validator.action(self._agent.act(t, context))[..., 0].tolist()
         if is_budget_spent:
