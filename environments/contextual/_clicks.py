@@ -21,18 +21,19 @@ from bandits.numerics.kernels import exponentials
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, FloatArray, IntArray
 
-from ._click_features import described, imputation_note, standard_columns
+from ._click_features import describe_imputation, described, standardise_log_columns
 from ._click_propensities import EQUAL, FLOOR, SHARES, check_propensities, propensities
-from ._click_rules import best_rule
+from ._click_rules import find_best_rule
 from ._click_values import arm_values, periods
-from ._data import OUTCOME, PROPENSITY, SHOWN, snake_case
+from ._data import OUTCOME, PROPENSITY, SHOWN, to_snake_case
 from ._rows import context_of
 
-__all__ = ["BUILT_IN", "ClickLog", "click_log", "log_of_table", "news_like", "roles_of"]
+__all__ = ["BUILT_IN", "ClickLog", "build_click_log", "draw_news_log", "find_roles", "read_click_log"]
 
 BUILT_IN = "news_like"
 ARM = SHOWN | {"item_id", "page"}  # usual names of the column with the arms
-SOLD, EARNED = {"bought", "purchased"}, {"revenue", "spent", "profit", "amount"}  # the second only without the first
+# usual names of the reward; `EARNED` counts only if no other name matches
+SOLD, EARNED = {"bought", "purchased"}, {"revenue", "spent", "profit", "amount"}
 MOST_TWICE = 0.01  # share of the rows that a replay may meet again
 
 T = TypeVar("T", str, str | None)
@@ -44,18 +45,18 @@ class ClickLog:
 
     Attributes:
         name: Name of the file.
-        features: Columns with mean 0 and standard deviation 1, and after them a 1, (n, d); None if there are none.
+        features: Columns with mean 0 and standard deviation 1, and then an intercept, (n, d); None if there are none.
         action: Number of the arm that was shown, 0..K-1, (n,).
         reward: Reward of that arm, (n,).
-        propensity: Probability with which it was shown, (n,).
+        propensity: Probability with which that arm was shown, (n,).
         arms: Names of the arms, in order.
         used: Names of the columns that became features.
         left_out: Names of other columns, with the reason.
         note: What was assumed while the file was read; None if nothing was.
         columns: Names of the columns with the arms and the rewards.
-        rule: The best targeting rule: see `best_rule`.
+        rule: The best targeting rule: see `find_best_rule`.
         period: Period of each row, (n,), if the logging policy changed much over time, as a bandit does; else None.
-        propensity_column: Name of the column with the propensities; None if they are from none.
+        propensity_column: Name of the column with the propensities; None if they are not from a column.
     """
 
     name: str
@@ -76,7 +77,7 @@ class ClickLog:
     def chance(self) -> float:
         """Probability that a visitor is both shown a given arm and accepted, the same for all arms.
 
-        It is the smallest propensity, or a little more: rows with smaller ones then count more than once.
+        This is the smallest propensity, or a little more: rows with smaller propensities then count more than once.
         """
         weight = np.sort(1 / self.propensity)[::-1]
         chance = 1 / weight
@@ -85,13 +86,13 @@ class ClickLog:
 
     @cached_property
     def rounds(self) -> float:
-        """Rounds that any policy can play, but for one replay in 40, before it has met all visitors."""
+        """The rounds that any policy can play before the log is used up, in 39 of 40 replays."""
         mean = len(self.action) * self.chance
         return max(0.0, mean - 2 * math.sqrt(mean * (1 - self.chance)))
 
     @cached_property
     def copies(self) -> tuple[IntArray, FloatArray]:
-        """Rows, some of them more than once, and how likely each of these is taken."""
+        """The row numbers, with repeats for very small propensities, and the acceptance probability of each entry."""
         wanted = self.chance / self.propensity
         times = np.ceil(wanted - 1e-9).astype(np.int64)
         return np.repeat(np.arange(len(times)), times), np.repeat(np.minimum(wanted / times, 1.0), times)
@@ -138,7 +139,7 @@ class ClickLog:
 
 
 @lru_cache(maxsize=4)
-def click_log(
+def read_click_log(
     data: str,
     action: str,
     reward: str,
@@ -150,119 +151,125 @@ def click_log(
 ) -> ClickLog:
     """Read a log; the arguments are those of `Logged`."""
     if data == BUILT_IN:
-        return news_like()
+        return draw_news_log()
     if not is_file(data):
         raise ValueError(f"data must be a file, such as visits.csv, or {BUILT_IN}, got '{data}'")
     table = read_log_table(data, digest, decimal, features)
-    return log_of_table(table, action, reward, propensity, features, changing_pool)
+    return build_click_log(table, action, reward, propensity, features, changing_pool)
 
 
-def roles_of(log: Table, action: str, reward: str, propensity: str | None) -> tuple[str, str, str | None]:
+def find_roles(log: Table, action: str, reward: str, propensity: str | None) -> tuple[str, str, str | None]:
     """Return the columns of the action, the reward and the propensity: as they were named, or by their usual names."""
     return (
-        _column_for_role(log, action, "action", ARM),
-        _column_for_role(log, reward, "reward", OUTCOME | SOLD, EARNED),
-        _column_for_role(log, propensity, None, PROPENSITY),
+        _find_role_column(log, action, "action", ARM),
+        _find_role_column(log, reward, "reward", OUTCOME | SOLD, EARNED),
+        _find_role_column(log, propensity, None, PROPENSITY),
     )
 
 
-def log_of_table(
+def build_click_log(
     log: Table, action: str, reward: str, propensity: str | None, features: tuple[str, ...] | None, changing_pool: bool
 ) -> ClickLog:
     """Check a table, and take its columns as a log; the other arguments are those of `Logged`."""
     data = log.name
     asked = action, reward, propensity
-    action, reward, propensity = roles_of(log, *asked)
+    action, reward, propensity = find_roles(log, *asked)
     roles = zip(("what was shown", "the reward", "its probability"), asked, (action, reward, propensity), strict=True)
-    taken = [f"'{name}' is {role}" for role, before, name in roles if name not in (before, "propensity")]
+    guessed = [f"'{name}' is {role}" for role, before, name in roles if name not in (before, "propensity")]
     notes = [log.note]
-    if taken:
-        notes.append(f"{data}: {', '.join(taken)}.")
+    if guessed:
+        notes.append(f"{data}: {', '.join(guessed)}.")
+
     arms, shown = log.choices(action, "arm")
     if len(arms) < 2:
         raise ValueError(f"{data}: column '{action}' holds one arm, {arms[0]!r:.60}, expected at least two")
     rewards = log.numbers(reward, "rewards")
-    likely = propensities(log, propensity, shown, arms)
+    probabilities = propensities(log, propensity, shown, arms)
     is_keyword = propensity in (EQUAL, SHARES) and propensity not in log.frame.columns
     if changing_pool and is_keyword:
         raise ValueError(f"{data}: with absent arms, propensities cannot be '{propensity}': name their column")
+
     others = log.others(action, reward, propensity)
     columns, left_out = described(log, others, features, rewards)
-    if imputation := imputation_note(log, columns):
+    if imputation := describe_imputation(log, columns):
         notes.append(imputation)
     equal = propensity == EQUAL and propensity not in log.frame.columns
-    check_propensities(shown, likely, columns, arms, data, equal, changing_pool)
+    check_propensities(shown, probabilities, columns, arms, data, equal, changing_pool)
+
     names = tuple(map(str, arms))
-    period = periods(shown, rewards, likely, _times(log, others))
-    if period is not None and likely.min() < 0.99 * (floor := min(FLOOR, 0.1 / len(arms))):
+    period = periods(shown, rewards, probabilities, _rank_time_columns(log, others))
+    floor = min(FLOOR, 0.1 / len(arms))
+    if period is not None and probabilities.min() < 0.99 * floor:
         notes.append(
-            f"The logging policy changed over time, and propensities fall to {likely.min():.2g}, so the log says "
-            f"little about the arms that it dropped. Show each arm with a probability of at least {floor:.2g}."
+            f"The logging policy changed over time, and propensities fall to {probabilities.min():.2g}, so the log "
+            f"says little about the arms that it dropped. Show each arm with a probability of at least {floor:.2g}."
         )
+
     contexts = None
     if columns:
-        contexts = standard_columns([part for parts in columns.values() for part in parts])
+        contexts = standardise_log_columns([part for parts in columns.values() for part in parts])
     return ClickLog(
         name=data,
         features=contexts,
         action=shown,
         reward=rewards,
-        propensity=likely,
+        propensity=probabilities,
         arms=names,
         used=tuple(columns),
         left_out=tuple(left_out),
         note=" ".join(filter(None, notes)) or None,
         columns=(action, reward),
-        rule=best_rule(log, columns, shown, rewards, likely, names, period),
+        rule=find_best_rule(log, columns, shown, rewards, probabilities, names, period),
         period=period,
         propensity_column=None if is_keyword else propensity,
     )
 
 
-def _times(log: Table, names: Iterable[str]) -> Iterator[Any]:
+def _rank_time_columns(log: Table, names: Iterable[str]) -> Iterator[FloatArray]:
     """Yield the columns that hold a time in every row, as ranks (n,)."""
     for name in names:
         with suppress(ValueError):  # `described` names the columns that cannot be read
-            if (times := log.times(name)) is not None and times.notna().all():
+            times = log.times(name)
+            if times is not None and times.notna().all():
                 yield times.rank().to_numpy()
 
 
-def _column_for_role(log: Table, name: T, default: T, *usual: set[str]) -> T | str:
-    """The column that was named; if none was, the only one with a usual name."""
+def _find_role_column(log: Table, name: T, default: T, *usual: set[str]) -> T | str:
+    """Return the column that the user named, or else the only column with a usual name."""
     if name != default or default in log.frame.columns:
         return name
     for names in usual:
-        if columns := [column for column in log.frame.columns if snake_case(column) in names]:
+        if columns := [column for column in log.frame.columns if to_snake_case(column) in names]:
             return str(columns[0]) if len(columns) == 1 else name
     return name
 
 
-def news_like(n_rows: int = 50_000, seed: int = 0xC11C) -> ClickLog:
+def draw_news_log(n_rows: int = 50_000, seed: int = 0xC11C) -> ClickLog:
     """Draw the synthetic log of a news site: 5 articles, 4 features of each visitor, 8 % clicks.
 
-    Three articles each appeal to one kind of reader. `click_rates` gives the true rates.
+    Three articles each appeal to one kind of reader. `compute_click_rates` gives the true rates.
     """
     rows = Streams(seed, n_rows).instance  # a lane per row
     x = rows.normals(0, 4)
-    propensity = _old_policy(x)
+    propensity = _compute_logging_policy(x)
     action = rows.categorical(1, propensity)
     lane = np.arange(n_rows)
-    reward = rows.bernoulli(2, click_rates(x)[action, lane]).astype(np.float64)
+    reward = rows.bernoulli(2, compute_click_rates(x)[action, lane]).astype(np.float64)
     arms = ("sport", "culture", "science", "local", "weather")
     used = tuple(f"x{i}" for i in range(4))
-    return ClickLog(BUILT_IN, standard_columns(x), action, reward, propensity[action, lane], arms, used)
+    return ClickLog(BUILT_IN, standardise_log_columns(x), action, reward, propensity[action, lane], arms, used)
 
 
-def click_rates(x: FloatArray) -> FloatArray:
-    """Probability of a click on each article (5, n), given the numbers (4, n) of `news_like`."""
+def compute_click_rates(x: FloatArray) -> FloatArray:
+    """Return each article's click probability (5, n), given the features (4, n) of `draw_news_log`."""
     tastes = np.array([[0.9, 0, 0, 0], [0, 0.9, 0, 0], [0, 0, 0.9, 0], [-0.5, -0.5, 0, 0], [0, 0, 0, 0]])
     base = np.array([-3.2, -3.2, -3.2, -2.9, -2.7])
     rates: FloatArray = 1 / (1 + exponentials(-(np.einsum("kd,dn->kn", tastes, x) + base[:, None])))
     return rates
 
 
-def _old_policy(x: FloatArray) -> FloatArray:
-    """The logging policy: probabilities (5, n) of the articles, which depend on the features."""
+def _compute_logging_policy(x: FloatArray) -> FloatArray:
+    """Return the logging policy: probabilities (5, n) of the articles, which depend on the features."""
     likes = np.array([[0.7, 0, 0, 0], [0.7, 0, 0, 0], [0, 0, 0, 0.7], [0, 0, 0, 0], [0, 0.7, 0, 0]])
     odds = exponentials(np.einsum("kd,dn->kn", likes, x))
     shares: FloatArray = 0.8 * odds / odds.sum(axis=0) + 0.2 / len(likes)
