@@ -55,8 +55,8 @@ from bandits.numerics.capture import launch, recapture_if
 from bandits.numerics.kernels import inline, kernel
 from bandits.numerics.sparse_rows import ENTRY, SHARED, Entries
 from bandits.numerics.streams import Streams
-from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import former_version, register_agent
+from bandits.protocol import BoolArray, Context, Feedback, FloatArray, IntArray, Problem
+from bandits.registry import register_agent
 
 from .._requirements import known_context
 from ._hashed.model import (
@@ -77,7 +77,7 @@ from ._hashed.model import (
 )
 from ._hashed.weights import N_MODELS, HashedWeights, Table
 from ._regression.payouts import allocate_payouts
-from ._regression.stakes import FORMER_ROWS, ROWS, applies, may_exceed
+from ._regression.stakes import ROWS, applies, may_exceed
 
 __all__ = ["HashedUCB"]
 
@@ -257,7 +257,6 @@ class HashedUCB:
     drawn_from = "_probabilities"
     remembers = ("_context", "_leader", "_runner_up")
     remembers_played_arm_only = True
-    _version = 3
 
     def __init__(self, problem: Problem, streams: Streams, *, bits: int = 22, epsilon: float = 0.0) -> None:
         checks.whole("bits", bits, 4, 30)
@@ -271,26 +270,10 @@ class HashedUCB:
         self.unit = np.zeros((N_MODELS, size))
         self.products = np.zeros((N_MODELS, N_MODELS, size))
         self.stack = np.full((N_MODELS, size), 1.0 / N_MODELS)
-        self._pulls = np.zeros((problem.n_arms, size))
-        self._sizes = np.zeros((2, 2, size))
-        self._stakes = np.zeros((ROWS if self._version > 2 else FORMER_ROWS, size))
-        self._payouts = allocate_payouts(problem.n_arms, size)
-        if self._version > 1:  # version 1 reads none of them, and its saved policies lack them
-            self.pulls = self._pulls
-            self.sizes = self._sizes
-            self.stakes = self._stakes
-        if self._version > 2:
-            self.payouts = self._payouts
+        self._allocate_statistics(problem.n_arms, size)
         self._problem = problem
         self._stream = streams.agent
-        self._setting = Setting(
-            n_arms=int(problem.n_arms),
-            per_arm=bool(context.per_arm),
-            pooled=bool(context.per_arm and context.sparse),
-            epsilon=epsilon,
-            few=FEW if self._version > 1 else 0,
-            forces=self._version > 1 and not context.per_arm,
-        )
+        self._setting = self._make_setting(context, epsilon)
         self._context = np.zeros((0, size), ENTRY)
         self._nobody_absent = np.zeros((problem.n_arms, 1), np.bool_)
         self._all_lanes = np.ones(size, np.bool_)
@@ -298,6 +281,23 @@ class HashedUCB:
         self._leader = np.zeros(size, np.int64)
         self._runner_up = np.zeros(size, np.int64)
         self._action = np.zeros(size, np.int64)
+
+    def _allocate_statistics(self, n_arms: int, size: int) -> None:
+        """Allocate the statistics for scaling and forced exploration. Policies save them under the public names."""
+        self._pulls = self.pulls = np.zeros((n_arms, size))
+        self._sizes = self.sizes = np.zeros((2, 2, size))
+        self._stakes = self.stakes = np.zeros((ROWS, size))
+        self._payouts = self.payouts = allocate_payouts(n_arms, size)
+
+    def _make_setting(self, context: Context, epsilon: float) -> Setting:
+        return Setting(
+            n_arms=int(self._problem.n_arms),
+            per_arm=bool(context.per_arm),
+            pooled=bool(context.per_arm and context.sparse),
+            epsilon=epsilon,
+            few=FEW,
+            forces=not context.per_arm,
+        )
 
     @staticmethod
     def state_size(problem: Problem) -> int:
@@ -348,17 +348,3 @@ class HashedUCB:
 
     def is_capturable(self) -> bool:
         return True
-
-
-@former_version(2, last_release="0.5.0")
-class _Version2(HashedUCB):
-    """The rule for prices needs exactly equal lowest rewards, also applies to ratings, and explores every arm."""
-
-    _version = 2
-
-
-@former_version(1, last_release="0.4.0")
-class _Version1(HashedUCB):
-    """No forced exploration, and every vector is scaled to length 1."""
-
-    _version = 1

@@ -49,7 +49,7 @@ from bandits.numerics.capture import interpret_if, launch, launch_if
 from bandits.numerics.kernels import HUGE, any_true, inline, inner_products, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import former_version, register_agent
+from bandits.registry import register_agent
 
 from .._estimates import where_observed
 from ._bulk import FIRST, BulkPolicy
@@ -64,7 +64,7 @@ __all__ = ["LinTSAuto", "LinUCBAuto", "SelfTuningUCB"]
 
 
 class Rule(NamedTuple):
-    """The constants in which the versions of the agents differ.
+    """The constants of pooling and exploration.
 
     Attributes:
         fading: Rewards of a model over which its pooling with the others fades.
@@ -372,23 +372,22 @@ class LinUCBAuto(SelfTuningUCB):
         has_amounts: Whether the rewards are either nothing or an amount, (B,).
     """
 
-    _weighs_stakes = True
-    _keeps_payouts = True
-
     def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
         super().__init__(problem, streams, **shared)
-        self._shares_context = self._weighs_stakes and self._u.shape[1] == 1 and self.n_arms > 1
-        if not self._weighs_stakes:
-            return
-        self.stakes = zeros((stakes.ROWS if self._keeps_payouts else stakes.FORMER_ROWS, streams.size))
-        self._payouts = allocate_payouts(self.n_arms if self._shares_context else 1, streams.size)
-        if self._keeps_payouts:  # saved policies of version 3 lack them
-            self.payouts = self._payouts
-        self.rich_pulls = zeros((self.n_arms, streams.size))
-        self.has_amounts = zeros(streams.size, np.bool_)
-        self._largest_mean = zeros(streams.size)
-        self._rich = zeros(streams.size, np.bool_)
-        self._means = empty((self.n_arms, streams.size))
+        self._prepare_stakes(streams.size)
+
+    def _prepare_stakes(self, size: int) -> None:
+        """Allocate the state of the rules in `_regression/stakes.py`, which apply only if arms share the context."""
+        self._shares_context = self._u.shape[1] == 1 and self.n_arms > 1
+        self.stakes = zeros((stakes.ROWS, size))
+        self._payouts = allocate_payouts(self.n_arms if self._shares_context else 1, size)
+        self.payouts = self._payouts  # the name under which policies save the array
+        self.rich_pulls = zeros((self.n_arms, size))
+        self.has_amounts = zeros(size, np.bool_)
+
+        self._largest_mean = zeros(size)
+        self._rich = zeros(size, np.bool_)
+        self._means = empty((self.n_arms, size))
 
     def score(self, t: int, u: FloatArray, out: FloatArray) -> None:
         if not self._shares_context:
@@ -457,35 +456,3 @@ class LinTSAuto(SelfTuning):
         super().renew(lanes)
         for m in range(len(self.pulls)):
             self.models.factorise(m, lanes)
-
-
-_FIRST_RULE = Rule(fading=math.inf, fewest=1.0, most=1.0, widening=0.25)
-
-
-@former_version(3, last_release="0.5.0")
-@keeps_compiled_loop
-class _LinUCBVersion3(LinUCBAuto):
-    """The rule for prices needs exactly equal lowest rewards, also applies to ratings, and explores every arm."""
-
-    _keeps_payouts = False
-
-
-@former_version(2, of=LinUCBAuto, last_release="0.4.0")
-class _LinUCBVersion2(LinUCBAuto):
-    """Exploration ignores what is at stake in a context."""
-
-    _weighs_stakes = False
-
-
-@former_version(1, of=LinUCBAuto, last_release="0.3.0")
-class _LinUCBVersion1(_LinUCBVersion2):
-    """Pooling never fades, and forced exploration ignores the context."""
-
-    rule = _FIRST_RULE
-
-
-@former_version(1, last_release="0.3.0")
-class _LinTSVersion1(LinTSAuto):
-    """Pooling never fades, and forced exploration ignores the context."""
-
-    rule = _FIRST_RULE

@@ -15,7 +15,7 @@ from bandits.protocol import BoolArray, FloatArray, IntArray
 
 from ._side_information import Edges, SideInformation
 
-__all__ = ["greedy_opening", "observe_missed_arms", "opening_by_number", "side_by_side"]
+__all__ = ["greedy_opening", "observe_missed_arms", "side_by_side"]
 
 _STEPS = 1024.0  # shares are whole numbers up to this, so that their sums do not depend on the order of the arms
 
@@ -70,17 +70,6 @@ def side_by_side(openings: list[IntArray]) -> IntArray:
     for opening, columns in zip(openings, np.hsplit(plays, len(openings)), strict=True):
         columns[: len(opening)] = opening
     return plays
-
-
-def opening_by_number(side: SideInformation, size: int) -> IntArray:
-    """Return the opening of version 1, (n, B): while some arm was not seen, the best observer of the lowest one."""
-    seen = ~side.visible
-    plays = []
-    while not seen.all():
-        arm = side.best_observer[seen.argmin()]
-        plays.append(arm)
-        seen[side.graph.seen[side.graph.edges_of(arm)]] = True
-    return np.repeat(np.array(plays, dtype=np.int64)[:, None], size, axis=1)
 
 
 @kernel

@@ -30,7 +30,7 @@ from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from .._capture import CapturedKernels
 from .._estimates import describe_outdated, where_observed
 from .._policy import ScorePolicy, Tie
-from ._opening import greedy_opening, observe_missed_arms, opening_by_number, side_by_side
+from ._opening import greedy_opening, observe_missed_arms, side_by_side
 from ._side_information import SideInformation, precision_of, precisions, tie_breakers
 
 __all__ = ["PooledPolicy", "SideInformation", "is_overpaid"]
@@ -182,7 +182,6 @@ class PooledPolicy(ScorePolicy, CapturedKernels):
 
     learns_from = ("reward", "observations")
     reads_revealed = True
-    _version = 2  # version 1 opens with the best observer of the lowest unseen arm, and takes the lowest of equals
 
     def __init__(self, problem: Problem, streams: Streams, *, tie: Tie = "first") -> None:
         super().__init__(problem, streams, tie)
@@ -198,17 +197,13 @@ class PooledPolicy(ScorePolicy, CapturedKernels):
         self._in_opening = np.zeros(streams.size, dtype=np.bool_)
         self._opening_goes_on = True
         self._edges_may_fail = problem.why_graph_is_uncertain is not None
-        if self._version == 1:
-            self._priority = np.zeros(shape)
-            self._opening = opening_by_number(self.side, streams.size)
-            self._best_observer = self.side.best_observers(self._priority)
-        else:
-            self._priority = tie_breakers(streams, problem.n_arms)
-            self._priority[~self.side.visible] = 0.0  # of equal observers, prefer one whose mean can be learnt
-            self._plan_opening()
+        self._plan_opening(streams)
 
-    def _plan_opening(self) -> None:
-        """Find the opening and the best observers of each replication, in its own graph."""
+    def _plan_opening(self, streams: Streams) -> None:
+        """Draw each replication's tie-breakers, and find the opening and the best observers in its graph."""
+        self._priority = tie_breakers(streams, self.n_arms)
+        self._priority[~self.side.visible] = 0.0  # of equal observers, prefer one whose mean can be learnt
+
         graph = self.side.graph
         sides = [self.side]
         if graph.n_graphs > 1:

@@ -80,11 +80,11 @@ class ProgramPolicy(PooledPolicy):
     def _choose_unit(self) -> float:
         """Return the unit of the LP's means: the largest noise level of a best observer, as a power of 2.
 
-        The solver's floor on the gaps is absolute for small means, so up to version 2 it depended on the user's unit.
+        The solver's floor on the gaps is absolute for small means. This unit makes it independent of the user's unit.
         """
         precision = self.side.best_precision
         noisy = precision[(precision > 0.0) & (precision < HUGE)]
-        if self._version < 3 or not noisy.size:
+        if not noisy.size:
             return 1.0
         return float(power_of_2(1.0 / np.sqrt(noisy.min())))
 

@@ -31,7 +31,7 @@ from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.capture import evaluate, launch
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, IntArray, Problem
-from bandits.registry import former_version, register_agent
+from bandits.registry import register_agent
 
 from ._program import logarithmic_budget
 from ._tracking import TrackingPolicy
@@ -50,7 +50,6 @@ class Atsidakou(TrackingPolicy):
         gamma: Exponent of forced exploration, in (0, 1).
     """
 
-    _version = 3
     program = "lp"
 
     def __init__(self, problem: Problem, streams: Streams, *, alpha: float = 4.01, gamma: float = 0.5) -> None:
@@ -67,17 +66,3 @@ class Atsidakou(TrackingPolicy):
 
     def certify(self, budget: float, leader: IntArray, certain: BoolArray) -> None:
         launch(seen_enough, budget, self.mean, self.width, leader, certain)
-
-
-@former_version(2, last_release="0.4.0")
-class _Version2(Atsidakou):
-    """The floor on the gaps depends on the unit of the rewards."""
-
-    _version = 2
-
-
-@former_version(1, last_release="0.3.0")
-class _Version1(Atsidakou):
-    """The opening rounds depend on the numbering of the arms."""
-
-    _version = 1

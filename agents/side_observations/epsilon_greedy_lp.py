@@ -24,7 +24,7 @@ from bandits import checks
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import former_version, register_agent
+from bandits.registry import register_agent
 
 from .._policy import Tie
 from ._pooled import PooledPolicy
@@ -74,10 +74,3 @@ class EpsilonGreedyLP(PooledPolicy):
         action = self.largest(t, self.mean)
         explore(self._cumulative, self._stream.uniform(t), min(1.0, self._slope / t), action)
         return action
-
-
-@former_version(1, last_release="0.3.0")
-class _Version1(EpsilonGreedyLP):
-    """The opening rounds depend on the numbering of the arms."""
-
-    _version = 1

@@ -17,7 +17,7 @@ from __future__ import annotations
 
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.protocol import IntArray
-from bandits.registry import former_version, register_agent
+from bandits.registry import register_agent
 
 from ._pooled import PooledPolicy
 
@@ -34,10 +34,3 @@ class Greedy(PooledPolicy):
 
     def choose(self, t: int) -> IntArray:
         return self.largest(t, self.mean)
-
-
-@former_version(1, last_release="0.3.0")
-class _Version1(Greedy):
-    """The opening rounds depend on the numbering of the arms."""
-
-    _version = 1

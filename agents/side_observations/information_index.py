@@ -54,7 +54,7 @@ from bandits.feedback_graph import FeedbackGraph, Revealed
 from bandits.numerics.capture import launch
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import former_version, register_agent
+from bandits.registry import register_agent
 
 from .._capture import CapturedKernels
 from .._estimates import where_observed
@@ -203,16 +203,3 @@ class InformationIndex(CapturedKernels):
         converted = Graph(graph.start, graph.seen, precisions(graph.sd), probabilities, graph.stride)
         self._graphs.append((graph, converted))
         return converted
-
-
-@former_version(1, last_release="0.4.0")
-@keeps_compiled_loop
-class _Version1(InformationIndex):
-    """No pending plays, the stated variance of bounded rewards, unlimited distrust."""
-
-    def __init__(self, problem: Problem, streams: Streams, *, a: float = 1.25, c: float = 8.0) -> None:
-        super().__init__(problem, streams, a=a, c=c)
-        del self.concentration, self.pending, self.unanswered  # its saved policies lack them, and its rule reads none
-
-    def _make_rule(self) -> Rule:
-        return super()._make_rule()._replace(most_distrust=math.inf, span=0.0, weighs_count=False, awaits=False)

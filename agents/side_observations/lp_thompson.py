@@ -47,7 +47,7 @@ from bandits.numerics.capture import launch, launch_if
 from bandits.numerics.kernels import argmax, inline, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
-from bandits.registry import former_version, register_agent
+from bandits.registry import register_agent
 from bandits.theory.information_lp import WarmSimplex
 
 from ..stochastic import thompson_gaussian
@@ -141,7 +141,7 @@ def resolve_doubts(known: Knowledge, limited: bool, t: int, leader: IntArray, ac
 class LPThompson(ProgramPolicy):
     """LP-Thompson: Thompson sampling that explores as the lower-bound linear program allocates."""
 
-    _version = 3
+    _limits_observer_cost = True  # see `is_overpaid`
 
     def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
         super().__init__(problem, streams, **shared)
@@ -163,7 +163,7 @@ class LPThompson(ProgramPolicy):
         )
 
     def _new_solver(self, gap_floor: float) -> WarmSimplex | SparseSolver:
-        if self.n_arms >= LARGE and self._version > 1:
+        if self.n_arms >= LARGE:
             return SparseSolver(self.side, self.pulls, gap_floor, self._unit)
         return super()._new_solver(gap_floor)
 
@@ -176,18 +176,4 @@ class LPThompson(ProgramPolicy):
 
     def _explore(self, t: int) -> None:
         self.solve(self._doubting)
-        launch(resolve_doubts, self._knowledge(), self._version > 1, t, self._leader, self._action)
-
-
-@former_version(2, last_release="0.4.0")
-class _Version2(LPThompson):
-    """The floor on the gaps depends on the unit of the rewards."""
-
-    _version = 2
-
-
-@former_version(1, last_release="0.3.0")
-class _Version1(LPThompson):
-    """The opening rounds depend on the numbering of the arms."""
-
-    _version = 1
+        launch(resolve_doubts, self._knowledge(), self._limits_observer_cost, t, self._leader, self._action)

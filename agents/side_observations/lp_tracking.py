@@ -45,7 +45,7 @@ from bandits.numerics.capture import evaluate, launch, launch_if
 from bandits.numerics.kernels import copy_matrix, kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
-from bandits.registry import former_version, register_agent
+from bandits.registry import register_agent
 
 from ..stochastic.kl_ucb import common_budget
 from ._tracking import Observers, TrackingPolicy, track
@@ -123,8 +123,6 @@ class LPTracking(TrackingPolicy):
         always_solve: Solve the linear program in every round, even where it is not used, to measure its cost.
     """
 
-    _version = 3
-
     def __init__(
         self, problem: Problem, streams: Streams, *, c: float = 0.0, always_solve: bool = False, **shared: Any
     ) -> None:
@@ -151,18 +149,3 @@ class LPTracking(TrackingPolicy):
         launch_if(partial(has_faint_edges, self._least_share, budget), raise_targets)
         level = evaluate(with_margin, t, budget)
         launch(track, lanes, level, targets, self.pulls, self.mean, self.width, self._observers, action)
-
-
-@former_version(2, last_release="0.4.0")
-class _Version2(LPTracking):
-    """It counts on faint edges, and its targets have no margin."""
-
-    _version = 2
-    _track = TrackingPolicy._track
-
-
-@former_version(1, of=LPTracking, last_release="0.3.0")
-class _Version1(_Version2):
-    """As version 2, and the opening rounds depend on the numbering of the arms."""
-
-    _version = 1

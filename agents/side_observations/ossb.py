@@ -28,7 +28,7 @@ from bandits.numerics.capture import evaluate, launch
 from bandits.numerics.kernels import argmax, kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import former_version, register_agent
+from bandits.registry import register_agent
 
 from ._program import ProgramPolicy, count_exploration, logarithmic_budget
 from ._side_information import comes_before
@@ -85,7 +85,6 @@ class OSSB(ProgramPolicy):
         explored: Rounds of exploration s, int64 (B,).
     """
 
-    _version = 3
     remembers = ("_exploring",)
 
     def __init__(
@@ -119,17 +118,3 @@ class OSSB(ProgramPolicy):
     def _update_where(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         count_exploration(self._exploring * seen, self.explored)
         super()._update_where(t, action, feedback, seen)
-
-
-@former_version(2, last_release="0.4.0")
-class _Version2(OSSB):
-    """The floor on the gaps depends on the unit of the rewards."""
-
-    _version = 2
-
-
-@former_version(1, last_release="0.3.0")
-class _Version1(OSSB):
-    """The opening rounds depend on the numbering of the arms."""
-
-    _version = 1

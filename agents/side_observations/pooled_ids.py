@@ -23,9 +23,9 @@ import numpy as np
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import former_version, register_agent
+from bandits.registry import register_agent
 
-from ..stochastic._information import CELLS, REACH, best_mixture, directed, spread_of, weigh_best
+from ..stochastic._information import CELLS, REACH, best_mixture, spread_of, weigh_best
 from ._pooled import PooledPolicy
 from ._side_information import warn_of_dense_cost
 
@@ -69,13 +69,5 @@ class PooledIDS(PooledPolicy):
         self._stream = streams.agent
 
     def choose(self, t: int) -> IntArray:
-        direct = directed if self._version == 1 else directed_with_cap
-        direct(self.mean, self.width, self._normal, self._precision, self._stream.uniform(t), self._action)
+        directed_with_cap(self.mean, self.width, self._normal, self._precision, self._stream.uniform(t), self._action)
         return self._action
-
-
-@former_version(1, last_release="0.3.0")
-class _Version1(PooledIDS):
-    """The opening rounds depend on the numbering of the arms."""
-
-    _version = 1

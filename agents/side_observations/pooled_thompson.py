@@ -24,7 +24,7 @@ from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.capture import launch
 from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
-from bandits.registry import former_version, register_agent
+from bandits.registry import register_agent
 
 from ..stochastic import thompson_gaussian
 from ._pooled import PooledPolicy
@@ -51,10 +51,3 @@ class PooledThompson(PooledPolicy):
     def choose(self, t: int) -> IntArray:
         launch(thompson_gaussian.choose, self._key, self.mean, self.width, self._normals, self._best, t, self._action)
         return self._action
-
-
-@former_version(1, last_release="0.3.0")
-class _Version1(PooledThompson):
-    """The opening rounds depend on the numbering of the arms."""
-
-    _version = 1

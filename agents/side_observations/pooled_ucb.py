@@ -38,7 +38,7 @@ from bandits.numerics.capture import evaluate, launch
 from bandits.numerics.kernels import inline, kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
-from bandits.registry import former_version, register_agent
+from bandits.registry import register_agent
 
 from .._policy import Tie, fill_index
 from ..stochastic import ucb1
@@ -100,6 +100,7 @@ class PooledUCB(PooledPolicy):
 
     follows_graph = True
     graph_per_replication = True
+    _limits_observer_cost = True  # see `is_overpaid`
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 0.0, tie: Tie = "first") -> None:
         checks.at_least("c", c, 0, "it adds exploration")
@@ -123,7 +124,7 @@ class PooledUCB(PooledPolicy):
         action = self.largest(t, self._index)
         if self._any_blind:
             observers = self.side.blind, self._best_observer, self._largest_weight
-            ask_observers(self._index, self.mean, self.width, *observers, t, self._version > 1, action)
+            ask_observers(self._index, self.mean, self.width, *observers, t, self._limits_observer_cost, action)
         return action
 
     def _can_capture(self) -> bool:
@@ -131,10 +132,3 @@ class PooledUCB(PooledPolicy):
 
     def _factor(self, t: int) -> float:
         return evaluate(exploration_factor, t, self.c)
-
-
-@former_version(1, last_release="0.3.0")
-class _Version1(PooledUCB):
-    """The opening rounds depend on the numbering of the arms."""
-
-    _version = 1

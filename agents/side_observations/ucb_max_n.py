@@ -24,7 +24,7 @@ import numpy as np
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import former_version, register_agent
+from bandits.registry import register_agent
 
 from ._side_information import Edges
 from .ucb_n import UCBN
@@ -57,10 +57,3 @@ class UCBMaxN(UCBN):
         action = super().choose(t)
         best_seen(self.mean, self.side.shown, self._best_observer, action)
         return action
-
-
-@former_version(1, last_release="0.3.0")
-class _Version1(UCBMaxN):
-    """The opening rounds depend on the numbering of the arms."""
-
-    _version = 1

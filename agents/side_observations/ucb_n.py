@@ -24,7 +24,7 @@ from bandits.fast_paths import keeps_compiled_loop
 from bandits.feedback_graph import FeedbackGraph
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
-from bandits.registry import former_version, register_agent
+from bandits.registry import register_agent
 
 from .._policy import Tie
 from ._side_information import precisions
@@ -71,10 +71,3 @@ def _in_unit_interval(problem: Problem) -> bool:
     graph = problem.feedback_graph
     bounded = problem.reward_range == (0.0, 1.0) and problem.noise_sd is None
     return bounded and graph is not None and bool((graph.sd == 0.5).all())
-
-
-@former_version(1, last_release="0.3.0")
-class _Version1(UCBN):
-    """The opening rounds depend on the numbering of the arms."""
-
-    _version = 1

@@ -30,7 +30,7 @@ from bandits.numerics.capture import evaluate, launch
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
-from bandits.registry import former_version, register_agent
+from bandits.registry import register_agent
 
 from ._program import logarithmic_budget
 from ._tracking import TrackingPolicy
@@ -65,8 +65,6 @@ class WGS(TrackingPolicy):
         alpha: Exploration constant; the proof needs more than 2.
     """
 
-    _version = 3
-
     def __init__(self, problem: Problem, streams: Streams, *, alpha: float = 2.01, **shared: Any) -> None:
         checks.positive("alpha", alpha, "the proof needs more than 2")
         super().__init__(problem, streams, **shared)
@@ -77,17 +75,3 @@ class WGS(TrackingPolicy):
 
     def certify(self, budget: float, leader: IntArray, certain: BoolArray) -> None:
         launch(seen_enough, budget, self.mean, self.width, leader, certain)
-
-
-@former_version(2, last_release="0.4.0")
-class _Version2(WGS):
-    """The floor on the gaps depends on the unit of the rewards."""
-
-    _version = 2
-
-
-@former_version(1, last_release="0.3.0")
-class _Version1(WGS):
-    """The opening rounds depend on the numbering of the arms."""
-
-    _version = 1

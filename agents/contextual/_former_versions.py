@@ -1,0 +1,80 @@
+"""Former versions of the contextual agents, for stored runs, saved policies and experiments pinned to a release.
+
+A policy saves the public attributes of its agent, so each version deletes the attributes that were added later.
+"""
+
+from __future__ import annotations
+
+import math
+
+import numpy as np
+
+from bandits.fast_paths import keeps_compiled_loop
+from bandits.numerics.arrays import zeros
+from bandits.protocol import Context
+from bandits.registry import former_version
+
+from ._hashed.model import Setting
+from ._regression.stakes import FORMER_ROWS
+from .hashed_ucb import HashedUCB
+from .linear_auto import LinTSAuto, LinUCBAuto, Rule
+
+_FIRST_RULE = Rule(fading=math.inf, fewest=1.0, most=1.0, widening=0.25)
+
+
+@former_version(3, last_release="0.5.0")
+@keeps_compiled_loop
+class LinUCBAutoV3(LinUCBAuto):
+    """The rule for prices needs exactly equal lowest rewards, also applies to ratings, and explores every arm."""
+
+    def _prepare_stakes(self, size: int) -> None:
+        super()._prepare_stakes(size)
+        self.stakes = zeros((FORMER_ROWS, size))  # the kernels select the former rule by this shape
+        del self.payouts
+
+
+@former_version(2, last_release="0.4.0")
+@keeps_compiled_loop
+class LinUCBAutoV2(LinUCBAuto):
+    """Exploration ignores what is at stake in a context."""
+
+    def _prepare_stakes(self, size: int) -> None:
+        self._shares_context = False  # switches the rules off
+
+
+@former_version(1, of=LinUCBAuto, last_release="0.3.0")
+class LinUCBAutoV1(LinUCBAutoV2):
+    """Pooling never fades, and forced exploration ignores the context."""
+
+    rule = _FIRST_RULE
+
+
+@former_version(1, last_release="0.3.0")
+class LinTSAutoV1(LinTSAuto):
+    """Pooling never fades, and forced exploration ignores the context."""
+
+    rule = _FIRST_RULE
+
+
+@former_version(2, last_release="0.5.0")
+@keeps_compiled_loop
+class HashedUCBV2(HashedUCB):
+    """The rule for prices needs exactly equal lowest rewards, also applies to ratings, and explores every arm."""
+
+    def _allocate_statistics(self, n_arms: int, size: int) -> None:
+        super()._allocate_statistics(n_arms, size)
+        self._stakes = self.stakes = np.zeros((FORMER_ROWS, size))  # the kernels select the former rule by this shape
+        del self.payouts
+
+
+@former_version(1, of=HashedUCB, last_release="0.4.0")
+@keeps_compiled_loop
+class HashedUCBV1(HashedUCBV2):
+    """No forced exploration, and every vector is scaled to length 1."""
+
+    def _allocate_statistics(self, n_arms: int, size: int) -> None:
+        super()._allocate_statistics(n_arms, size)
+        del self.pulls, self.sizes, self.stakes
+
+    def _make_setting(self, context: Context, epsilon: float) -> Setting:
+        return super()._make_setting(context, epsilon)._replace(few=0, forces=False)
