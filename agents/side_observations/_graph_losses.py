@@ -1,6 +1,6 @@
-"""Base of adversarial agents on feedback graphs: importance-weighted loss estimates, and numbers of the graph.
+"""Base of adversarial agents on feedback graphs: importance-weighted loss estimates, and graph invariants.
 
-An arm is drawn from p. For every arm j that it observes, the loss ``1 - reward`` is estimated by
+An arm is drawn from p. For every arm j that the drawn arm observes, the loss ``1 - reward`` is estimated by
 
     loss[j] / P[j],    P[j] = sum of p[i] over the arms i that observe j,
 
@@ -26,10 +26,10 @@ from ..adversarial._adversarial import DrawnArm, add_estimate
 from ..stochastic._rewards import need_unit_interval
 from ._side_information import Edges
 
-__all__ = ["GraphLossEstimator", "dominating_set", "independence_number"]
+__all__ = ["GraphLossEstimator", "compute_independence_number", "find_dominating_set"]
 
 
-_EXACT = 32  # arms up to which the search for an independent set is exhaustive
+_MAX_EXACT_ARMS = 32  # arms up to which the search for an independent set is exhaustive
 
 
 @kernel
@@ -60,6 +60,7 @@ class GraphLossEstimator(DrawnArm):
             need_unit_interval(problem)
             arms = np.arange(problem.n_arms)
             graph = FeedbackGraph.of_edges(problem.n_arms, arms, arms, 0.5)
+
         low, high = problem.reward_range or (0.0, 1.0)
         if low < 0.0 or high > 1.0:
             warnings.warn(
@@ -81,43 +82,45 @@ class GraphLossEstimator(DrawnArm):
             add_estimates(self._observers, self.p, feedback.revealed(self._problem, action), self.loss_sum)
 
 
-def independence_number(graph: FeedbackGraph) -> int:
-    """Size of the largest set of arms of which none observes another.
+def compute_independence_number(graph: FeedbackGraph) -> int:
+    """Return the size of the largest set of arms of which none observes another.
 
-    The problem is NP-hard. While more than 32 arms are left, one of least degree is taken without a search, so on
+    The problem is NP-hard. While more than 32 arms are left, an arm of least degree is taken without a search, so on
     large graphs the result may be too small.
     """
     arms = np.arange(graph.n_arms)
     ends = np.concatenate([graph.played, graph.seen, arms]), np.concatenate([graph.seen, graph.played, arms])
-    joined = FeedbackGraph.of_edges(graph.n_arms, *ends, sd=1.0)  # undirected, with all self-loops
-    degrees = joined.degrees.astype(np.float64)  # among the arms that are left; infinite for the others
+    undirected = FeedbackGraph.of_edges(graph.n_arms, *ends, sd=1.0)  # undirected, with all self-loops
+
+    degrees = undirected.degrees.astype(np.float64)  # among the arms that are left; infinite for the others
     n_left = graph.n_arms
-    taken = 0
-    while n_left > _EXACT:
-        taken += 1
-        for arm in joined.seen[joined.edges_of(int(degrees.argmin()))]:
+    n_taken = 0
+    while n_left > _MAX_EXACT_ARMS:
+        n_taken += 1
+        for arm in undirected.seen[undirected.edges_of(int(degrees.argmin()))]:
             if degrees[arm] < np.inf:
                 degrees[arm] = np.inf
-                degrees[joined.seen[joined.edges_of(arm)]] -= 1.0
+                degrees[undirected.seen[undirected.edges_of(arm)]] -= 1.0
                 n_left -= 1
+
     left = frozenset(np.flatnonzero(degrees < np.inf).tolist())
-    near = {arm: left.intersection(joined.seen[joined.edges_of(arm)].tolist()) for arm in left}
+    neighbours = {arm: left.intersection(undirected.seen[undirected.edges_of(arm)].tolist()) for arm in left}
 
     @cache
-    def largest(arms: frozenset[int]) -> int:
-        """Branch on the arm of least degree: every maximal independent set has it or one of its neighbours."""
-        choices = min((near[arm] & arms for arm in arms), key=len, default=())
-        return max((1 + largest(arms - near[arm]) for arm in choices), default=0)
+    def search_largest_set(arms: frozenset[int]) -> int:
+        """Branch on the arm of least degree: every maximal independent set has that arm or a neighbour."""
+        choices = min((neighbours[arm] & arms for arm in arms), key=len, default=())
+        return max((1 + search_largest_set(arms - neighbours[arm]) for arm in choices), default=0)
 
-    return taken + largest(left)
+    return n_taken + search_largest_set(left)
 
 
-def dominating_set(graph: FeedbackGraph, targets: BoolArray) -> list[int]:
-    """Arms that together observe the targets (K,), chosen greedily: at most ``1 + ln K`` times the fewest."""
+def find_dominating_set(graph: FeedbackGraph, targets: BoolArray) -> list[int]:
+    """Choose arms that together observe the targets (K,), greedily: at most ``1 + ln K`` times the minimum."""
     chosen = []
-    left = targets.copy()
+    unobserved = targets.copy()
     played = graph.played
-    while left.any():
-        chosen.append(int(np.bincount(played[left[graph.seen]]).argmax()))
-        left[graph.seen[graph.edges_of(chosen[-1])]] = False
+    while unobserved.any():
+        chosen.append(int(np.bincount(played[unobserved[graph.seen]]).argmax()))
+        unobserved[graph.seen[graph.edges_of(chosen[-1])]] = False
     return chosen

@@ -1,4 +1,4 @@
-"""Kernels of `information_index`, whose module has the formulas. Each works on one replication b at a time."""
+"""Kernels of `information_index`, whose module has the formulas. Each kernel works on one replication b at a time."""
 
 from __future__ import annotations
 
@@ -11,14 +11,14 @@ from bandits.feedback_graph import Revealed
 from bandits.numerics.kernels import HUGE, exp, inline, lean_kernel, unsigned
 from bandits.protocol import BoolArray, FloatArray, IntArray
 
-from ._side_information import precision_of
+from ._side_information import compute_precision
 
 __all__ = ["FROZEN_ROWS", "Graph", "Rule", "State", "choose", "learn_revealed", "learn_reward"]
 
-_HOLD = 20  # an arm is held for one more round for so many of its plays
+_HOLD = 20  # a chosen arm is held for 1 + pulls // _HOLD rounds
 _SWEEP = 32  # entries of the graph that a sweep may visit for each observation
 _REFRESHES = 8  # most arms that are brought up to date in a choice between sweeps
-_UNSEEN = 1e100  # price of an arm that was never observed
+_UNSEEN_PRICE = 1e100  # price of an arm that was never observed
 _HALF_DENSITY = 0.2  # phi(0) / 2
 _NEGLIGIBLE = 200.0  # z^2 from which an arm is no rival
 
@@ -42,11 +42,11 @@ class Rule(NamedTuple):
 
     Attributes:
         a, c: The parameters of `InformationIndex`.
-        most_distrust: Most by which c may lower z^2.
+        most_distrust: Largest amount by which c may lower z^2.
         low, span: Lower end and length of the range of rewards; the span is 0 if variances do not follow the means.
         learns_noise: Whether the noise factor f is estimated.
         weighs_count: Whether n is the effective number of observations, and not their count.
-        awaits: Whether pending plays lower the value of further ones.
+        awaits: Whether pending plays lower the value of further plays.
         varies: Whether the graph changes from round to round.
     """
 
@@ -62,7 +62,7 @@ class Rule(NamedTuple):
 
 
 class State(NamedTuple):
-    """The arrays of `InformationIndex`, for kernels; the class describes them. ``price`` (K,) is scratch."""
+    """The arrays of `InformationIndex`, for kernels; see its attributes. ``price`` (K,) is scratch."""
 
     information: FloatArray
     mean: FloatArray
@@ -84,18 +84,19 @@ class State(NamedTuple):
 
 
 @inline
-def _edges_of(graph: Graph, arm: int, b: int) -> tuple[int, int]:
-    """The first edge of an arm in the graph of a replication, and that after its last."""
+def _get_edge_range(graph: Graph, arm: int, b: int) -> tuple[int, int]:
+    """Return the range (first, end) of an arm's edges in the graph of replication b."""
     row = b * graph.stride + arm
     return graph.start[unsigned(row)], graph.start[unsigned(row + 1)]
 
 
 @inline
-def _variance(rule: Rule, state: State, j: int, b: int) -> float:
-    """The variance v of an observed arm's mean, against the frozen leader."""
+def _compute_variance(rule: Rule, state: State, j: int, b: int) -> float:
+    """Return the variance v of an observed arm's mean, against the frozen leader."""
     stated = float(state.frozen[_FACTOR, b] / state.information[j, b])
     if rule.span == 0.0:
         return stated
+
     n = state.count[j, b]
     between = ((state.mean[j, b] + 2.0 * state.frozen[_MEAN, b]) / 3.0 - rule.low) / rule.span
     x = (n * min(max(between, 0.0), 1.0) + 0.5) / (n + 1.0)
@@ -103,44 +104,45 @@ def _variance(rule: Rule, state: State, j: int, b: int) -> float:
 
 
 @inline
-def _inflation(rule: Rule, state: State, j: int, b: int) -> float:
-    """The factor ``1 + c / n`` on the variance of an observed arm."""
+def _compute_inflation(rule: Rule, state: State, j: int, b: int) -> float:
+    """Return the factor ``1 + c / n`` on the variance of an observed arm."""
     if rule.weighs_count:
         return float(1.0 + rule.c * state.concentration[j, b])
     return float(1.0 + rule.c / state.count[j, b])
 
 
 @inline
-def _against_leader(rule: Rule, state: State, j: int, b: int) -> tuple[float, float, float]:
-    """Compare an observed arm with the frozen leader: its variance, doubt, and probability of being better."""
-    variance = _variance(rule, state, j, b)
-    both = variance + state.frozen[_VARIANCE, b]
+def _compare_with_leader(rule: Rule, state: State, j: int, b: int) -> tuple[float, float, float]:
+    """Compare an observed arm with the frozen leader; return the arm's variance, doubt and probability to be better."""
+    variance = _compute_variance(rule, state, j, b)
+    gap_variance = variance + state.frozen[_VARIANCE, b]
     gap = max(state.frozen[_MEAN, b] - state.mean[j, b], 0.0)
-    z_squared = gap * gap / (variance * _inflation(rule, state, j, b) + state.frozen[_INFLATED, b])
-    if gap * gap / both - rule.most_distrust > z_squared:
-        z_squared = gap * gap / both - rule.most_distrust
+    z_squared = gap * gap / (variance * _compute_inflation(rule, state, j, b) + state.frozen[_INFLATED, b])
+    if gap * gap / gap_variance - rule.most_distrust > z_squared:
+        z_squared = gap * gap / gap_variance - rule.most_distrust
     if not z_squared < _NEGLIGIBLE:
         return variance, 0.0, 0.0
+
     height = exp(-0.5 * z_squared)
-    doubt = _HALF_DENSITY * height / math.sqrt(both)
+    doubt = _HALF_DENSITY * height / math.sqrt(gap_variance)
     return variance, doubt, height / (2.0 + 2.0 * math.sqrt(z_squared))  # close to the normal tail
 
 
 @inline
-def _price(rule: Rule, state: State, j: int, b: int) -> float:
-    """The price of an arm's information, against the frozen leader."""
+def _compute_price(rule: Rule, state: State, j: int, b: int) -> float:
+    """Return the price of an arm's information, against the frozen leader."""
     if state.count[j, b] == 0:
-        return _UNSEEN
+        return _UNSEEN_PRICE
     if j == state.leader[b]:
-        share_left = _variance(rule, state, j, b) / state.frozen[_VARIANCE, b]
+        share_left = _compute_variance(rule, state, j, b) / state.frozen[_VARIANCE, b]
         return float(state.frozen[_PRICE, b] * share_left)
-    variance, doubt, _ = _against_leader(rule, state, j, b)
+    variance, doubt, _ = _compare_with_leader(rule, state, j, b)
     return variance * doubt
 
 
 @inline
-def _share(graph: Graph, state: State, edge: int, b: int) -> float:
-    """The expected share of an arm's variance that one play removes along this edge, after the pending ones."""
+def _compute_share(graph: Graph, state: State, edge: int, b: int) -> float:
+    """Return the expected share of an arm's variance that a play removes along this edge, after the pending plays."""
     j = unsigned(graph.seen[edge])
     precision = graph.precision[edge]
     known = state.information[j, b]
@@ -152,8 +154,8 @@ def _share(graph: Graph, state: State, edge: int, b: int) -> float:
 
 
 @inline
-def _better(state: State, i: int, j: int, b: int) -> int:
-    """The arm with the larger stored index; of equals, the one with the higher priority."""
+def _pick_better_arm(state: State, i: int, j: int, b: int) -> int:
+    """Return the arm with the larger stored index. A tie goes to the higher priority."""
     index_i = state.mean[unsigned(i), b] + state.bonus[unsigned(i), b]
     index_j = state.mean[unsigned(j), b] + state.bonus[unsigned(j), b]
     if index_i == index_j:
@@ -165,11 +167,11 @@ def _better(state: State, i: int, j: int, b: int) -> int:
 def _play_match(state: State, node: int, b: int) -> None:
     """Give a node of the tournament tree the better arm of its two children."""
     left, right = state.tree[unsigned(2 * node), b], state.tree[unsigned(2 * node + 1), b]
-    state.tree[unsigned(node), b] = _better(state, left, right, b)
+    state.tree[unsigned(node), b] = _pick_better_arm(state, left, right, b)
 
 
 @lean_kernel
-def _repair(state: State, arm: int, b: int) -> None:
+def _repair_tree(state: State, arm: int, b: int) -> None:
     """Replay the matches of an arm whose index has changed."""
     node = (state.mean.shape[0] + arm) // 2
     while node:
@@ -180,9 +182,9 @@ def _repair(state: State, arm: int, b: int) -> None:
 @lean_kernel
 def _repair_neighbours(graph: Graph, state: State, arm: int, b: int) -> None:
     """Replay the matches of the arms whose means a play of this arm has changed."""
-    first, end = _edges_of(graph, arm, b)
+    first, end = _get_edge_range(graph, arm, b)
     for edge in range(first, end):
-        _repair(state, graph.seen[edge], b)
+        _repair_tree(state, graph.seen[edge], b)
 
 
 @inline
@@ -198,14 +200,16 @@ def _freeze_leader(rule: Rule, state: State, b: int) -> None:
     state.leader[b] = leader
     if leader < 0:
         return
+
     for j in range(state.mean.shape[0]):
         if state.count[j, b] == 0:
             state.mean[j, b] = lowest
+
     state.frozen[_FACTOR, b] = state.residuals[0, b] / state.residuals[1, b]
     state.frozen[_MEAN, b] = state.mean[leader, b]
-    variance = _variance(rule, state, leader, b)
+    variance = _compute_variance(rule, state, leader, b)
     state.frozen[_VARIANCE, b] = variance
-    state.frozen[_INFLATED, b] = variance * _inflation(rule, state, leader, b)
+    state.frozen[_INFLATED, b] = variance * _compute_inflation(rule, state, leader, b)
 
 
 @lean_kernel
@@ -214,11 +218,12 @@ def _sweep(graph: Graph, rule: Rule, state: State, t: int, b: int) -> int:
     _freeze_leader(rule, state, b)
     price = state.price
     leader = state.leader[b]
+
     doubts = rivals = 0.0
     for j in range(price.size):
-        price[j] = _UNSEEN
+        price[j] = _UNSEEN_PRICE
         if state.count[j, b] > 0 and j != leader:
-            variance, doubt, probability = _against_leader(rule, state, j, b)
+            variance, doubt, probability = _compare_with_leader(rule, state, j, b)
             price[j] = variance * doubt
             doubts += doubt
             rivals += probability
@@ -226,12 +231,14 @@ def _sweep(graph: Graph, rule: Rule, state: State, t: int, b: int) -> int:
     state.frozen[_WEIGHT, b] = rule.a / max(1.0, 0.5 * rivals)
     if leader >= 0:
         price[leader] = state.frozen[_PRICE, b]
+
     for i in range(price.size):
         value = 0.0
-        first, end = _edges_of(graph, i, b)
+        first, end = _get_edge_range(graph, i, b)
         for edge in range(first, end):
-            value += price[unsigned(graph.seen[unsigned(edge)])] * _share(graph, state, unsigned(edge), b)
+            value += price[unsigned(graph.seen[unsigned(edge)])] * _compute_share(graph, state, unsigned(edge), b)
         state.bonus[i, b] = state.frozen[_WEIGHT, b] * t * value
+
     for node in range(price.size - 1, 0, -1):
         _play_match(state, node, b)
     state.work[b] = 0
@@ -240,18 +247,19 @@ def _sweep(graph: Graph, rule: Rule, state: State, t: int, b: int) -> int:
 
 @lean_kernel
 def _refresh_top(graph: Graph, rule: Rule, state: State, t: int, b: int) -> int:
-    """Bring the arms at the top of the tree up to date until one stays there, and return the best of them."""
+    """Refresh the index at the top of the tree until an arm stays there, and return the best refreshed arm."""
     _repair_neighbours(graph, state, state.arm[b], b)
+
     best = state.tree[1, b]
     for _ in range(_REFRESHES):
         top = state.tree[1, b]
         value = 0.0
-        first, end = _edges_of(graph, top, b)
+        first, end = _get_edge_range(graph, top, b)
         for edge in range(first, end):
-            value += _price(rule, state, graph.seen[edge], b) * _share(graph, state, edge, b)
+            value += _compute_price(rule, state, graph.seen[edge], b) * _compute_share(graph, state, edge, b)
         state.bonus[top, b] = state.frozen[_WEIGHT, b] * t * value
-        _repair(state, top, b)
-        best = _better(state, top, best, b)
+        _repair_tree(state, top, b)
+        best = _pick_better_arm(state, top, best, b)
         if state.tree[1, b] == top:
             break
     return int(best)
@@ -259,8 +267,8 @@ def _refresh_top(graph: Graph, rule: Rule, state: State, t: int, b: int) -> int:
 
 @inline
 def _add_pending(graph: Graph, state: State, arm: int, b: int, plays: float) -> None:
-    """Add the expected information of a play to what is pending; -1 plays take it back."""
-    first, end = _edges_of(graph, arm, b)
+    """Add the expected information of a play to ``state.pending``; ``plays=-1`` subtracts it."""
+    first, end = _get_edge_range(graph, arm, b)
     for edge in range(first, end):
         j = unsigned(graph.seen[edge])
         state.pending[j, b] = max(0.0, state.pending[j, b] + plays * graph.probability[edge] * graph.precision[edge])
@@ -269,7 +277,7 @@ def _add_pending(graph: Graph, state: State, arm: int, b: int, plays: float) -> 
 @inline
 def _end_round(graph: Graph, state: State, arm: int, b: int) -> None:
     """Count a play of this arm towards the end of the hold, and towards the next sweep."""
-    first, end = _edges_of(graph, arm, b)
+    first, end = _get_edge_range(graph, arm, b)
     state.work[b] += 1 + end - first
     state.rounds_left[b] -= 1
 
@@ -283,7 +291,7 @@ def _await_last_play(graph: Graph, state: State, b: int) -> None:
 
 
 @inline
-def _forget_half(state: State, b: int) -> None:
+def _halve_pending(state: State, b: int) -> None:
     """Halve the pending information: feedback that never arrives must not count for ever."""
     for j in range(state.price.size):
         state.pending[j, b] *= 0.5
@@ -291,19 +299,20 @@ def _forget_half(state: State, b: int) -> None:
 
 @lean_kernel
 def choose(whole_graph: Graph, graph: Graph, rule: Rule, state: State, t: int, action: IntArray) -> None:
-    """Write the arms of round t: the one that is held, or else that of the largest index, which is then held.
+    """Write the arms of round t: the held arm, or else the arm with the largest index, which is then held.
 
-    ``graph`` is that of this round, and ``whole_graph`` the union of all.
+    ``graph`` is the graph of this round, and ``whole_graph`` the union of the graphs of all rounds.
     """
     n_arms = state.price.size
     time_has_doubled = t & (t - 1) == 0
     for b in range(action.size):
-        if rule.awaits and state.unanswered[b] != t:  # else it is asked again in the same round
+        if rule.awaits and state.unanswered[b] != t:  # else the agent is asked again in the same round
             if state.unanswered[b] > 0:
                 _await_last_play(whole_graph, state, b)
             if time_has_doubled:
-                _forget_half(state, b)
+                _halve_pending(state, b)
             state.unanswered[b] = t
+
         if state.rounds_left[b] <= 0 or rule.varies:
             n_edges = graph.start[b * graph.stride + n_arms] - graph.start[b * graph.stride]
             if rule.varies or state.leader[b] < 0 or _SWEEP * state.work[b] >= n_edges + n_arms:
@@ -316,16 +325,18 @@ def choose(whole_graph: Graph, graph: Graph, rule: Rule, state: State, t: int, a
 
 
 @inline
-def _absorb(rule: Rule, state: State, j: int, b: int, value: float, sd: float) -> None:
+def _absorb_observation(rule: Rule, state: State, j: int, b: int, value: float, sd: float) -> None:
     """Add an observation to an arm's mean, and its standardised residual to the estimate of the noise factor."""
-    precision = precision_of(sd)
+    precision = compute_precision(sd)
     known = state.information[j, b]
     share = precision / (known + precision)
     residual = value - state.mean[j, b]
+
     measurable = 1.0 / HUGE < precision < HUGE and sd > 1e-12 * abs(value)  # else the residual is a rounding error
     if known > 0.0 and rule.learns_noise and measurable:
         state.residuals[0, b] += known * share * residual * residual
         state.residuals[1, b] += 1.0
+
     state.mean[j, b] = state.mean[j, b] + share * residual if known > 0.0 else value
     state.information[j, b] = known + precision
     state.count[j, b] += 1
@@ -362,7 +373,9 @@ def learn_revealed(
     for b in range(action.size):
         if _has_arrived(arrived, b):
             for n in range(revealed.count[b]):
-                _absorb(rule, state, unsigned(revealed.arms[n, b]), b, revealed.values[n, b], revealed.sd[n, b])
+                _absorb_observation(
+                    rule, state, unsigned(revealed.arms[n, b]), b, revealed.values[n, b], revealed.sd[n, b]
+                )
             _count_play(graph, rule, state, action[b], b)
 
 
@@ -371,8 +384,8 @@ def learn_reward(
     graph: Graph, rule: Rule, state: State, sd: FloatArray,
     t: int, action: IntArray, reward: FloatArray, arrived: BoolArray | None,
 ) -> None:  # fmt: skip  # the state, and then the round
-    """Like `learn_revealed` for a problem without side observations, with each arm's noise level ``sd`` (K,)."""
+    """Absorb the rewards of a problem without side observations; ``sd`` (K,) is each arm's noise level."""
     for b in range(action.size):
         if _has_arrived(arrived, b):
-            _absorb(rule, state, unsigned(action[b]), b, reward[b], sd[unsigned(action[b])])
+            _absorb_observation(rule, state, unsigned(action[b]), b, reward[b], sd[unsigned(action[b])])
             _count_play(graph, rule, state, action[b], b)

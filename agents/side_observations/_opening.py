@@ -1,9 +1,9 @@
 """The opening of agents with pooled estimates: a few plays that observe every arm once.
 
-It is a greedy set cover. Arms that are the only observer of some arm come first, since no opening can do without them.
-After that, the next arm is the one that shows the most of the arms not yet seen. An arm counts in proportion to the
-precision of the edge, relative to that of its best observer. Ties go by a random priority of each replication, so the
-cost of the opening does not depend on how the arms are numbered.
+The opening is a greedy set cover. Arms that are the only observer of some arm come first, since no opening can do
+without them. After that, the next arm is the arm that observes the most unseen arms. An unseen arm counts in proportion
+to the precision of the edge, relative to the precision of its best observer. Ties go by a random priority of each
+replication, so the cost of the opening does not depend on how the arms are numbered.
 """
 
 from __future__ import annotations
@@ -15,14 +15,14 @@ from bandits.protocol import BoolArray, FloatArray, IntArray
 
 from ._side_information import Edges, SideInformation
 
-__all__ = ["greedy_opening", "observe_missed_arms", "side_by_side"]
+__all__ = ["join_openings", "observe_missed_arms", "plan_greedy_opening"]
 
 _STEPS = 1024.0  # shares are whole numbers up to this, so that their sums do not depend on the order of the arms
 
 
 @inline
 def _mark_seen(arm: int, shown: Edges, shares: Edges, unseen: BoolArray, gain: FloatArray) -> None:
-    """Strike off the arms that ``arm`` shows, and take them out of the gains of their observers."""
+    """Mark the arms that ``arm`` observes as seen, and subtract their shares from their observers' gains."""
     for j in shown.end[shown.start[arm] : shown.start[arm + 1]]:
         if unseen[j]:
             unseen[j] = False
@@ -34,7 +34,11 @@ def _mark_seen(arm: int, shown: Edges, shares: Edges, unseen: BoolArray, gain: F
 def _write_opening(
     shown: Edges, shares: Edges, needed: IntArray, gains: FloatArray, unseen: BoolArray, plays: IntArray
 ) -> None:
-    """Write the plays of each replication. All of (B, K): gains are total shares plus priorities, and are used up."""
+    """Write the opening plays of each replication.
+
+    ``gains``, ``unseen`` and ``plays`` are (B, K). A gain is an arm's total share plus its priority. Both ``gains`` and
+    ``unseen`` are overwritten.
+    """
     for b in range(plays.shape[0]):
         gain = gains[b]
         for n in range(plays.shape[1]):
@@ -45,7 +49,7 @@ def _write_opening(
             _mark_seen(arm, shown, shares, unseen[b], gain)
 
 
-def greedy_opening(side: SideInformation, priority: FloatArray) -> IntArray:
+def plan_greedy_opening(side: SideInformation, priority: FloatArray) -> IntArray:
     """Return the arm of each opening round and replication, (n, B); -1 where the opening is over.
 
     Args:
@@ -57,6 +61,7 @@ def greedy_opening(side: SideInformation, priority: FloatArray) -> IntArray:
     n_observers = np.diff(start)
     best = np.repeat(np.where(side.visible, side.best_precision, 1.0), n_observers)
     shares = np.ceil(_STEPS * (precision / best))
+
     needed = np.unique(observer[start[:-1][n_observers == 1]])
     gains = np.ascontiguousarray(np.bincount(observer, shares, n_arms) + 0.5 * priority.T)
     plays = np.full((size, n_arms), -1)
@@ -64,7 +69,7 @@ def greedy_opening(side: SideInformation, priority: FloatArray) -> IntArray:
     return np.ascontiguousarray(plays[:, (plays >= 0).any(axis=0)].T)
 
 
-def side_by_side(openings: list[IntArray]) -> IntArray:
+def join_openings(openings: list[IntArray]) -> IntArray:
     """Join the openings of several groups of replications into one, (n, B); -1 where an opening is over."""
     plays = np.full((max(map(len, openings)), sum(opening.shape[1] for opening in openings)), -1)
     for opening, columns in zip(openings, np.hsplit(plays, len(openings)), strict=True):
@@ -78,7 +83,7 @@ def observe_missed_arms(
 ) -> None:
     """Go on with an opening that has missed arms, because edges failed: play the best observer of a missed arm.
 
-    It writes into those of ``plays`` (B,) that are -1. ``visible`` is (K,), and the others are (K, B).
+    Only the entries of ``plays`` (B,) that are -1 are written. ``visible`` is (K,), and the other arrays are (K, B).
     """
     for b in range(plays.size):
         if plays[b] >= 0:

@@ -30,8 +30,8 @@ from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from .._capture import CapturedKernels
 from .._estimates import describe_outdated, where_observed
 from .._policy import ScorePolicy, Tie
-from ._opening import greedy_opening, observe_missed_arms, side_by_side
-from ._side_information import SideInformation, precision_of, precisions, tie_breakers
+from ._opening import join_openings, observe_missed_arms, plan_greedy_opening
+from ._side_information import SideInformation, compute_precision, draw_tie_breakers, precisions
 
 __all__ = ["PooledPolicy", "SideInformation", "is_overpaid"]
 
@@ -49,7 +49,7 @@ class WeightedGraph(NamedTuple):
 
 
 class Estimates(NamedTuple):
-    """The arrays of `PooledPolicy`, for kernels; the class describes them."""
+    """The arrays of `PooledPolicy`, for kernels; see its attributes."""
 
     information: FloatArray
     mean: FloatArray
@@ -70,7 +70,7 @@ def absorb_arm(
 
 
 @kernel
-def absorb_seen(
+def absorb_table(
     weights: FloatArray,
     visible: BoolArray,
     action: IntArray,
@@ -81,7 +81,8 @@ def absorb_seen(
 ) -> None:
     """Absorb all observations of a round: seen and the state are (K, B).
 
-    weights (K, K) has a row for each arm that is seen. Its look-up is a loop of its own: else none is vectorised.
+    ``weights`` (K, K) has a row for each observed arm. Weights are looked up in a separate loop, so that the update is
+    vectorised.
     """
     weight = np.empty(action.size)
     for k in range(seen.shape[0]):
@@ -104,9 +105,15 @@ def absorb_one(
 
 @lean_kernel
 def absorb_revealed(
-    graph: WeightedGraph, estimates: Estimates, revealed: Revealed, t: int, action: IntArray, reward: Any, lanes: None
+    graph: WeightedGraph,
+    estimates: Estimates,
+    revealed: Revealed,
+    t: int,
+    action: IntArray,
+    reward: FloatArray,
+    lanes: None,
 ) -> None:
-    """Absorb the observations of a round, with the weights of their edges; it is the ``learn`` of `RoundKernels`."""
+    """Absorb the observations of a round, with the weights of their edges, as the ``learn`` of `RoundKernels`."""
     information, mean, width = estimates
     for b in range(action.size):
         row = b * graph.stride + action[b]
@@ -124,7 +131,7 @@ def absorb_revealed(
 def _absorb_lists(
     graph: tuple[Any, ...], state: tuple[Any, ...], lists: tuple[Any, ...], t: int, action: IntArray, reward: FloatArray
 ) -> None:
-    """`absorb_revealed` on plain tuples: in each call from Python, numba takes microseconds to type a named one."""
+    """Call `absorb_revealed` with plain tuples: numba takes microseconds to type a named tuple from Python."""
     absorb_revealed(WeightedGraph(*graph), Estimates(*state), Revealed(*lists), t, action, reward, None)
 
 
@@ -133,12 +140,12 @@ def absorb_by_precision(revealed: Revealed, information: FloatArray, mean: Float
     """Absorb the observations of a round on a time-varying graph, each with the precision that it came with."""
     for b in range(revealed.count.size):
         for n in range(revealed.count[b]):
-            weight = precision_of(revealed.sd[n, b])
+            weight = compute_precision(revealed.sd[n, b])
             absorb_one(unsigned(revealed.arms[n, b]), b, weight, revealed.values[n, b], information, mean, width)
 
 
 @kernel
-def absorb_own(
+def absorb_reward(
     weights: FloatArray,
     action: IntArray,
     reward: FloatArray,
@@ -146,7 +153,7 @@ def absorb_own(
     mean: FloatArray,
     width: FloatArray,
 ) -> None:
-    """Absorb the reward of the arm that was played, where nothing else is seen."""
+    """Absorb the reward of the played arm, in a problem without side observations."""
     for b in range(action.size):
         a = unsigned(action[b])
         absorb_one(a, b, weights[a], reward[b], information, mean, width)
@@ -161,11 +168,11 @@ def count_pulls_where(seen: BoolArray, action: IntArray, pulls: IntArray) -> Non
 
 @inline
 def is_overpaid(plays: float, cost: float, width: float, t: int) -> bool:
-    """Whether exploration has cost more than the doubt that remains could have cost in all t rounds.
+    """Return whether exploration has cost more than the doubt that remains could have cost in all t rounds.
 
     Two arms that do not observe themselves may be equally good, and then no number of plays of their observer tells
-    them apart. ``plays`` of it have each cost ``cost``, and the wrong choice loses about ``width`` in a round. As width
-    falls with the root of the plays, this test stops them at the order of t^(2/3).
+    them apart. The observer's ``plays`` have each cost ``cost``, and the wrong choice loses about ``width`` in a round.
+    As width falls with the root of the plays, this test stops the plays at the order of t^(2/3).
     """
     return plays * cost > t * width
 
@@ -187,6 +194,7 @@ class PooledPolicy(ScorePolicy, CapturedKernels):
         super().__init__(problem, streams, tie)
         self.side = SideInformation(problem)
         self.n_arms = problem.n_arms
+
         shape = (problem.n_arms, streams.size)
         self.information = zeros(shape)
         self.mean = zeros(shape)
@@ -194,6 +202,7 @@ class PooledPolicy(ScorePolicy, CapturedKernels):
         self.mean[~self.side.visible] = -HUGE
         self.width[~self.side.visible] = 0.0
         self._prepare_weights()
+
         self._in_opening = np.zeros(streams.size, dtype=np.bool_)
         self._opening_goes_on = True
         self._edges_may_fail = problem.why_graph_is_uncertain is not None
@@ -201,27 +210,30 @@ class PooledPolicy(ScorePolicy, CapturedKernels):
 
     def _plan_opening(self, streams: Streams) -> None:
         """Draw each replication's tie-breakers, and find the opening and the best observers in its graph."""
-        self._priority = tie_breakers(streams, self.n_arms)
+        self._priority = draw_tie_breakers(streams, self.n_arms)
         self._priority[~self.side.visible] = 0.0  # of equal observers, prefer one whose mean can be learnt
 
         graph = self.side.graph
         sides = [self.side]
         if graph.n_graphs > 1:
-            sides = [SideInformation(self._problem.replace(observation_sd=one)) for one in graph.unstack()]
+            sides = [SideInformation(self._problem.replace(observation_sd=part)) for part in graph.unstack()]
+
         by_graph = list(zip(sides, np.hsplit(self._priority, len(sides)), strict=True))
-        self._opening = side_by_side([greedy_opening(side, priority) for side, priority in by_graph])
+        self._opening = join_openings([plan_greedy_opening(side, priority) for side, priority in by_graph])
         self._best_observer = np.hstack([side.best_observers(priority.copy()) for side, priority in by_graph])
 
     def _prepare_weights(self) -> None:
-        """Keep the weights in the forms that the kernels read: by edge, by arm, and with few arms as a matrix."""
+        """Store the weights in the forms that the kernels read: by edge, by arm, and with few arms as a matrix."""
         graph = self.side.graph
         if is_built_in(self.weigh):
             self._edge_weights = self.weigh_edges()
         else:
             self._edge_weights = self.weigh()[graph.played, graph.seen]
+
         loops = graph.played == graph.seen
         self._own_weights = np.zeros(self.n_arms)
         self._own_weights[graph.seen[loops]] = self._edge_weights[loops]
+
         self._weighted_graph = WeightedGraph(graph.start, graph.seen, self._edge_weights, graph.stride)
         self._weights = None
         if self.n_arms <= _FEW_ARMS and graph.n_graphs == 1 and self._problem.why_graph_is_uncertain is None:
@@ -240,20 +252,22 @@ class PooledPolicy(ScorePolicy, CapturedKernels):
         raise TypeError(f"{type(self).__name__} does not define choose(t)")
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        plays = None if t is ROUND else self._opening_plays(t)  # a round is captured only after the opening
+        plays = None if t is ROUND else self._find_opening_plays(t)  # a round is captured only after the opening
         self._opening_goes_on = plays is not None
         if plays is None:
             return self.choose(t)
+
         np.greater_equal(plays, 0, out=self._in_opening)
         action = self._action if self._in_opening.all() else self.choose(t)
         np.copyto(action, plays, where=self._in_opening)
         return action
 
-    def _opening_plays(self, t: int) -> IntArray | None:
-        """Return the arms of the lanes that are in their opening, and -1 for the others, (B,); None if all are past it.
+    def _find_opening_plays(self, t: int) -> IntArray | None:
+        """Return each lane's opening arm, (B,), or -1 if its opening is over; None if all openings are over.
 
-        Openings differ in length, so `choose` may be called while some lanes are in theirs. It must leave no trace in
-        those, which ``_in_opening`` marks while ``_opening_goes_on``: else a lane would depend on its batch.
+        Openings differ in length, so `choose` may be called while some lanes are still opening. `choose` must not
+        change the state of these lanes, or a lane would depend on its batch. ``_in_opening`` marks them while
+        ``_opening_goes_on`` is true.
         """
         plays: IntArray | None = self._opening[t - 1] if t <= len(self._opening) else None
         if self._edges_may_fail:
@@ -265,16 +279,16 @@ class PooledPolicy(ScorePolicy, CapturedKernels):
         state = self.information, self.mean, self.width
         problem = self._problem
         if not problem.has_side_observations:
-            launch(absorb_own, self._own_weights, action, feedback.reward, *state)
+            launch(absorb_reward, self._own_weights, action, feedback.reward, *state)
         elif problem.graph_at is not None:
             absorb_by_precision(feedback.revealed(problem, action), *state)
         elif self._weights is None or isinstance(feedback, SparseFeedback):
             revealed = feedback.revealed(problem, action)
             launch(absorb_revealed, self._weighted_graph, Estimates(*state), revealed, t, action, feedback.reward, None)
         elif feedback.observations is None:
-            launch(absorb_own, self._own_weights, action, feedback.reward, *state)
+            launch(absorb_reward, self._own_weights, action, feedback.reward, *state)
         else:
-            launch(absorb_seen, self._weights, self.side.visible, action, feedback.observations, *state)
+            launch(absorb_table, self._weights, self.side.visible, action, feedback.observations, *state)
 
     def _update_where(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         """Update where ``seen`` (B,) is true: the other replications get empty lists of observations."""
@@ -295,7 +309,7 @@ class PooledPolicy(ScorePolicy, CapturedKernels):
         return where_observed(self.mean, self.information)
 
     def _can_capture(self) -> bool:
-        """After the opening, and on a fixed feedback graph."""
+        """Allow a capture after the opening, if the feedback graph is fixed."""
         has_fixed_graph = self._problem.has_side_observations and self._problem.graph_at is None
         return has_fixed_graph and not self._opening_goes_on
 

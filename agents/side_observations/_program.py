@@ -21,13 +21,14 @@ __all__ = ["BoolArray", "ProgramPolicy"]
 
 @kernel
 def write_estimates(mean: FloatArray, visible: BoolArray, unit: float, out: FloatArray) -> None:
-    """Write the means (K, B) in the LP's unit. It needs a number for every arm: an unobservable one is the worst."""
+    """Write the means (K, B) in the LP's unit. An unobservable arm gets the worst mean, since the LP needs one."""
     n_arms, size = mean.shape
     for k in range(n_arms):
         for b in range(size):
             out[k, b] = mean[k, b] / unit
     if visible.all() or not visible.any():
         return
+
     for b in range(size):
         worst = np.inf
         for k in range(n_arms):
@@ -61,8 +62,8 @@ class ProgramPolicy(PooledPolicy):
     Attributes:
         pulls: How often each arm was played, int64 (K, B).
         allocation: Last solution of each lane: plays per unit of log t, 0 for the leader, (K, B).
-        solver: The programs of all lanes.
-        program: Which one is solved where the leader does not see itself: the exact (Graves-Lai) or the linear one.
+        solver: The solver of the programs of all lanes.
+        program: The program to solve if the leader does not observe itself: exact (Graves-Lai) or linear.
     """
 
     program: Kind = "graves_lai"
@@ -70,6 +71,7 @@ class ProgramPolicy(PooledPolicy):
     def __init__(self, problem: Problem, streams: Streams, *, gap_floor: float = 1e-6) -> None:
         checks.within("gap_floor", gap_floor, "(0, 1)")
         super().__init__(problem, streams)
+
         shape = self.mean.shape
         self.pulls = np.zeros(shape, dtype=np.int64)
         self.allocation = np.zeros(shape)
@@ -89,15 +91,16 @@ class ProgramPolicy(PooledPolicy):
         return float(power_of_2(1.0 / np.sqrt(noisy.min())))
 
     def _new_solver(self, gap_floor: float) -> WarmSimplex | SparseSolver:
-        """Return the solver of the programs: a dense one, which is fast enough to be exact in every round."""
+        """Return a dense solver, which is fast enough to solve the programs exactly in every round."""
         warn_of_dense_cost(self.n_arms, "solving the LP in each replication", shared=8, per_replication=3)
         precision = self.side.precision * self._unit**2
         return WarmSimplex(precision, self._action.size, gap_floor=gap_floor, kind=self.program)
 
     def solve(self, lanes: IntArray) -> None:
-        """Bring the allocation of the listed lanes up to date, except for -1 and those in their opening."""
+        """Update the allocation of the listed lanes. Skip entries of -1, and lanes that are in their opening."""
         if self._opening_goes_on:
             lanes = lanes[~self._in_opening[lanes]]
+
         estimates = self.mean
         if self._some_unseen or self._unit != 1.0:
             estimates = np.empty(self.mean.shape)
@@ -116,5 +119,5 @@ class ProgramPolicy(PooledPolicy):
         return False  # the solver may stop for Python, which only a round captured with its environment allows
 
     def is_capturable(self) -> bool:
-        """After the opening, and not where HiGHS solves the programs."""
+        """Allow a capture after the opening, unless HiGHS solves the programs."""
         return not self._opening_goes_on and isinstance(self.solver, WarmSimplex)

@@ -1,8 +1,8 @@
 """A test of whether a user's agent takes each update as a sample of the arm named, as `each_observation` needs.
 
-Spare copies of the agent get the same made-up samples. What they learn must not depend on the order within a round, as
-it does with a window or a discount per update. Nor may it depend on calls of ``act``, as it does with importance
-weights. The test errs on the side of refusal, which ``learns_any_arm = True`` overrules.
+Spare copies of the agent get the same made-up samples. What the copies learn must not depend on the order within a
+round, as it does with a window or a discount per update. Nor may it depend on calls of ``act``, as it does with
+importance weights. The test errs on the side of refusal, which ``learns_any_arm = True`` overrules.
 """
 
 from __future__ import annotations
@@ -40,28 +40,32 @@ _REMEDY = (
 
 
 class _Rehearsal(NamedTuple):
-    """The last state of a spare agent; the parts that updates changed; and those that a round's last update changed."""
+    """The result of updating a spare agent with made-up samples.
+
+    Attributes:
+        state: The agent's final state.
+        learnt: The parts of the state that any update changed.
+        counted: The parts of the state that the last update changed.
+    """
 
     state: State
     learnt: set[Path]
     counted: set[Path]
 
 
-def why_updates_are_no_samples(
-    learner: Spec, agent: Agent, problem: Problem, size: int, is_declared: bool
-) -> str | None:
-    """Return the reason why a user's agent may be wrong with several updates in a round; None if none shows.
+def find_reason_to_refuse(learner: Spec, agent: Agent, problem: Problem, size: int, is_declared: bool) -> str | None:
+    """Return the reason why a user's agent may be wrong with several updates in a round; None if the test passes.
 
     Args:
-        learner: Its declaration.
+        learner: The agent's declaration.
         agent: The agent of the batch, which is left as it is.
-        problem: The problem that it plays.
+        problem: The problem that the agent plays.
         size: Number of replications B.
-        is_declared: Whether it sets ``learns_any_arm = True``.
+        is_declared: Whether the agent sets ``learns_any_arm = True``.
     """
-    own_methods = [name for name in _LEARNING_METHODS if method(agent, name) and not is_built_in(method(agent, name))]
+    user_methods = [name for name in _LEARNING_METHODS if method(agent, name) and not is_built_in(method(agent, name))]
     masks_itself = supports(agent, SupportsMaskedUpdate) or learns_each(agent) is not None
-    if not (own_methods or supports(agent, SupportsPlainObjects)) or (is_declared and masks_itself):
+    if not (user_methods or supports(agent, SupportsPlainObjects)) or (is_declared and masks_itself):
         return None
 
     try:
@@ -72,10 +76,10 @@ def why_updates_are_no_samples(
     except Exception as error:
         return None if is_declared else f"raised {error!r:.80} in a trial with several updates a round. {_REMEDY}"
 
-    numbers = {path for path in usual.counted if len(path) == 1 and getattr(usual.state.get(path), "ndim", 1) == 0}
-    if numbers and not masks_itself:
+    scalars = {path for path in usual.counted if len(path) == 1 and getattr(usual.state.get(path), "ndim", 1) == 0}
+    if scalars and not masks_itself:
         return (
-            f"changes the number '{_name_first(numbers)}' with each update, but replications observe different "
+            f"changes the number '{_name_first(scalars)}' with each update, but replications observe different "
             "numbers of arms: use the round t, or an array whose last axis is the replication"
         )
     if is_declared:
@@ -85,7 +89,7 @@ def why_updates_are_no_samples(
     if paths := usual.learnt & _find_differences(usual.state, swapped.state):
         return f"keeps the order of updates in '{_name_first(paths)}', as a window or a discount does. {_REMEDY}"
 
-    if counters := {path for path in numbers if usual.state[path] in (3 * _ROUNDS, 3 * _ROUNDS + 1)}:
+    if counters := {path for path in scalars if usual.state[path] in (3 * _ROUNDS, 3 * _ROUNDS + 1)}:
         warnings.warn(
             f"'{_name_first(counters)}' of {learner.label} counts observations here, not rounds. For the round, take "
             "the parameter t. If that count is meant, set learns_any_arm = True",
@@ -95,7 +99,10 @@ def why_updates_are_no_samples(
 
 
 def _rehearse(learner: Spec, problem: Problem, size: int, *, swaps: bool, acts: bool) -> _Rehearsal:
-    """Give a spare agent three samples a round; perhaps with the first two swapped, or with only one ``act``."""
+    """Give a spare agent three samples a round.
+
+    ``swaps`` exchanges the first two samples of each round. Without ``acts``, ``act`` is called only in round 1.
+    """
     if problem.absent is not None:
         all_present = np.zeros((problem.n_arms, size), dtype=np.bool_)
         problem = problem.replace(absent=lambda t: all_present)
@@ -133,10 +140,8 @@ def _copy_state(agent: Agent) -> State:
     """Return an agent's numbers as arrays, and its other data as bytes, without its sources of random numbers."""
     state: State = {}
     for leaf in leaves(agent.objects_of(0)[0] if supports(agent, SupportsPlainObjects) else agent):
-        if (
-            isinstance(leaf.value, int | float | np.generic | np.ndarray)
-            and np.asarray(leaf.value).dtype.kind in "biuf"
-        ):
+        is_numeric = isinstance(leaf.value, int | float | np.generic | np.ndarray)
+        if is_numeric and np.asarray(leaf.value).dtype.kind in "biuf":
             state[leaf.path] = np.array(leaf.value, dtype=np.float64)
         elif not isinstance(leaf.value, _GENERATORS):
             with suppress(Exception):  # such as an open file

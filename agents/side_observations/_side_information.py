@@ -20,10 +20,10 @@ __all__ = [
     "Edges",
     "SideInformation",
     "comes_before",
-    "graph_of",
-    "precision_of",
+    "compute_precision",
+    "draw_tie_breakers",
+    "get_feedback_graph",
     "precisions",
-    "tie_breakers",
     "warn_of_dense_cost",
 ]
 
@@ -31,7 +31,7 @@ LARGE = 1000  # arms from which an agent avoids K x K matrices, or warns of them
 
 
 class Edges(NamedTuple):
-    """Edges in compressed sparse rows, for kernels: those of arm k are ``start[k]:start[k + 1]``.
+    """Edges in compressed sparse rows, for kernels: the edges of arm k are ``start[k]:start[k + 1]``.
 
     Attributes:
         start: Position of the first edge of each arm, and last the number of edges E, (K + 1,).
@@ -56,8 +56,8 @@ class Edges(NamedTuple):
         return cls(start, graph.played[order], cls.by_observer(graph, edge_probability).precision[order])
 
 
-def graph_of(problem: Problem) -> FeedbackGraph:
-    """Return the feedback graph of a problem; for plain Gaussian rewards, the one that has only self-loops.
+def get_feedback_graph(problem: Problem) -> FeedbackGraph:
+    """Return the feedback graph of a problem; for plain Gaussian rewards, a graph with only self-loops.
 
     Raises:
         UnsupportedProblem: Neither side information nor Gaussian rewards of known noise.
@@ -81,30 +81,35 @@ def precisions(sd: FloatArray) -> FloatArray:
 
 
 @inline
-def precision_of(sd: float) -> float:
-    """`precisions` of one noise level, for kernels."""
+def compute_precision(sd: float) -> float:
+    """Return ``sd^-2`` of one noise level, clipped as in `precisions`, for kernels."""
     return min(max(1.0 / (sd * sd), 1.0 / HUGE), HUGE)
 
 
-def tie_breakers(streams: Streams, n_arms: int) -> FloatArray:
+def draw_tie_breakers(streams: Streams, n_arms: int) -> FloatArray:
     """Draw a priority in [0, 1) for each arm and replication, (K, B), to break ties without regard to arm numbers."""
     return streams.ties.uniforms(0, n_arms)  # no round has the number 0
 
 
 @inline
 def comes_before(value: float, least: float, priority: FloatArray, arm: int, holder: int, b: int) -> bool:
-    """Whether an arm's value beats the least so far, that of ``holder``: it is lower, or equal with higher priority."""
+    """Return whether an arm's value is below ``least``, the value of ``holder``, or equal with a higher priority."""
     return value < least or (value == least < np.inf and priority[arm, b] > priority[holder, b])
 
 
 def warn_of_dense_cost(n_arms: int, purpose: str, shared: int, per_replication: int) -> None:
-    """Warn, before they are made, of so many K x K matrices on a large graph. A graph that is too large is refused."""
+    """Warn of the memory that K x K matrices will take on a large graph.
+
+    ``shared`` and ``per_replication`` are numbers of matrices. Above `MAX_DENSE_ARMS` there is no warning, because
+    such a graph is refused when a matrix is made.
+    """
     if not LARGE <= n_arms <= MAX_DENSE_ARMS:
         return
-    matrix = 8 * n_arms**2
-    memory = file_size(shared * matrix)
+
+    matrix_bytes = 8 * n_arms**2
+    memory = file_size(shared * matrix_bytes)
     if per_replication:
-        memory += f", and up to {file_size(per_replication * matrix)} more for each replication"
+        memory += f", and up to {file_size(per_replication * matrix_bytes)} more for each replication"
     warnings.warn(
         f"{purpose} needs dense matrices of {n_arms:,} x {n_arms:,} arms: about {memory}. On a large sparse graph, "
         "use information_index or lp_thompson",
@@ -115,35 +120,35 @@ def warn_of_dense_cost(n_arms: int, purpose: str, shared: int, per_replication: 
 @kernel
 def _write_best_observers(observers: Edges, priority: FloatArray, best: IntArray) -> None:
     for j in range(best.shape[0]):
-        most = 0.0
+        best_precision = 0.0
         for edge in range(observers.start[j], observers.start[j + 1]):
             arm = observers.end[edge]
             precision = observers.precision[edge]
-            if precision < most:
+            if precision < best_precision:
                 continue
             for b in range(best.shape[1]):
-                if precision > most or priority[arm, b] > priority[best[j, b], b]:
+                if precision > best_precision or priority[arm, b] > priority[best[j, b], b]:
                     best[j, b] = arm
-            most = precision
+            best_precision = precision
 
 
 class SideInformation:
-    """The feedback graph of a problem and what follows from it. Matrices (K, K) are made only if they are read.
+    """The feedback graph of a problem, with each arm's observers. Matrices (K, K) are made on demand.
 
-    Of a stack with a graph for each replication, only ``graph``, ``visible`` and ``blind`` have a meaning.
+    If each replication has its own graph, only ``graph``, ``visible`` and ``blind`` are meaningful.
 
     Attributes:
         graph: The graph, as sparse rows.
         visible: Arms that some arm sees, bool (K,). The others cannot be estimated.
         blind: Visible arms that do not see themselves, bool (K,).
-        best_observer: For each arm the one that sees it with the largest precision, the lowest of equals, (K,).
+        best_observer: The most precise observer of each arm; ties go to the lowest arm, (K,).
 
     Raises:
         UnsupportedProblem: Neither side information nor Gaussian rewards of known noise.
     """
 
     def __init__(self, problem: Problem) -> None:
-        self.graph = graph_of(problem)
+        self.graph = get_feedback_graph(problem)
         self._shown = Edges.by_observer(self.graph, problem.edge_probability)
         self._observers = Edges.by_observed(self.graph, problem.edge_probability)
         self.visible: BoolArray = self.best_precision > 0.0
@@ -162,13 +167,13 @@ class SideInformation:
 
     @property
     def best_precision(self) -> FloatArray:
-        """The precision with which its best observer sees each arm, (K,); 0 if it has none."""
+        """The precision of each arm's best observer, (K,); 0 for an arm without observers."""
         best = np.zeros(self.graph.n_arms)
         np.maximum.at(best, self._shown.end, self._shown.precision)
         return best
 
     def best_observers(self, priority: FloatArray) -> IntArray:
-        """Return the best observer of each arm in each replication, of equals that of highest priority: both (K, B)."""
+        """Return the best observer of each arm in each replication, (K, B). Ties go by ``priority`` (K, B)."""
         best = np.zeros(priority.shape, dtype=np.int64)
         _write_best_observers(self._observers, priority, best)
         return best
@@ -195,7 +200,7 @@ class SideInformation:
         return self.matrix(self._shown.precision)
 
     def covering_plays(self) -> FloatArray:
-        """Fractional plays ``z >= 0`` of least sum that show every visible arm at least once, shape (K,).
+        """Return the fractional plays ``z >= 0`` of least sum that show every visible arm at least once, shape (K,).
 
             min sum of z[i]    such that    sum of z[i] over the i that see j >= 1    for every visible j
 
@@ -208,6 +213,7 @@ class SideInformation:
         n_arms = self.graph.n_arms
         if not self.visible.any():
             return np.zeros(n_arms)
+
         start, observer, _ = self._observers
         seen_by = csr_array((np.ones(observer.size), observer, start), shape=(n_arms, n_arms))[self.visible]
         solution = linprog(np.ones(n_arms), A_ub=-seen_by, b_ub=-np.ones(seen_by.shape[0]))

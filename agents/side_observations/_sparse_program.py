@@ -1,4 +1,4 @@
-"""The lower-bound linear program (LP) of a large sparse graph, solved from the start and only now and then."""
+"""The lower-bound linear program (LP) of a large sparse graph, solved from scratch and only now and then."""
 
 from __future__ import annotations
 
@@ -18,10 +18,10 @@ _GROWTH = 1.25  # a solution is kept until the rounds played have grown by this 
 
 
 class SparseSolver:
-    """Keeps the allocation of each replication roughly up to date, in memory that follows the edges.
+    """Keeps the allocation of each replication roughly up to date, in memory proportional to the edges.
 
-    A solution takes some hundredths of a second for a thousand arms, which is too long for every round. It is always
-    that of the linear program, also for a leader that does not observe itself.
+    A solution takes some hundredths of a second for a thousand arms, which is too long for every round. The solver
+    always uses the linear program, even if the leader does not observe itself.
 
     Args:
         side: The feedback graph.
@@ -40,19 +40,21 @@ class SparseSolver:
         unseen = np.flatnonzero(~side.visible)  # a self-loop keeps their constraints feasible
         ends = np.append(graph.played, unseen), np.append(graph.seen, unseen)
         self._graph = FeedbackGraph.of_edges(graph.n_arms, *ends, np.append(sd, np.ones(unseen.size)))
+
         self._pulls = pulls
         self._gap_floor = gap_floor
         self.due = np.zeros(pulls.shape[1])
 
     def solve(self, means: FloatArray, lanes: IntArray, allocation: FloatArray) -> None:
-        """Write plays per ln T (K, B) at these means (K, B), for those of the listed lanes that are due."""
+        """Write plays per ln T (K, B) at these means (K, B), for the listed lanes that are due."""
         lanes = lanes[lanes >= 0]
         rounds = self._pulls.sum(axis=0)
         for lane in lanes[rounds[lanes] >= self.due[lanes]]:
             self.due[lane] = _GROWTH * rounds[lane] + 1.0
+
             mean = means[:, lane]
             leader = mean.argmax()
             separated = np.minimum(mean, mean[leader] - self._gap_floor * max(1.0, float(np.ptp(mean))))
             separated[leader] = mean[leader]
-            with suppress(ValueError):  # too badly scaled to solve: the last allocation still says whom to play
+            with suppress(ValueError):  # too badly scaled to solve: the last allocation is still usable
                 allocation[:, lane] = lower_bound(separated, self._graph).allocation

@@ -9,9 +9,9 @@ In every round after each arm has been observed once, a lane
 3. else solves the program of `bandits.theory.information_lp` at the estimates and plays, of the leader and the arms
    with fewer than ``allocation[i] f(t)`` pulls, the one with the fewest pulls.
 
-A leader that does not see itself is played in 3 all the same, for the program counts on what it shows of others; there
-the exact Graves-Lai program is solved. One that shows nothing is left out. If then no arm is short of pulls, the best
-observer of the less known of the two arms that are hardest to tell apart is played.
+A leader that does not observe itself is still played in step 3, because the program counts on its side observations;
+the exact Graves-Lai program is solved in that case. A leader that observes nothing is left out. If no arm is then short
+of pulls, the agent finds the two arms that are hardest to tell apart, and plays the best observer of the less known.
 
 The leader is a candidate, and the fewest pulls decide, for this reason: a leader overestimated from a few samples is a
 candidate that has fewer pulls than its rivals, so it is tried again and falls. Rules that track the others alone, or
@@ -36,7 +36,7 @@ from ._side_information import comes_before
 
 __all__ = ["TrackingPolicy"]
 
-_NOTHING = 1e-12  # plays per unit of f(t) that count as none
+_NEGLIGIBLE_ALLOCATION = 1e-12  # plays per unit of f(t) that count as none
 
 
 class Observers(NamedTuple):
@@ -45,8 +45,8 @@ class Observers(NamedTuple):
     Attributes:
         best: The best observer of each arm, (K, B).
         priority: Random tie-breaker of each arm, (K, B).
-        per_look: 1 over the precision of each arm's best observer, (K,). It is infinite for an arm that no arm
-            observes, whose looks are then no number and never the least.
+        per_look: 1 over the precision of each arm's best observer, (K,). It converts information into looks, or plays
+            of that observer. It is infinite for an unobservable arm, whose looks are then NaN and never the minimum.
         mute: Arms that observe nothing, (K,).
     """
 
@@ -57,7 +57,7 @@ class Observers(NamedTuple):
 
 
 @kernel
-def force(
+def force_exploration(
     certain: BoolArray,
     a: float,
     b: float,
@@ -68,20 +68,22 @@ def force(
     action: IntArray,
     lanes: IntArray,
 ) -> int:
-    """Forced exploration: uncertain lanes play the best observer of an under-observed arm.
+    """Force exploration: uncertain lanes play the best observer of an under-observed arm.
 
-    The other uncertain ones are listed in ``lanes``, (B,), which is filled up with -1. Their number is returned.
+    List the other uncertain lanes in ``lanes`` (B,), padded with -1, and return their number.
     """
     n_arms = observers.per_look.size
-    asked = np.empty(action.size)
-    n = left = 0
+    required_looks = np.empty(action.size)
+    n = n_tracking = 0
     for lane in range(action.size):
         exploring[lane] = not certain[lane]
         lanes[n] = lane
-        asked[n] = explored[lane] + 1
+        required_looks[n] = explored[lane] + 1
         n += exploring[lane]
-    for s in range(n):  # a loop of its own, which is vectorised
-        asked[s] = a * power(asked[s], b) / n_arms
+
+    for s in range(n):  # a separate loop, which is vectorised
+        required_looks[s] = a * power(required_looks[s], b) / n_arms
+
     for s in range(n):
         lane = unsigned(lanes[s])
         weakest = 0
@@ -90,18 +92,19 @@ def force(
             looks = information[j, lane] * observers.per_look[j]
             if comes_before(looks, least, observers.priority, j, weakest, lane):
                 weakest, least = j, looks
-        if least < asked[s]:
+        if least < required_looks[s]:
             action[lane] = observers.best[weakest, lane]
         else:
-            lanes[left] = lane
-            left += 1
-    for s in range(left, lanes.size):
+            lanes[n_tracking] = lane
+            n_tracking += 1
+
+    for s in range(n_tracking, lanes.size):
         lanes[s] = -1
-    return left
+    return n_tracking
 
 
 @kernel
-def track(
+def track_allocation(
     lanes: IntArray,
     budget: float,
     allocation: FloatArray,
@@ -111,30 +114,32 @@ def track(
     observers: Observers,
     action: IntArray,
 ) -> None:
-    """Play the least pulled arm among those behind their allocation, and the leader unless it is observers.mute."""
+    """Play the least pulled candidate: an arm behind its allocation, or the leader if it observes any arm."""
     n_arms = mean.shape[0]
     for b in lanes:
         if b < 0:
             break
+
         lead = action[b]
         arm = -1 if observers.mute[lead] else lead
         for i in range(n_arms):
             wanted = allocation[i, b]
-            behind = i != lead and wanted > _NOTHING and pulls[i, b] < wanted * budget
+            behind = i != lead and wanted > _NEGLIGIBLE_ALLOCATION and pulls[i, b] < wanted * budget
             if not behind:
                 continue
             if arm < 0 or pulls[i, b] < pulls[arm, b]:
                 arm = i
             elif arm != lead and pulls[i, b] == pulls[arm, b]:
                 arm = i if observers.priority[i, b] > observers.priority[arm, b] else arm
+
         if arm < 0:
             rival = -1
             least = np.inf
             for j in range(n_arms):
                 gap = mean[lead, b] - mean[j, b]
-                clearness = gap * gap / (width[j, b] * width[j, b] + width[lead, b] * width[lead, b])
-                if j != lead and (rival < 0 or clearness < least):
-                    rival, least = j, clearness
+                z_squared = gap * gap / (width[j, b] * width[j, b] + width[lead, b] * width[lead, b])
+                if j != lead and (rival < 0 or z_squared < least):
+                    rival, least = j, z_squared
             less_known = rival if width[rival, b] > width[lead, b] else lead
             arm = observers.best[less_known, b]
         action[b] = arm
@@ -161,13 +166,16 @@ class TrackingPolicy(ProgramPolicy):
         super().__init__(problem, streams, **shared)
         self.a = a
         self.b = b
+
         size = streams.size
         self.explored = np.zeros(size, dtype=np.int64)
         self._exploring = np.zeros(size, dtype=np.int64)
+
         with np.errstate(divide="ignore"):
             per_look = 1.0 / self.side.best_precision
         mute = self.side.graph.degrees == 0
         self._observers = Observers(best=self._best_observer, priority=self._priority, per_look=per_look, mute=mute)
+
         self._all = np.arange(size)
         self._tracking = np.full(size, -1)
         self._certain = np.empty(size, dtype=np.bool_)
@@ -187,11 +195,15 @@ class TrackingPolicy(ProgramPolicy):
         self.certify(budget, action, self._certain)
         if self._opening_goes_on:
             self._certain |= self._in_opening  # so that these rounds do not count as exploration
+
         if self.always_solve:
             self.solve(self._all)
+
         state = self.information, self._observers, self.explored, self._exploring
-        some_track = partial(force, self._certain, self.a, self.b, *state, action, self._tracking)
-        launch_if(some_track, partial(self._explore, t, budget))
+        force_and_count_tracking = partial(
+            force_exploration, self._certain, self.a, self.b, *state, action, self._tracking
+        )
+        launch_if(force_and_count_tracking, partial(self._explore, t, budget))
         return action
 
     def _explore(self, t: int, budget: float) -> None:
@@ -201,7 +213,9 @@ class TrackingPolicy(ProgramPolicy):
 
     def _track(self, t: int, lanes: IntArray, budget: float, action: IntArray) -> None:
         """Replace the leader in ``action`` by the arm to explore, in the listed lanes."""
-        launch(track, lanes, budget, self.allocation, self.pulls, self.mean, self.width, self._observers, action)
+        launch(
+            track_allocation, lanes, budget, self.allocation, self.pulls, self.mean, self.width, self._observers, action
+        )
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         launch(count_exploration, self._exploring, self.explored)

@@ -14,8 +14,8 @@ alpha > 4 and gamma in (0, 1), once every arm has been observed:
 n counts the rounds of steps 2 and 3, the present one included. The theorem is ``limsup regret / ln T <= 4 alpha C``,
 with the LP's value C: optimal up to a constant factor. `wgs` differs in step 2, and in asking only for alpha > 2.
 
-Step 3 leaves a choice: here it is the arm with the fewest pulls. The leader is always a candidate, since its plays cost
-nothing, and so an optimal allocation may give it any large number.
+Step 3 leaves a choice: this agent plays the arm with the fewest pulls. The leader is always a candidate, since its
+plays cost nothing, and so an optimal allocation may give the leader any number of plays.
 
 Provenance: as recalled, not checked against the text of [1]. Do not report its regret as that of the authors' code.
 
@@ -35,7 +35,7 @@ from bandits.registry import register_agent
 
 from ._program import logarithmic_budget
 from ._tracking import TrackingPolicy
-from .wgs import seen_enough
+from .wgs import certify_by_information
 
 __all__ = ["Atsidakou"]
 
@@ -57,6 +57,7 @@ class Atsidakou(TrackingPolicy):
         checks.within("gamma", gamma, "(0, 1)", "forced exploration grows like n^gamma")
         super().__init__(problem, streams, a=0.5, b=gamma)
         self.alpha = alpha
+
         visible = self.side.visible
         per_look = self._observers.per_look
         per_look[visible] = per_look[visible].max(initial=0.0)  # s^2, the same unit for every arm
@@ -65,4 +66,4 @@ class Atsidakou(TrackingPolicy):
         return evaluate(logarithmic_budget, t, 4.0 * self.alpha)
 
     def certify(self, budget: float, leader: IntArray, certain: BoolArray) -> None:
-        launch(seen_enough, budget, self.mean, self.width, leader, certain)
+        launch(certify_by_information, budget, self.mean, self.width, leader, certain)

@@ -27,7 +27,7 @@ from bandits.simulation.specs import Spec
 from bandits.simulation.wrappers.external_agent import NeedsSideObservations
 from bandits.simulation.wrappers.observation_updates import UNEQUAL_NOISE, ObservationUpdates, remove_graph
 
-from ._rehearsal import why_updates_are_no_samples
+from ._rehearsal import find_reason_to_refuse
 
 __all__ = ["EachObservation"]
 
@@ -55,14 +55,17 @@ class EachObservation(ObservationUpdates):
             raise UnsupportedProblem(UNEQUAL_NOISE)
         _refuse(learner, _why_class_is_unsuitable(learner))
 
-        alone = problem_for(learner, remove_graph(problem), problem.horizon)
+        problem_without_graph = problem_for(learner, remove_graph(problem), problem.horizon)
         try:
-            agent = build_for(learner, alone, streams)
+            agent = build_for(learner, problem_without_graph, streams)
         except NeedsSideObservations as error:
             raise UnsupportedProblem(f"{learner.label} {_READS_THEM_ITSELF}") from error
-        can = Abilities.of(agent.objects_of(0)[0] if supports(agent, SupportsPlainObjects) else agent)
-        _refuse(learner, _why_declared_unsuitable(can))
-        _refuse(learner, why_updates_are_no_samples(learner, agent, alone, streams.size, bool(can.learns_any_arm)))
+        abilities = Abilities.of(agent.objects_of(0)[0] if supports(agent, SupportsPlainObjects) else agent)
+        _refuse(learner, _why_declared_unsuitable(abilities))
+        _refuse(
+            learner,
+            find_reason_to_refuse(learner, agent, problem_without_graph, streams.size, bool(abilities.learns_any_arm)),
+        )
 
         super().__init__(agent, problem, streams)
 
@@ -75,23 +78,25 @@ def _refuse(learner: Spec, reason: str | None) -> None:
 def _why_class_is_unsuitable(learner: Spec) -> str | None:
     """Return the reason why a learner's class rules out further updates; None if it does not."""
     entry = learner.entries[0]
-    can = entry.abilities
-    if not can.learns_from:
+    abilities = entry.abilities
+    if not abilities.learns_from:
         return "learns nothing: play it without each_observation"
-    if not supports(entry.target, SupportsPlainObjects) and (can.reads_revealed or "observations" in can.learns_from):
+    if not supports(entry.target, SupportsPlainObjects) and (
+        abilities.reads_revealed or "observations" in abilities.learns_from
+    ):
         return _READS_THEM_ITSELF
-    if can.plays_population:
+    if abilities.plays_population:
         return "is a multi-agent algorithm: use an agent for one learner, such as imed"
     if learner.gives_answers:
         return "does best-arm identification, and plans its own samples: use a regret minimiser, such as imed"
     if supports(entry.target, SupportsPendingPlays):
         return "expects one reward for each of its plays: use an agent that does not count pending plays, such as imed"
-    return _why_declared_unsuitable(can)
+    return _why_declared_unsuitable(abilities)
 
 
-def _why_declared_unsuitable(can: Abilities) -> str | None:
-    if can.learns_own_choices:
+def _why_declared_unsuitable(abilities: Abilities) -> str | None:
+    if abilities.learns_own_choices:
         return "weights a reward by the probability of playing its arm, not of observing it: use exp3_set or exp3_g"
-    if can.learns_any_arm is not None and not can.learns_any_arm:
+    if abilities.learns_any_arm is not None and not abilities.learns_any_arm:
         return "counts on one update a round, for the arm that it chose: use imed, linucb_auto, or with drift d_ucb"
     return None

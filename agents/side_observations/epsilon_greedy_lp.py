@@ -36,7 +36,7 @@ __all__ = ["EpsilonGreedyLP"]
 def explore(cumulative: FloatArray, uniform: FloatArray, epsilon: float, action: IntArray) -> None:
     """Play a random arm of the cover in lanes whose uniform is below epsilon; cumulative (K,) ends at 1.
 
-    There, ``uniform / epsilon`` is uniform again, and chooses the arm.
+    In these lanes, ``uniform / epsilon`` is uniform again, and chooses the arm.
     """
     for b in range(action.size):
         if uniform[b] < epsilon:
@@ -56,13 +56,14 @@ class EpsilonGreedyLP(PooledPolicy):
             other noise, multiply 5 by four times the variance.
     """
 
-    reads_revealed = False  # its cover counts on every edge
+    reads_revealed = False  # the cover assumes that every edge fires
     examples = ({"d": 0.1}, {"d": 1.0, "c": 0.5})
 
     def __init__(self, problem: Problem, streams: Streams, *, d: float, c: float = 5.0, tie: Tie = "first") -> None:
         checks.positive("d", d, "it is a lower bound on the smallest gap")
         checks.positive("c", c, "with c <= 0 it never explores")
         super().__init__(problem, streams, tie=tie)
+
         plays = self.side.covering_plays()
         total = float(plays.sum())
         self.cover_plays = plays

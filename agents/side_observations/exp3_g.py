@@ -1,11 +1,11 @@
 """Exp3.G (Alon, Cesa-Bianchi, Dekel and Koren, 2015): exponential weights on any observable feedback graph.
 
-It estimates losses as `exp3_set` does, and mixes in uniform play u on an exploration set U:
+The agent estimates losses as `exp3_set` does, and mixes in uniform play u on an exploration set U:
 
     p = (1 - gamma) softmax(-eta loss_sum) + gamma u
 
 An arm is *strongly observable* if it observes itself or all other arms observe it, and *weakly observable* if it is
-observed otherwise. With the independence number alpha, and a set D of d arms that observe all weakly observable ones:
+observed otherwise. With the independence number alpha, and a set D of d arms that observe all weakly observable arms:
 
     graph                  U           gamma                           eta            regret, up to logarithms
     strongly observable    all arms    min(sqrt(1 / (alpha T)), 1/2)   2 gamma        sqrt(alpha T)
@@ -34,7 +34,7 @@ from bandits.registry import register_agent
 
 from .._requirements import known_horizon
 from ..adversarial._adversarial import exponential_weights
-from ._graph_losses import GraphLossEstimator, dominating_set, independence_number
+from ._graph_losses import GraphLossEstimator, compute_independence_number, find_dominating_set
 
 __all__ = ["Exp3G"]
 
@@ -44,8 +44,8 @@ class Exp3G(GraphLossEstimator):
     """Exp3.G: exponential weights with explicit exploration, on any observable graph; for rewards in [0, 1].
 
     Args:
-        gamma: Share of uniform play on the exploration set, in (0, 1]. Default: that of the proof.
-        eta: Learning rate. Default: that of the proof, for this gamma.
+        gamma: Share of uniform play on the exploration set, in (0, 1]. Default: the value of the proof.
+        eta: Learning rate. Default: the rate of the proof, for this gamma.
     """
 
     def __init__(
@@ -54,26 +54,31 @@ class Exp3G(GraphLossEstimator):
         checks.within("gamma", gamma, "(0, 1]", "it is the share of exploration", optional=True)
         checks.positive("eta", eta, "leave it out for the rate of the proof", optional=True)
         super().__init__(problem, streams)
+
         graph = self._graph
         n_arms = problem.n_arms
         n_observers = np.bincount(graph.seen, minlength=n_arms)
         for arm in np.flatnonzero(n_observers == 0):
             raise UnsupportedProblem(f"needs an observable graph, but no arm observes arm {arm}: add an edge to it")
+
         weak = np.isinf(graph.own_sd) & (n_observers < n_arms - 1)
-        explored = dominating_set(graph, weak) or list(range(n_arms))
+        explored = find_dominating_set(graph, weak) or list(range(n_arms))
+
         if gamma is None:
             horizon = known_horizon(problem, "to choose its share of exploration", "pass gamma=")
             if weak.any():
                 gamma = min(power(len(explored) * log(n_arms) / horizon, 1.0 / 3.0), 0.5)
             else:
-                gamma = min(math.sqrt(1.0 / (independence_number(graph) * horizon)), 0.5)
+                gamma = min(math.sqrt(1.0 / (compute_independence_number(graph) * horizon)), 0.5)
         self.gamma = gamma
+
         if eta:
             self.eta = eta
         elif weak.any():
             self.eta = gamma * gamma / len(explored)
         else:
             self.eta = 2.0 * gamma
+
         self._exploration = np.zeros((n_arms, 1))
         self._exploration[explored] = gamma / len(explored)
 

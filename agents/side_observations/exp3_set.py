@@ -29,7 +29,7 @@ from bandits.registry import register_agent
 
 from .._requirements import known_horizon
 from ..adversarial._adversarial import exponential_weights
-from ._graph_losses import GraphLossEstimator, independence_number
+from ._graph_losses import GraphLossEstimator, compute_independence_number
 
 __all__ = ["Exp3SET"]
 
@@ -39,8 +39,8 @@ class Exp3SET(GraphLossEstimator):
     """Exp3-SET: exponential weights on a feedback graph with self-loops; for rewards in [0, 1].
 
     Args:
-        eta: Learning rate. Default: that of the proof, ``sqrt(2 ln(K) / (alpha T))``. The independence number alpha is
-            exact up to 32 arms, and a greedy lower bound for more.
+        eta: Learning rate. Default: the rate of the proof, ``sqrt(2 ln(K) / (alpha T))``. The independence number alpha
+            is exact up to 32 arms, and a greedy lower bound for more.
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, eta: float | None = None) -> None:
@@ -48,7 +48,7 @@ class Exp3SET(GraphLossEstimator):
         super().__init__(problem, streams)
         if eta is None:
             horizon = known_horizon(problem, "to choose its learning rate", "pass eta=")
-            eta = math.sqrt(2.0 * log(problem.n_arms) / (independence_number(self._graph) * horizon))
+            eta = math.sqrt(2.0 * log(problem.n_arms) / (compute_independence_number(self._graph) * horizon))
         self.eta = eta
 
     def distribution(self, t: int) -> None:

@@ -1,8 +1,8 @@
 """Greedy (follow the leader) with side observations: pooled estimates and no exploration.
 
-Once every arm has been observed, it plays the arm with the largest precision-weighted mean. Under full feedback (every
-play observes every arm) this is all that is needed, and the expected regret stays bounded: for K = 2, gap D and one
-noise level s the rounds n = 1, 2, ... after the first one cost together
+Once every arm has been observed, the agent plays the arm with the largest precision-weighted mean. Under full feedback
+(every play observes every arm) this is all that is needed, and the expected regret stays bounded: for K = 2, gap D and
+one noise level s the rounds n = 1, 2, ... after the first one cost together
 
     D * sum of Phi(-D sqrt(n) / (s sqrt(2)))
 

@@ -1,7 +1,7 @@
 """The information index: play the arm with the largest mean plus the value of the information that it gives.
 
-It needs no linear program (LP) and no K x K matrix. Each arm j has a pooled mean m, an information w (the sum of the
-precisions of its observations) and the variance ``v = f / w``. With the leader L, the arm of largest mean, and for
+The agent needs no linear program (LP) and no K x K matrix. Each arm j has a pooled mean m, an information w (the sum of
+the precisions of its observations) and the variance ``v = f / w``. With the leader L, the arm of largest mean, and for
 every other arm j,
 
     s^2      = v[j] + v[L]
@@ -12,9 +12,9 @@ every other arm j,
     index[i] = m[i] + H * sum over the j that i observes of price[j] share[i, j]
     share    = w[j] / (w[j] + u[j]) - w[j] / (w[j] + u[j] + P[i, j])
 
-P is the precision of an edge, and u the information that pending plays will bring. So the share is that of v[j] which
-one more play removes; it is multiplied by the probability that the edge fires. For c = 0, price[j] is what v[j] adds
-to the expected improvement over the leader, to first order. It falls as exp(-z^2 / 2), so the prices weigh the
+P is the precision of an edge, and u the information that pending plays will bring. The share is the part of v[j] that
+one more play removes, multiplied by the probability that the edge fires. For c = 0, price[j] is what v[j] adds
+to the expected improvement over the leader, to first order. The price falls as exp(-z^2 / 2), so the prices weigh the
 constraints of the lower-bound LP as its dual does. An arm that was never observed has an enormous price and the share
 ``P / (u + P)``, which makes the first rounds a greedy cover of the graph.
 
@@ -32,12 +32,12 @@ constraints of the lower-bound LP as its dual does. An arm that was never observ
   divergence, also near 0 and 1.
 
 A chosen arm is held for a twentieth of its plays so far. All indices are computed anew once the observations since the
-last time number 1/32 of the edges and arms. In between, the leader's terms are frozen, and a few arms at the top of a
-tournament tree are brought up to date. The amortised cost of a round therefore follows the degrees of the arms played,
-and not K. On a time-varying graph, every round computes all indices for the graph of that round.
+last such sweep number 1/32 of the edges and arms. In between, the leader's terms are frozen, and a few arms at the top
+of a tournament tree are brought up to date. The amortised cost of a round therefore follows the degrees of the arms
+played, and not K. On a time-varying graph, every round computes all indices for the graph of that round.
 
 Provenance: this project's own construction. No guarantee is proved. `benchmarks/regret/information_index.py` measures
-it.
+the regret.
 """
 
 from __future__ import annotations
@@ -59,12 +59,12 @@ from bandits.registry import register_agent
 from .._capture import CapturedKernels
 from .._estimates import where_observed
 from ._index_kernels import FROZEN_ROWS, Graph, Rule, State, choose, learn_revealed, learn_reward
-from ._side_information import graph_of, precisions, tie_breakers
+from ._side_information import draw_tie_breakers, get_feedback_graph, precisions
 
 __all__ = ["InformationIndex"]
 
-_PRIOR_RESIDUALS = 2.0  # the stated noise counts as so many residuals
-_MOST_DISTRUST = 10.0  # by which c may lower z^2: an arm that is clearly bad after one observation needs no more
+_PRIOR_RESIDUALS = 2.0  # the stated noise counts as this many residuals
+_MOST_DISTRUST = 10.0  # limit on how far c lowers z^2: one observation is enough for a clearly bad arm
 
 
 @register_agent("information_index", source="this project", version=2)
@@ -86,10 +86,10 @@ class InformationIndex(CapturedKernels):
         bonus: Each arm's index minus its mean, when it was last computed, (K, B).
         tree: Tournament tree of the indices, int64 (2 K, B). Node n has the children 2 n and 2 n + 1; the root is 1.
         residuals: Sum of the squared standardised residuals, and their number, (2, B). The ratio is the noise factor.
-        frozen, leader: The terms that only a sweep over all arms computes, (6, B), and its leader, int64 (B,).
+        frozen, leader: The terms that only a sweep over all arms computes, (6, B), and that sweep's leader, int64 (B,).
         arm, rounds_left: The arm that is held, and for how many more rounds, int64 (B,).
         work: Plays and edges played since the last sweep, int64 (B,).
-        unanswered: The round of the last play while no feedback for its arm has come since, else 0, int64 (B,).
+        unanswered: The round of the last play if its arm has had no feedback since, else 0, int64 (B,).
     """
 
     learns_from = ("reward", "observations")
@@ -118,20 +118,22 @@ class InformationIndex(CapturedKernels):
         self.a = a
         self.c = c
         self._problem = problem
-        self._whole_graph = graph_of(problem)
+        self._whole_graph = get_feedback_graph(problem)
         self._graphs: list[tuple[FeedbackGraph, Graph]] = []
-        self._graph = self._for_kernels(self._whole_graph)
+        self._graph = self._convert_graph(self._whole_graph)
         self._rule = self._make_rule()
+
         n_arms, size = problem.n_arms, streams.size
         # Column-major, because each replication works on its own arms at its own times.
-        by_arm = partial(np.zeros, (n_arms, size), order="F")
-        self.information = by_arm()
-        self.mean = by_arm()
-        self.count = by_arm(np.int64)
-        self.concentration = by_arm()
-        self.pending = by_arm()
-        self.pulls = by_arm(np.int64)
-        self.bonus = by_arm()
+        allocate_per_arm = partial(np.zeros, (n_arms, size), order="F")
+        self.information = allocate_per_arm()
+        self.mean = allocate_per_arm()
+        self.count = allocate_per_arm(np.int64)
+        self.concentration = allocate_per_arm()
+        self.pending = allocate_per_arm()
+        self.pulls = allocate_per_arm(np.int64)
+        self.bonus = allocate_per_arm()
+
         self.tree = np.zeros((2 * n_arms, size), np.int64, order="F")
         self.tree[n_arms:] = np.arange(n_arms)[:, None]
         self.residuals = np.full((2, size), _PRIOR_RESIDUALS)
@@ -141,8 +143,9 @@ class InformationIndex(CapturedKernels):
         self.rounds_left = np.zeros(size, np.int64)
         self.work = np.zeros(size, np.int64)
         self.unanswered = np.zeros(size, np.int64)
+
         private: dict[str, Any] = {
-            "priority": np.asfortranarray(tie_breakers(streams, n_arms)),
+            "priority": np.asfortranarray(draw_tie_breakers(streams, n_arms)),
             "price": np.zeros(n_arms),
         }
         self._state = State(**{name: getattr(self, name) for name in State._fields if name not in private}, **private)
@@ -164,7 +167,7 @@ class InformationIndex(CapturedKernels):
 
     def act(self, t: int, context: Any = None) -> IntArray:
         graph_at = self._problem.graph_at
-        graph = self._graph if graph_at is None else self._for_kernels(graph_at(t))
+        graph = self._graph if graph_at is None else self._convert_graph(graph_at(t))
         launch(choose, self._graph, graph, self._rule, self._state, t, self._action)
         return self._action
 
@@ -175,12 +178,12 @@ class InformationIndex(CapturedKernels):
         self._learn(t, action, feedback, seen)
 
     def _learn(self, t: int, action: IntArray, feedback: Feedback, arrived: BoolArray | None) -> None:
-        known = self._graph, self._rule, self._state
+        state = self._graph, self._rule, self._state
         if self._problem.has_side_observations:
             revealed = feedback.revealed(self._problem, action)
-            launch(learn_revealed, *known, revealed, t, action, feedback.reward, arrived)
+            launch(learn_revealed, *state, revealed, t, action, feedback.reward, arrived)
         else:
-            launch(learn_reward, *known, self._whole_graph.own_sd, t, action, feedback.reward, arrived)
+            launch(learn_reward, *state, self._whole_graph.own_sd, t, action, feedback.reward, arrived)
 
     def estimate_rewards(self, context: Any = None) -> FloatArray:
         """Return the weighted means of all observations, (K, B)."""
@@ -194,11 +197,12 @@ class InformationIndex(CapturedKernels):
             return None
         return Revealed.nothing(self._whole_graph.max_degree, self._action.size)
 
-    def _for_kernels(self, graph: FeedbackGraph) -> Graph:
-        """Convert one of the problem's few graphs, once."""
-        for known, converted in self._graphs:
-            if known is graph:
+    def _convert_graph(self, graph: FeedbackGraph) -> Graph:
+        """Return a graph in the form that the kernels read. The problem's few graphs are cached."""
+        for original, converted in self._graphs:
+            if original is graph:
                 return converted
+
         probabilities = graph.probabilities(self._problem.edge_probability)
         converted = Graph(graph.start, graph.seen, precisions(graph.sd), probabilities, graph.stride)
         self._graphs.append((graph, converted))

@@ -7,8 +7,8 @@ sample of the posteriors ``N(mean, 1 / information)``.
 2. Otherwise the doubtful arm is a; or i, if i does not observe itself and is estimated less precisely than a. The LP is
    solved at the estimates.
    - If i observes the doubtful arm, that information is free: play i, unless the LP allocates plays to a anyway. Where
-     i observes it with seven times the noise of another arm, and all rounds so far would not have been enough to tell
-     the two apart, play a.
+     i observes that arm with seven times the noise of another arm, and all rounds so far would not have been enough to
+     tell the two apart, play a.
    - If not, of the arms that have a positive allocation and observe the doubtful arm, play the one whose pulls are
      fewest in proportion to its allocation.
    - A doubtful arm that does not observe itself may be exactly as good as its rival. So i is played if that observer
@@ -23,7 +23,7 @@ The allocation only chooses among observers, so it need not be exact. From 1,000
 sparsely, and only when the number of rounds has grown by a quarter. No K x K matrix is made then.
 
 No guarantee is proved. On each of the 18 worked instances the mean regret of version 1 is within 10 % of the better of
-LP tracking and pooled Thompson sampling at T = 1e3, 1e4 and 1e5: at worst 1.10 times it (a star whose best arm is a
+LP tracking and pooled Thompson sampling at T = 1e3, 1e4 and 1e5: at worst 1.10 times that (a star whose best arm is a
 leaf, at 1e3), mostly below both. The experiment ``worked_instances`` measures that.
 
 Provenance: this project's own algorithm.
@@ -60,8 +60,8 @@ __all__ = ["LPThompson"]
 
 
 @inline
-def precision_between(observers: Edges, played: int, seen: int) -> float:
-    """The precision with which one arm observes another; 0 if it does not."""
+def find_edge_precision(observers: Edges, played: int, seen: int) -> float:
+    """Return the precision of the edge from ``played`` to ``seen``; 0 if there is no such edge."""
     for edge in range(observers.start[seen], observers.start[seen + 1]):
         if observers.end[edge] == played:
             return float(observers.precision[edge])
@@ -69,10 +69,10 @@ def precision_between(observers: Edges, played: int, seen: int) -> float:
 
 
 @inline
-def most_behind(
+def find_lagging_observer(
     observers: Edges, doubt: int, b: int, allocation: FloatArray, pulls: IntArray, priority: FloatArray, default: int
 ) -> int:
-    """The observer of an arm with the fewest pulls in proportion to its allocation; ``default`` if none has one."""
+    """Return the observer of ``doubt`` with the fewest pulls per allocation; ``default`` if all allocations are 0."""
     observer = default
     least = np.inf
     for edge in range(observers.start[doubt], observers.start[doubt + 1]):
@@ -84,7 +84,7 @@ def most_behind(
 
 
 class Knowledge(NamedTuple):
-    """The arrays of `LPThompson`, for kernels: its graph, and its estimates, pulls and allocation (K, B)."""
+    """The arrays of `LPThompson`, for kernels: the graph, and the estimates, pulls and allocation (K, B)."""
 
     observers: Edges
     blind: BoolArray
@@ -98,37 +98,40 @@ class Knowledge(NamedTuple):
 
 @kernel
 def list_doubts(leader: IntArray, sampled: IntArray, lanes: IntArray) -> bool:
-    """Write the number of each lane whose sampled arm is not the leader, else -1, (B,); return whether there is one."""
-    found = False
+    """Write b where lane b's sampled arm is not the leader, else -1, (B,). Return whether any lane is listed."""
+    has_doubts = False
     for b in range(lanes.size):
         lanes[b] = b if sampled[b] != leader[b] else -1
-        found |= sampled[b] != leader[b]
-    return found
+        has_doubts |= sampled[b] != leader[b]
+    return has_doubts
 
 
 @kernel
-def resolve_doubts(known: Knowledge, limited: bool, t: int, leader: IntArray, action: IntArray) -> None:
+def resolve_doubts(knowledge: Knowledge, limited: bool, t: int, leader: IntArray, action: IntArray) -> None:
     """Replace the sampled arm in ``action`` by the play that shows the doubtful arm.
 
     If ``limited``, the leader takes the place of an observer that `is_overpaid`.
     """
-    observers, blind, best_observer, priority, mean, width, pulls, allocation = known
+    observers, blind, best_observer, priority, mean, width, pulls, allocation = knowledge
     needed = 2.0 * log(t) / t
     for b in range(action.size):
         lead, sampled = leader[b], action[b]
         if sampled == lead:
             continue
+
         doubt = sampled
         if blind[lead] and width[lead, b] > width[sampled, b]:  # a leader that does not see itself may be less known
             doubt = lead
-        shown = precision_between(observers, lead, doubt)
-        if shown > 0.0:
+
+        leader_precision = find_edge_precision(observers, lead, doubt)
+        if leader_precision > 0.0:
             gap = mean[lead, b] - mean[doubt, b]
-            best = precision_between(observers, best_observer[doubt, b], doubt)
-            dim = shown < 0.02 * best and shown * gap * gap < needed
-            action[b] = sampled if dim or allocation[sampled, b] > 0.0 else lead
+            best_precision = find_edge_precision(observers, best_observer[doubt, b], doubt)
+            is_faint = leader_precision < 0.02 * best_precision and leader_precision * gap * gap < needed
+            action[b] = sampled if is_faint or allocation[sampled, b] > 0.0 else lead
             continue
-        observer = most_behind(observers, doubt, b, allocation, pulls, priority, best_observer[doubt, b])
+
+        observer = find_lagging_observer(observers, doubt, b, allocation, pulls, priority, best_observer[doubt, b])
         action[b] = observer
         if limited and blind[doubt]:
             spread = math.sqrt(width[lead, b] * width[lead, b] + width[sampled, b] * width[sampled, b])
@@ -150,7 +153,7 @@ class LPThompson(ProgramPolicy):
         self._leader = np.empty(streams.size, dtype=np.int64)
         self._doubting = np.full(streams.size, -1)
 
-    def _knowledge(self) -> Knowledge:
+    def _collect_knowledge(self) -> Knowledge:
         return Knowledge(
             observers=self.side.observers,
             blind=self.side.blind,
@@ -176,4 +179,4 @@ class LPThompson(ProgramPolicy):
 
     def _explore(self, t: int) -> None:
         self.solve(self._doubting)
-        launch(resolve_doubts, self._knowledge(), self._limits_observer_cost, t, self._leader, self._action)
+        launch(resolve_doubts, self._collect_knowledge(), self._limits_observer_cost, t, self._leader, self._action)

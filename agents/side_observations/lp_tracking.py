@@ -48,14 +48,14 @@ from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from ..stochastic.kl_ucb import common_budget
-from ._tracking import Observers, TrackingPolicy, track
+from ._tracking import Observers, TrackingPolicy, track_allocation
 
 __all__ = ["LPTracking"]
 
 
 @kernel
 def separated(budget: float, mean: FloatArray, width: FloatArray, leader: IntArray, certain: BoolArray) -> None:
-    """Likelihood-ratio test of each lane's leader against every other arm: write whether it passes all, (B,)."""
+    """Write whether each lane's leader passes the likelihood-ratio test against every other arm, (B,)."""
     leader_mean = np.empty(leader.size)
     leader_variance = np.empty(leader.size)
     certain.fill(True)
@@ -63,6 +63,7 @@ def separated(budget: float, mean: FloatArray, width: FloatArray, leader: IntArr
         root = width[leader[b], b]
         leader_mean[b] = mean[leader[b], b]
         leader_variance[b] = root * root
+
     for j in range(mean.shape[0]):
         for b in range(leader.size):
             gap = leader_mean[b] - mean[j, b]
@@ -94,6 +95,7 @@ def allocate_to_faint_arms(
             variance = width[j, b] * width[j, b] + width[lead, b] * width[lead, b]
             if j == lead or gap * gap >= 2.0 * budget * variance:
                 continue
+
             less_known = j if width[j, b] > width[lead, b] else lead
             share = precision[lead, less_known] * observers.per_look[less_known]
             if share > 0.0 and share * budget * budget < 1.0:
@@ -103,13 +105,13 @@ def allocate_to_faint_arms(
 
 @kernel
 def has_faint_edges(least_share: float, budget: float) -> bool:
-    """Return whether the edge with the least share of the precision of its arm's best observer is faint."""
+    """Return whether any edge is faint. ``least_share`` is the least precision relative to an arm's best observer."""
     return least_share * budget * budget < 1.0
 
 
 @kernel
-def with_margin(t: int, budget: float) -> float:
-    """The program neglects the leader's own variance. With this margin, meeting the targets passes the test."""
+def add_margin(t: int, budget: float) -> float:
+    """Add a margin for the leader's variance, which the LP neglects, so that meeting the targets passes the test."""
     return budget + 1.0 / math.sqrt(t)
 
 
@@ -119,7 +121,7 @@ class LPTracking(TrackingPolicy):
     """LP tracking: follows the lower-bound linear program; asymptotically optimal.
 
     Args:
-        c: Weight of ``log(log(t))`` in the exploration level f(t). A larger one explores more.
+        c: Weight of ``log(log(t))`` in the exploration level f(t). A larger c explores more.
         always_solve: Solve the linear program in every round, even where it is not used, to measure its cost.
     """
 
@@ -130,6 +132,7 @@ class LPTracking(TrackingPolicy):
         super().__init__(problem, streams, **shared)
         self.c = c
         self.always_solve = always_solve
+
         self._targets = np.zeros(self.allocation.shape)
         shares = self.side.precision * np.where(self.side.visible, self._observers.per_look, 0.0)
         self._least_share = float(shares.min(where=shares > 0.0, initial=np.inf))
@@ -144,8 +147,10 @@ class LPTracking(TrackingPolicy):
     def _track(self, t: int, lanes: IntArray, budget: float, action: IntArray) -> None:
         targets = self._targets
         launch(copy_matrix, self.allocation, targets)
-        known = self.mean, self.width, self.side.precision, self._observers
-        raise_targets = partial(launch, allocate_to_faint_arms, lanes, budget, *known, action, targets)
+
+        estimates = self.mean, self.width, self.side.precision, self._observers
+        raise_targets = partial(launch, allocate_to_faint_arms, lanes, budget, *estimates, action, targets)
         launch_if(partial(has_faint_edges, self._least_share, budget), raise_targets)
-        level = evaluate(with_margin, t, budget)
-        launch(track, lanes, level, targets, self.pulls, self.mean, self.width, self._observers, action)
+
+        level = evaluate(add_margin, t, budget)
+        launch(track_allocation, lanes, level, targets, self.pulls, self.mean, self.width, self._observers, action)

@@ -4,7 +4,7 @@ Once every arm has been observed, the linear program of the lower bound is solve
 s counting the rounds of exploration so far:
 
 - if every arm i but the leader has ``pulls[i] >= (1 + gamma) allocation[i] log(t)``, play the leader;
-- otherwise add 1 to s; play the arm with the fewest pulls if they are at most ``epsilon s``, else the one with the
+- otherwise add 1 to s; play the arm with the fewest pulls if they are at most ``epsilon s``, else the arm with the
   smallest ``pulls[i] / allocation[i]``.
 
 The asymptotic regret is at most the constant of the lower bound times a factor that tends to 1 with epsilon and gamma.
@@ -52,23 +52,26 @@ def explore(
     n_arms = pulls.shape[0]
     for b in range(action.size):
         leader = action[b]
-        fewest = -1
-        behind = -1
+        least_pulled = -1
+        most_behind = -1
         enough = True
         least = math.inf
         for i in range(n_arms):
             wanted = allocation[i, b]
-            if visible[i] and (fewest < 0 or comes_before(pulls[i, b], pulls[fewest, b], priority, i, fewest, b)):
-                fewest = i
+            if visible[i] and (
+                least_pulled < 0 or comes_before(pulls[i, b], pulls[least_pulled, b], priority, i, least_pulled, b)
+            ):
+                least_pulled = i
             if i != leader and wanted > 0.0:
                 enough &= pulls[i, b] >= target * wanted
                 share = pulls[i, b] / wanted
-                if comes_before(share, least, priority, i, behind, b):
-                    behind, least = i, share
+                if comes_before(share, least, priority, i, most_behind, b):
+                    most_behind, least = i, share
+
         exploring[b] = 0 if enough else 1
         if not enough:
-            forced = pulls[fewest, b] <= epsilon * (explored[b] + 1)
-            action[b] = fewest if forced else behind
+            forced = pulls[least_pulled, b] <= epsilon * (explored[b] + 1)
+            action[b] = least_pulled if forced else most_behind
 
 
 @register_agent("ossb", source="Combes, Magureanu and Proutiere (2017), Alg. 1", version=3)
@@ -79,7 +82,7 @@ class OSSB(ProgramPolicy):
     Args:
         epsilon: Share of the exploration rounds that every arm gets, below 1 / K. Default: 0.01, or half of 1 / K if
             that is less.
-        gamma: Extra plays beyond the allocation, as a share of it.
+        gamma: Extra plays beyond the allocation, as a share of the allocation.
 
     Attributes:
         explored: Rounds of exploration s, int64 (B,).
@@ -95,6 +98,7 @@ class OSSB(ProgramPolicy):
         if not 0 <= epsilon < 1 / problem.n_arms:
             raise ValueError(f"epsilon must lie in [0, 1/K) = [0, {1 / problem.n_arms:g}), got {epsilon}")
         checks.at_least("gamma", gamma, 0, "it adds exploration")
+
         super().__init__(problem, streams, **shared)
         self.epsilon = epsilon
         self.gamma = gamma
@@ -105,6 +109,7 @@ class OSSB(ProgramPolicy):
     def choose(self, t: int) -> IntArray:
         self.solve(self._lanes)
         launch(argmax, self.mean, self._action, self._best)
+
         target = evaluate(logarithmic_budget, t, 1.0 + self.gamma)
         counts = self.explored, self._exploring
         arms = self.pulls, self.side.visible, self._priority

@@ -5,12 +5,13 @@ The method is that of `agents/stochastic/_information.py`, with the posteriors N
 
     gain[i] = sum over j of spread[j] / sigma[i, j]^2
 
-A suboptimal arm that is informative about the good ones is played as long as its gain outweighs its regret. Without
-side information it is information-directed sampling for Gaussian rewards [1]; the sum over arms is this project's.
+A suboptimal arm that is informative about the good arms is played as long as its gain outweighs its regret. Without
+side information the agent is information-directed sampling for Gaussian rewards [1]; the sum over arms is this
+project's.
 
 The spreads are sums over a grid. For a posterior that is narrower than a cell, such a sum is mostly the error of the
-grid, which a precise edge would magnify. The true spread is at most the variance v, and shrinks like v^2. So it is
-capped at ``v * v / cell^2`` there: an arm that was seen without noise has nothing more to tell.
+grid, which a precise edge would magnify. The true spread is at most the variance v, and shrinks like v^2. So the spread
+is capped at ``v * v / cell^2`` there: an arm that was seen without noise has nothing more to tell.
 
 References:
     [1] Russo and Van Roy, "Learning to Optimize via Information-Directed Sampling", Operations Research 66 (2018).
@@ -33,20 +34,22 @@ __all__ = ["PooledIDS"]
 
 
 @kernel
-def directed_with_cap(
+def choose_with_capped_spreads(
     means: FloatArray, widths: FloatArray, shapes: FloatArray, precision: FloatArray,
     uniform: FloatArray, action: IntArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """`directed`, with a cap on the spread of each posterior that is narrower than a cell."""
+    """Sample as `directed` does, with a cap on the spread of each posterior that is narrower than a cell."""
     gain = np.empty(means.shape[0])
     for b in range(action.size):
         regret, chance, mean_if_best = weigh_best(means, widths, shapes, b)
+
         low = high = -np.inf
         for k in range(gain.size):
             low = max(low, means[k, b] - REACH * widths[k, b])
             high = max(high, means[k, b] + REACH * widths[k, b])
             gain[k] = 0.0
         cell = max((high - low) / CELLS, 1e-12 * (1.0 + abs(high)))
+
         for k in range(gain.size):
             spread = spread_of(k, chance, mean_if_best)
             if widths[k, b] < cell:
@@ -54,6 +57,7 @@ def directed_with_cap(
                 spread = min(spread, narrow * narrow)
             for i in range(gain.size):
                 gain[i] += precision[i, k] * spread
+
         action[b] = best_mixture(regret, gain, uniform[b])
 
 
@@ -69,5 +73,7 @@ class PooledIDS(PooledPolicy):
         self._stream = streams.agent
 
     def choose(self, t: int) -> IntArray:
-        directed_with_cap(self.mean, self.width, self._normal, self._precision, self._stream.uniform(t), self._action)
+        choose_with_capped_spreads(
+            self.mean, self.width, self._normal, self._precision, self._stream.uniform(t), self._action
+        )
         return self._action

@@ -1,16 +1,17 @@
 """Thompson sampling for side observations (TS-SO): posteriors that use every observation.
 
-Once every arm has been observed, it plays the arm with the largest sample of its posterior under a flat prior,
+Once every arm has been observed, the agent plays the arm with the largest sample of its posterior under a flat prior,
 
     sample[j] ~ N(mean[j], 1 / information[j])
 
 where mean is the precision-weighted mean of all observations of arm j, and information the sum of their precisions.
-Without side information it is Gaussian Thompson sampling [1], whose regret matches the Lai-Robbins bound to first
-order. With it, it is a natural baseline and not the algorithm of a paper; no arm is played for its side observations.
+Without side information this is Gaussian Thompson sampling [1], whose regret matches the Lai-Robbins bound to first
+order. With side information, the agent is a natural baseline and not the algorithm of a paper; no arm is played for its
+side observations.
 
 Limit: an arm that does not observe itself is played whenever its sample is the largest, which gives no information
-about it. If the other arms that are played do not observe it either, its estimate is not corrected, and the regret may
-be linear.
+about that arm. If the other arms that are played do not observe it either, its estimate is not corrected, and the
+regret may be linear.
 
 References:
     [1] Korda, Kaufmann and Munos, "Thompson Sampling for 1-Dimensional Exponential Family Bandits", NIPS 2013.
@@ -37,7 +38,7 @@ __all__ = ["PooledThompson"]
 class PooledThompson(PooledPolicy):
     """Thompson sampling with Gaussian posteriors that pool all side observations.
 
-    There is no rule for ties: samples are continuous, and equal ones have probability zero.
+    There is no rule for ties: samples are continuous, and ties have probability zero.
     """
 
     follows_graph = True

@@ -1,13 +1,13 @@
 """Pooled UCB for side observations (UCB-SO): UCB1 on estimates that use every observation.
 
-Once every arm has been observed, it plays the arm with the largest index
+Once every arm has been observed, the agent plays the arm with the largest index
 
     mean[j] + sqrt(2 f(t) / information[j]),    f(t) = log(t) + c log(log(t))
 
 where mean is the precision-weighted mean of all observations of arm j, and information the sum of their precisions.
-For Gaussian noise this is KL-UCB's index, too. With side information it is a natural baseline, not the algorithm of
-a paper: nothing makes it play an arm for its side observations, so its regret may stay far above the constant of the
-lower bound. Without, it is Gaussian KL-UCB, with O(sum sd^2 / gap * log T) regret.
+For Gaussian noise this is KL-UCB's index, too. With side information the agent is a natural baseline, not the algorithm
+of a paper: nothing makes it play an arm for its side observations, so its regret may stay far above the constant of the
+lower bound. Without side information, the agent is Gaussian KL-UCB, with O(sum sd^2 / gap * log T) regret.
 
 An arm that does not observe itself is played only if it is certainly the best,
 
@@ -16,7 +16,7 @@ An arm that does not observe itself is played only if it is certainly the best,
 and otherwise the agent plays the best observer of that arm or of its strongest rival, whichever is estimated less
 precisely. That rule is this project's own. Observing the arm alone is not enough: its rival would stay uncertain, and
 the regret would grow linearly. Two such arms may be equally good. So once the observer has cost more than r in each
-round so far, the one with the larger mean is played instead, which leaves a regret of about T^(2/3).
+round so far, the arm with the larger mean is played instead, which leaves a regret of about T^(2/3).
 
 References:
     [1] Caron, Kveton, Lelarge and Bhagat, "Leveraging Side Observations in Stochastic Bandits", UAI 2012 (UCB-N: the
@@ -60,22 +60,26 @@ def ask_observers(
     limited: bool,
     action: IntArray,
 ) -> None:
-    """Replace an uncertain arm without a self-loop by the best observer of it, or of its strongest rival.
+    """Replace an uncertain arm without a self-loop by the best observer of that arm or of its strongest rival.
 
-    ``best_observer`` is (K, B), and the weight of its observations (K,). If ``limited``, `is_overpaid` applies.
+    ``best_observer`` is (K, B), and ``largest_weight`` (K,) is the weight of the best observer's observations. If
+    ``limited``, the better of the two arms replaces an observer that `is_overpaid`.
     """
     for b in range(action.size):
         a = action[b]
         rival = -1
         if not blind[a]:
             continue
+
         for k in range(index.shape[0]):
             if k != a and (rival < 0 or index[k, b] > index[rival, b]):
                 rival = k
+
         if 2.0 * mean[a, b] - index[a, b] < index[rival, b]:
             less_known = rival if width[rival, b] > width[a, b] else a
             observer = best_observer[less_known, b]
             better = rival if mean[rival, b] > mean[a, b] else a
+
             plays = 1.0 / (width[less_known, b] * width[less_known, b] * largest_weight[less_known])
             cost = mean[better, b] - mean[observer, b]
             radius = index[less_known, b] - mean[less_known, b]
@@ -85,7 +89,7 @@ def ask_observers(
 
 @inline
 def exploration_factor(t: int, c: float) -> float:
-    """The part of the bonus that all arms share."""
+    """Return the part of the bonus that all arms share."""
     return math.sqrt(2.0 * common_budget(t, c))
 
 
@@ -108,6 +112,7 @@ class PooledUCB(PooledPolicy):
         self.c = c
         self._index = empty(self.mean.shape)
         self._ones = np.ones(self.n_arms)
+
         self._largest_weight = np.zeros(self.n_arms)
         np.maximum.at(self._largest_weight, self.side.graph.seen, self._edge_weights)
         self._any_blind = bool(self.side.blind.any())
@@ -120,6 +125,7 @@ class PooledUCB(PooledPolicy):
         if self._tie is None and not self._any_blind and is_built_in(self.index) and is_built_in(self.largest):
             launch(ucb1.choose, self.mean, self.width, self._ones, self._factor(t), self._action, self._best)
             return self._action
+
         fill_index(self.index, t, self._index, self.information)
         action = self.largest(t, self._index)
         if self._any_blind:

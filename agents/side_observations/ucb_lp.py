@@ -10,7 +10,7 @@ arms B that are left:
 3. drop from B every arm with ``mean + r < max of mean - r over B``, where ``r = sqrt(log(T D^2) / (2 n))``.
 
 The regret is O(log T); in the cover phases it scales with the sum of z rather than with the number of arms.
-It uses the horizon T, and assumes gaps of at most 1.
+The agent uses the horizon T, and assumes gaps of at most 1.
 
 Differences from [1]: for Gaussian observations r is multiplied by ``2 sigma``, sigma being the largest noise level
 (rewards in [0, 1] are sub-Gaussian with 1/2); means are plain averages of all observations; in step 2 the best observer
@@ -54,10 +54,18 @@ def play_phase(
     phase: IntArray,
     action: IntArray,
 ) -> None:
-    """Next arm of each lane, after the eliminations that are due.
+    """Eliminate the arms that are due, and write the next arm of each lane.
 
-    phases: n, r and the fewest arms for which the cover is used, (M, 3). targets: plays of the cover, (M, K).
-    stand_in: whom to play to see an arm, (K,). seen: how often an arm was seen, (K, B). left: arms not dropped, (K, B).
+    Args:
+        phases: Each phase's n, r, and least number of arms for which the cover is used, (M, 3).
+        targets: Plays of the cover in each phase, (M, K).
+        stand_in: The arm to play in order to observe each arm, (K,).
+        mean: Mean of each arm's observations, (K, B).
+        seen: Number of observations of each arm, (K, B).
+        pulls: Number of plays of each arm, (K, B).
+        left: The arms that are not eliminated, (K, B).
+        phase: The phase of each lane, (B,).
+        action: Receives the arms, (B,).
     """
     n_arms = mean.shape[0]
     for b in range(action.size):
@@ -74,6 +82,7 @@ def play_phase(
             if n_left <= 1 or m >= phases.shape[0]:
                 arm = max(top, 0)
                 break
+
             n = phases[m, 0]
             radius = phases[m, 1]
             fewest = phases[m, 2]
@@ -85,6 +94,7 @@ def play_phase(
                 elif left[k, b] and seen[k, b] < n:
                     arm = stand_in[k]
                     break
+
             if arm < 0:
                 for k in range(n_arms):
                     left[k, b] = left[k, b] and mean[k, b] + radius >= mean[top, b] - radius
@@ -103,7 +113,7 @@ class UCBLP(PooledPolicy):
     """
 
     uses_horizon = True
-    reads_revealed = False  # its phases count on every edge
+    reads_revealed = False  # the phases assume that every edge fires
 
     def __init__(
         self,
@@ -116,20 +126,22 @@ class UCBLP(PooledPolicy):
         horizon = known_horizon(problem, "to choose its phases", "use ucb_n")
         checks.positive("scale", scale, "it is the standard deviation of one observation", optional=True)
         super().__init__(problem, streams)
+
         side = self.side
         self.cover_plays = side.covering_plays()
-        largest = scale
-        if largest is None:
-            largest = float(side.graph.sd.max(initial=0.0))
-        self._phases = phase_table(horizon, largest, float(self.cover_plays.sum()), cover_while)
+        sigma = scale
+        if sigma is None:
+            sigma = float(side.graph.sd.max(initial=0.0))
+        self._phases = build_phase_table(horizon, sigma, float(self.cover_plays.sum()), cover_while)
         self._targets = np.ceil(np.outer(self._phases[:, 0], self.cover_plays) - 1e-9)
         self._stand_in = np.where(side.blind, side.best_observer, np.arange(self.n_arms))
+
         self.left = np.repeat(side.visible[:, None], streams.size, axis=1)
         self.phase = np.zeros(streams.size, dtype=np.int64)
         self.pulls = np.zeros(self.mean.shape, dtype=np.int64)
 
     def weigh_edges(self) -> FloatArray:
-        """Every observation counts 1, so that ``information`` is their number."""
+        """Give every observation the weight 1, so that ``information`` counts observations."""
         return np.ones(self.side.graph.seen.size)
 
     def act(self, t: int, context: Any = None) -> IntArray:
@@ -146,8 +158,8 @@ class UCBLP(PooledPolicy):
         super()._update_where(t, action, feedback, seen)
 
 
-def phase_table(horizon: int, sigma: float, cover: float, cover_while: str) -> FloatArray:
-    """One row (n, r, fewest arms for which the cover is used) for each phase, shape (M, 3)."""
+def build_phase_table(horizon: int, sigma: float, cover: float, cover_while: str) -> FloatArray:
+    """Return one row (n, r, fewest arms for which the cover is used) for each phase, shape (M, 3)."""
     rows = []
     resolution = 1.0
     while horizon * resolution**2 >= math.e:

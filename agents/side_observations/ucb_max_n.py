@@ -1,13 +1,13 @@
 """UCB-MaxN (Caron, Kveton, Lelarge and Bhagat, 2012): UCB-N that plays the best neighbour of the chosen arm.
 
-Let I be the arm with the largest index of UCB-N. It plays the arm with the largest mean among those that I observes, I
-itself first among equals, then the lowest. On undirected graphs with self-loops its regret is O(log T), with constants
-no worse than UCB-N's ([1], Theorem 2).
+Let I be the arm with the largest index of UCB-N. UCB-MaxN plays the arm with the largest mean among those that I
+observes, I itself first among equals, then the lowest. On undirected graphs with self-loops its regret is O(log T),
+with constants no worse than UCB-N's ([1], Theorem 2).
 
 **On other noise matrices the regret is linear in general.** The played arm can replace I because it observes I as well
 as I observes it. Where it does not, nothing new is learned about I, its index never falls, and the same play is
-repeated for ever: for instance where arm 0 observes all others and they observe only themselves. It is here as
-published, as a baseline for symmetric matrices.
+repeated for ever: for instance where arm 0 observes all others and they observe only themselves. The agent is
+implemented as published, as a baseline for symmetric matrices.
 
 Differences from [1]: those of `ucb_n`; and if I observes no arm, its best observer is played.
 
@@ -33,7 +33,7 @@ __all__ = ["UCBMaxN"]
 
 
 @kernel
-def best_seen(mean: FloatArray, shown: Edges, best_observer: IntArray, action: IntArray) -> None:
+def choose_best_neighbour(mean: FloatArray, shown: Edges, best_observer: IntArray, action: IntArray) -> None:
     """Replace each lane's arm by its out-neighbour of largest mean; ``mean`` and ``best_observer`` are (K, B)."""
     for b in range(action.size):
         chosen = action[b]
@@ -51,9 +51,9 @@ class UCBMaxN(UCBN):
 
     def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
         super().__init__(problem, streams, **shared)
-        self._any_blind = False  # its own rule takes the place of the one in pooled_ucb
+        self._any_blind = False  # `choose` replaces pooled_ucb's rule for arms without a self-loop
 
     def choose(self, t: int) -> IntArray:
         action = super().choose(t)
-        best_seen(self.mean, self.side.shown, self._best_observer, action)
+        choose_best_neighbour(self.mean, self.side.shown, self._best_observer, action)
         return action

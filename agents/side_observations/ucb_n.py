@@ -1,15 +1,15 @@
 """UCB-N (Caron, Kveton, Lelarge and Bhagat, 2012): UCB1 that counts observations in place of plays.
 
-Once every arm has been observed, it plays the arm with the largest index
+Once every arm has been observed, the agent plays the arm with the largest index
 
     mean[j] + scale[j] * sqrt((2 log t) / O[j])
 
-where O counts the observations of arm j, whichever arm was played, and mean is their plain average. Its regret
+where O counts the observations of arm j, whichever arm was played, and mean is their plain average. The regret
 is O(log T), and the constant a sum over a clique cover of the feedback graph rather than over arms ([1], Theorem 1).
 
-For Bernoulli rewards ``scale`` is 1, as in [1]. For Gaussian ones, which [1] does not have, it is the largest noise
-level with which the arm may be observed, so that the bonus holds for all of its observations; where there is only one
-level this is `pooled_ucb`. An arm that does not observe itself is handled as `pooled_ucb` handles it.
+For Bernoulli rewards ``scale`` is 1, as in [1]. For Gaussian rewards, which [1] does not have, ``scale`` is the largest
+noise level with which the arm may be observed, so that the bonus holds for all of its observations; where there is only
+one level this is `pooled_ucb`. An arm that does not observe itself is handled as in `pooled_ucb`.
 
 References:
     [1] Caron, Kveton, Lelarge and Bhagat, "Leveraging Side Observations in Stochastic Bandits", UAI 2012.
@@ -48,26 +48,26 @@ class UCBN(PooledUCB):
 
     def __init__(self, problem: Problem, streams: Streams, *, scale: float | None = None, tie: Tie = "first") -> None:
         checks.within("scale", scale, "[1e-75, 1e75]", "it is the standard deviation of one observation", optional=True)
-        self.scale = 1.0 if scale is None and _in_unit_interval(problem) else scale
+        self.scale = 1.0 if scale is None and _is_in_unit_interval(problem) else scale
         super().__init__(problem, streams, tie=tie)
 
     def weigh_edges(self) -> FloatArray:
-        """``scale^-2`` for every observation of an arm, so that weighted means are plain ones: (E,)."""
+        """Return the weight ``scale^-2`` of each edge, (E,). An arm's weights are equal, so its mean is unweighted."""
         graph = self.side.graph
         if self.scale is not None:
             return np.full(graph.seen.size, self.scale**-2.0)
-        return np.concatenate([_least_precision(one) for one in graph.unstack()])
+        return np.concatenate([_find_least_precisions(part) for part in graph.unstack()])
 
 
-def _least_precision(graph: FeedbackGraph) -> FloatArray:
+def _find_least_precisions(graph: FeedbackGraph) -> FloatArray:
     """Return for each edge the precision of the noisiest observer of the arm that it reveals, (E,)."""
     least = np.full(graph.n_arms, np.inf)
     np.minimum.at(least, graph.seen, precisions(graph.sd))
     return least[graph.seen]
 
 
-def _in_unit_interval(problem: Problem) -> bool:
-    """Whether side observations are only known to lie in [0, 1], and so have the noise level 1/2."""
+def _is_in_unit_interval(problem: Problem) -> bool:
+    """Return whether side observations are only known to lie in [0, 1], and so have the noise level 1/2."""
     graph = problem.feedback_graph
     bounded = problem.reward_range == (0.0, 1.0) and problem.noise_sd is None
     return bounded and graph is not None and bool((graph.sd == 0.5).all())

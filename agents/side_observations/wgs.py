@@ -8,8 +8,8 @@ Otherwise an arm with too few observations is observed (forced exploration up to
 of exploration), or else an arm with fewer than ``allocation f(t)`` pulls is played. The asymptotic regret is at most
 ``4 alpha C log T`` with alpha > 2 and C the constant of the lower bound: within a factor of about 8.
 
-Among the arms that are short of pulls, [1] leaves the choice free; here it is the rule of
-`agents/side_observations/_tracking.py`, because others were measured to stall.
+Among the arms that are short of pulls, [1] leaves the choice free; this agent uses the rule of
+`agents/side_observations/_tracking.py`, because other rules were measured to stall.
 
 Provenance: written from general knowledge of [1], not from its text. The constants are this project's choices.
 
@@ -39,18 +39,22 @@ __all__ = ["WGS"]
 
 
 @kernel
-def seen_enough(budget: float, mean: FloatArray, width: FloatArray, leader: IntArray, certain: BoolArray) -> None:
+def certify_by_information(
+    budget: float, mean: FloatArray, width: FloatArray, leader: IntArray, certain: BoolArray
+) -> None:
     """Write whether each arm, and the leader, was seen well enough for its gap, (B,)."""
     leader_mean = np.empty(leader.size)
     least_gap = np.full(leader.size, math.inf)
     certain.fill(True)
     for b in range(leader.size):
         leader_mean[b] = mean[leader[b], b]
+
     for j in range(mean.shape[0]):
         for b in range(leader.size):
             gap = leader_mean[b] - mean[j, b] if leader[b] != j else math.inf
             least_gap[b] = gap if gap < least_gap[b] else least_gap[b]
             certain[b] &= gap * gap >= 2.0 * budget * width[j, b] * width[j, b]
+
     for b in range(leader.size):
         width_b = width[leader[b], b]
         certain[b] &= least_gap[b] * least_gap[b] >= 2.0 * budget * width_b * width_b
@@ -74,4 +78,4 @@ class WGS(TrackingPolicy):
         return evaluate(logarithmic_budget, t, 4.0 * self.alpha)
 
     def certify(self, budget: float, leader: IntArray, certain: BoolArray) -> None:
-        launch(seen_enough, budget, self.mean, self.width, leader, certain)
+        launch(certify_by_information, budget, self.mean, self.width, leader, certain)
