@@ -29,7 +29,7 @@ def compute_family_bound(
 ) -> Bound | None:
     """Return the bound for a family with one parameter, whose arms have the Lai-Robbins ``terms``, gap / KL, (K,).
 
-    It is the Gaussian bound at the variances with ``2 variance / gap^2 = 1 / KL``.
+    The result is the Gaussian bound at the variances with ``2 variance / gap^2 = 1 / KL``.
     """
     gap = gaps(means)
     sd = np.sqrt(gap * terms / 2.0)
@@ -40,14 +40,14 @@ def compute_family_bound(
 
 def _solve_program(name: str, means: FloatArray, graphs: Sequence[FeedbackGraph], **options: Any) -> Bound | None:
     try:
-        least = graph_bound(means, graphs, **options)
+        solution = graph_bound(means, graphs, **options)
     except ValueError:  # the gaps or noise levels span too many orders of magnitude
         return None
-    if not np.isfinite(least.value):
+    if not np.isfinite(solution.value):
         return None
-    return Bound(name, np.array([least.value]), allocation=np.where(gaps(means) > 0, least.allocation, np.nan))
+    return Bound(name, np.array([solution.value]), allocation=np.where(gaps(means) > 0, solution.allocation, np.nan))
 
 
 def _fire_always(graph: FeedbackGraph, sd: FloatArray, edge_probability: float) -> FeedbackGraph:
-    """Return a graph whose edges always fire, and carry the mean information of these at the levels ``sd`` (E,)."""
+    """Return a graph whose edges always fire, with the given edges' mean information at the levels ``sd`` (E,)."""
     return replace(graph, sd=sd / np.sqrt(graph.probabilities(edge_probability)))

@@ -21,9 +21,9 @@ from bandits.theory.information_lp import warn_of_zeros
 
 from ..stochastic._means import Prior, build_means
 from ._given_graph import MAX_ARMS, BuiltIn, resolve
-from ._topologies import Ends, barabasi_albert, erdos_renyi, listed_edges, named_edges
+from ._topologies import Ends, build_listed_edges, build_named_edges, draw_barabasi_albert, draw_erdos_renyi
 
-__all__ = ["Draw", "Entry", "Graph", "Instance", "Sigma", "Weights", "graph_note", "instance", "resolve"]
+__all__ = ["Draw", "Entry", "Graph", "Instance", "Sigma", "Weights", "describe_graph", "instance", "resolve"]
 
 Draw = int | Literal["each"]
 Entry = float | str | None
@@ -40,7 +40,7 @@ class Graphs(NamedTuple):
     """The feedback graphs of a batch.
 
     Attributes:
-        first: The feedback graph, or those that take turns; if replications differ, those of the first.
+        first: The feedback graph, or the graphs that take turns; if replications differ, the first replication's.
         of_replication: Returns the graphs of a replication, by its number; None if all have the same.
     """
 
@@ -49,7 +49,7 @@ class Graphs(NamedTuple):
 
 
 class Instance(NamedTuple):
-    """The means of a batch, (K,), or (K, B) if each replication draws its own; and its feedback graphs."""
+    """A batch's feedback graphs and means. The means are (K,), or (K, B) if they are drawn for each replication."""
 
     means: FloatArray
     graphs: Graphs
@@ -75,18 +75,18 @@ def instance(
 ) -> Instance:
     """Return the instance of a batch; draw what is not given.
 
-    ``priors`` are those that ``prior`` may name. The keywords are the parameters of `GaussianSideObservations`.
+    ``priors`` are the priors that ``prior`` may name. The keywords are the parameters of `GaussianSideObservations`.
 
     Raises:
         ValueError: Parameters contradict each other, one is missing, or an entry is wrong.
     """
     given = {"means": means, "sigma": sigma, "graph": graph, "n_arms": n_arms, "self_loops": self_loops}
     # A declaration is resolved already, but a direct call of the constructor is not. None leaves it to the graph.
-    read = resolve(given | {"weights": weights, "directed": directed or None, "graphs": graphs, "edge_sd": edge_sd})
-    means = read["means"]
-    _check_draw(draw, prior, has_means=means is not None, has_random_graph=has_random_graph(read))
+    resolved = resolve(given | {"weights": weights, "directed": directed or None, "graphs": graphs, "edge_sd": edge_sd})
+    means = resolved["means"]
+    _check_draw(draw, prior, has_means=means is not None, has_random_graph=has_random_graph(resolved))
 
-    k = _n_arms(matrix_rows(read["sigma"]) if means is None else means, read["n_arms"])
+    k = _count_arms(get_matrix_rows(resolved["sigma"]) if means is None else means, resolved["n_arms"])
     draw = draw if prior is None else "each"
     if means is not None:
         mean = checks.vector("means", means)
@@ -95,61 +95,63 @@ def instance(
     else:
         mean = _open_numbered_draw(draw).uniforms(_MEANS, k).ravel()
 
-    key_of = partial(_move_key, streams.instance.key)
-    read |= {"n_arms": k, "density": density, "attachments": attachments, "draw": draw}
-    return Instance(mean, build_graphs(read, streams.first, key_of))
+    get_key = partial(_move_key, streams.instance.key)
+    resolved |= {"n_arms": k, "density": density, "attachments": attachments, "draw": draw}
+    return Instance(mean, build_graphs(resolved, streams.first, get_key))
 
 
-def build_graphs(read: Mapping[str, Any], first: int, key_of: Callable[[int], Key]) -> Graphs:
+def build_graphs(resolved: Mapping[str, Any], first: int, get_key: Callable[[int], Key]) -> Graphs:
     """Return the feedback graphs that an environment's parameters describe.
 
     Args:
-        read: The parameters, after `resolve`.
+        resolved: The parameters, after `resolve`.
         first: Number of the batch's first replication.
-        key_of: Returns the key of a replication's random numbers, for ``draw="each"``.
+        get_key: Returns the key of a replication's random numbers, for ``draw="each"``.
 
     Raises:
         ValueError: Parameters contradict each other, or an entry is wrong.
     """
-    graphs_given = _list_graphs(read)
-    directed = bool(read.get("directed"))
-    loops = read.get("self_loops") is not False
-    if (weights := read.get("weights")) is not None:
+    graphs_given = _list_graphs(resolved)
+    directed = bool(resolved.get("directed"))
+    loops = resolved.get("self_loops") is not False
+    if (weights := resolved.get("weights")) is not None:
         raise ValueError(f"weights={weights!r} needs a matrix, edges or a networkx graph as graph. Remove weights.")
-    if directed and all(one is None or isinstance(one, str) for one in graphs_given):
+    if directed and all(graph is None or isinstance(graph, str) for graph in graphs_given):
         raise ValueError(
             f"directed needs a list of edges [i, j] as graph, got graph={graphs_given[0]!r}. Pass such a list, or "
             "remove directed."
         )
-    _check_random(graphs_given, read["density"], read["attachments"])
+    _check_random(graphs_given, resolved["density"], resolved["attachments"])
 
-    k = read["n_arms"]
-    if (rows := matrix_rows(read["sigma"])) is not None:
+    k = resolved["n_arms"]
+    if (rows := get_matrix_rows(resolved["sigma"])) is not None:
         if graphs_given != [None]:
             raise ValueError(
                 "sigma is a matrix, which already defines the feedback graph. Remove graph, or pass a scalar sigma."
             )
         if not loops:
             raise ValueError("sigma is a matrix, whose diagonal already defines the self-loops. Remove self_loops.")
-        return Graphs(warn_of_unobserved_arms([FeedbackGraph.of_matrix(_matrix(rows, k))]))
+        return Graphs(warn_of_unobserved_arms([FeedbackGraph.of_matrix(_read_noise_matrix(rows, k))]))
 
-    for_each = read["draw"] == "each"
-    key = key_of(first) if for_each else _open_numbered_draw(read["draw"]).key
-    density = read["density"] or 0.0
-    builder = _Builder(k, read["sigma"], directed, loops, read["edge_sd"], key, density, read["attachments"])
+    is_per_replication = resolved["draw"] == "each"
+    key = get_key(first) if is_per_replication else _open_numbered_draw(resolved["draw"]).key
+    density = resolved["density"] or 0.0
+    builder = _GraphBuilder(
+        k, resolved["sigma"], directed, loops, resolved["edge_sd"], key, density, resolved["attachments"]
+    )
     built = warn_of_unobserved_arms(builder.build_all(graphs_given))
-    if for_each and has_random_graph(read):
-        return Graphs(built, partial(builder.build_for_replication, graphs_given, key_of))
+    if is_per_replication and has_random_graph(resolved):
+        return Graphs(built, partial(builder.build_for_replication, graphs_given, get_key))
     return Graphs(built)
 
 
-def has_random_graph(read: Mapping[str, Any]) -> bool:
+def has_random_graph(resolved: Mapping[str, Any]) -> bool:
     """Return whether resolved parameters name a graph that is drawn."""
-    return any(graph in ("random", "barabasi_albert") for graph in _list_graphs(read))
+    return any(graph in ("random", "barabasi_albert") for graph in _list_graphs(resolved))
 
 
-def _list_graphs(read: Mapping[str, Any]) -> list[Any]:
-    return list(read["graphs"] or [read.get("graph")])
+def _list_graphs(resolved: Mapping[str, Any]) -> list[Any]:
+    return list(resolved["graphs"] or [resolved.get("graph")])
 
 
 def _open_numbered_draw(draw: int) -> Stream:
@@ -161,7 +163,7 @@ def _move_key(key: Key, replication: int) -> Key:
 
 
 def _check_draw(draw: Draw, prior: str | None, *, has_means: bool, has_random_graph: bool) -> None:
-    """Refuse a ``draw`` or ``prior`` that has nothing to draw, or that contradicts the other."""
+    """Refuse a ``draw`` or ``prior`` that has nothing to draw, or that contradicts the other parameter."""
     if draw != "each":
         checks.whole("draw", draw, 0, 2**32 - 2)
     if prior is not None and has_means:
@@ -178,7 +180,7 @@ def _check_draw(draw: Draw, prior: str | None, *, has_means: bool, has_random_gr
 
 
 @dataclass(frozen=True)
-class _Builder:
+class _GraphBuilder:
     """Builds a feedback graph from the value of ``graph``. Its fields are the environment's other parameters."""
 
     n_arms: int
@@ -191,8 +193,9 @@ class _Builder:
     attachments: int | None
 
     def build_all(self, graphs: Sequence[Graph]) -> list[FeedbackGraph]:
-        """Return the graphs that take turns, or a list of the only one."""
+        """Return the graphs that take turns, or a list with the single graph."""
         built = [self.build(graph, table=_MEANS + 1 + 2 * turn) for turn, graph in enumerate(graphs)]
+
         for turn, other in enumerate(built[1:], 1):
             for arm in np.flatnonzero(other.own_sd != built[0].own_sd):
                 raise ValueError(
@@ -202,36 +205,41 @@ class _Builder:
         return built
 
     def build_for_replication(
-        self, graphs: Sequence[Graph], key_of: Callable[[int], Key], replication: int
+        self, graphs: Sequence[Graph], get_key: Callable[[int], Key], replication: int
     ) -> list[FeedbackGraph]:
         """Return `build_all` with the random numbers of another replication."""
-        return replace(self, key=key_of(replication)).build_all(graphs)
+        return replace(self, key=get_key(replication)).build_all(graphs)
 
     def build(self, graph: Graph, table: int) -> FeedbackGraph:
         """Return the graph; a random one is drawn from the rounds ``table`` and ``table + 1`` of the stream."""
-        low, high = _interval(self.sigma, graph)
-        own = low if low == high else low * math.sqrt(high / low)  # the geometric mean; low may be 0 if they are equal
+        low, high = _read_noise_interval(self.sigma, graph)
+        loop_sd = (
+            low if low == high else low * math.sqrt(high / low)
+        )  # the geometric mean; low may be 0 if they are equal
         if graph == "random":
-            (played, seen), share = erdos_renyi(self.key, table, self.n_arms, self.density)
+            (played, seen), share = draw_erdos_renyi(self.key, table, self.n_arms, self.density)
             levels = low + (high - low) * share
         else:
             played, seen = self._edges(graph, table)
             levels = np.full(played.size, low)
         if self.edge_sd is not None:
             levels = np.resize(np.array(self.edge_sd, dtype=np.float64), played.size)  # again for the reverse edges
+
         if self.loops:
             loopless = np.setdiff1d(np.arange(self.n_arms), played[played == seen])
             played = np.concatenate([played, loopless])
             seen = np.concatenate([seen, loopless])
-            levels = np.concatenate([levels, np.full(loopless.size, own)])
+            levels = np.concatenate([levels, np.full(loopless.size, loop_sd)])
         return FeedbackGraph.of_edges(self.n_arms, played, seen, levels)
 
     def _edges(self, graph: Graph, table: int) -> Ends:
         if graph == "barabasi_albert":
-            return barabasi_albert(self.key, table, self.n_arms, 3 if self.attachments is None else self.attachments)
+            return draw_barabasi_albert(
+                self.key, table, self.n_arms, 3 if self.attachments is None else self.attachments
+            )
         if isinstance(graph, str):
-            return named_edges(graph, self.n_arms)
-        return listed_edges(graph, self.directed, self.n_arms)
+            return build_named_edges(graph, self.n_arms)
+        return build_listed_edges(graph, self.directed, self.n_arms)
 
 
 def _check_random(graphs: Sequence[Graph | None], density: float | None, attachments: int | None) -> None:
@@ -245,11 +253,12 @@ def _check_random(graphs: Sequence[Graph | None], density: float | None, attachm
         raise ValueError(f"attachments={attachments} needs graph='barabasi_albert'. Remove attachments.")
 
 
-def graph_note(graph: object, problem: Problem, graphs: Graphs, noise_factor: float = 1.0) -> str | None:
-    """Return the lines in which a run says which graph it plays, unless its label names it, and what is uncertain."""
+def describe_graph(graph: object, problem: Problem, graphs: Graphs, noise_factor: float = 1.0) -> str | None:
+    """Return a run's note on its graph, unless the label names the graph, and on failing edges or misstated noise."""
     union = problem.feedback_graph
     assert union is not None  # these environments have one
     size = describe_edges(union.n_arms, union.played, union.seen)
+
     sentences = []
     if graphs.of_replication is not None:
         sentences.append("Each replication has a feedback graph of its own.")
@@ -257,6 +266,7 @@ def graph_note(graph: object, problem: Problem, graphs: Graphs, noise_factor: fl
         sentences.append(f"{len(graphs.first)} feedback graphs take turns. Their union: {size}.")
     elif not (isinstance(graph, str) and graph in get_args(BuiltIn)):
         sentences.append(f"Feedback graph: {size}.")
+
     if problem.edge_probability < 1:
         sentences.append(f"Edges fire with probability {problem.edge_probability:g}.")
     if noise_factor != 1:
@@ -264,24 +274,24 @@ def graph_note(graph: object, problem: Problem, graphs: Graphs, noise_factor: fl
     return " ".join(sentences) or None
 
 
-def matrix_rows(sigma: Sigma) -> Sequence[Sequence[Entry]] | None:
-    """Sigma as a matrix, or None where it is one number or a list of numbers."""
+def get_matrix_rows(sigma: Sigma) -> Sequence[Sequence[Entry]] | None:
+    """Return sigma as a matrix, or None where it is one number or a list of numbers."""
     if isinstance(sigma, int | float) or (len(sigma) and all(isinstance(level, int | float) for level in sigma)):
         return None
     return cast(Sequence[Sequence[Entry]], sigma)
 
 
-def _n_arms(of_each: Sized | None, n_arms: int | None) -> int:
-    """Number of arms: the length of the means or of the noise matrix, if either is given."""
-    if of_each is not None:
-        return checks.implied("n_arms", n_arms, len(of_each), "means or sigma")
+def _count_arms(per_arm: Sized | None, n_arms: int | None) -> int:
+    """Return the number of arms: the length of the means or of the noise matrix, if either is given."""
+    if per_arm is not None:
+        return checks.implied("n_arms", n_arms, len(per_arm), "means or sigma")
     if n_arms is None:
         raise ValueError("The number of arms is unknown. Pass means, or n_arms to draw them at random.")
     return checks.whole("n_arms", n_arms, 1, MAX_ARMS)
 
 
-def _interval(sigma: Any, graph: Graph | None) -> tuple[float, float]:
-    """Smallest and largest level where sigma is no matrix."""
+def _read_noise_interval(sigma: Any, graph: Graph | None) -> tuple[float, float]:
+    """Return the smallest and the largest noise level, for a sigma that is a scalar or [low, high]."""
     if isinstance(sigma, int | float):
         if graph is None:
             raise ValueError(
@@ -290,6 +300,7 @@ def _interval(sigma: Any, graph: Graph | None) -> tuple[float, float]:
         if not 0 <= sigma < np.inf:
             raise ValueError(f"A scalar sigma must be at least 0 and finite, got {sigma:g}")
         return float(sigma), float(sigma)
+
     if graph != "random" or len(sigma) != 2:
         raise ValueError(
             f"sigma is a list of {len(sigma)} numbers. Pass a K x K matrix, or [low, high] with graph='random'."
@@ -300,23 +311,25 @@ def _interval(sigma: Any, graph: Graph | None) -> tuple[float, float]:
     return float(low), float(high)
 
 
-def _matrix(sigma: Sequence[Sequence[Entry]], n_arms: int) -> FloatArray:
-    """Noise levels (K, K), checked: infinite where nothing is seen."""
+def _read_noise_matrix(sigma: Sequence[Sequence[Entry]], n_arms: int) -> FloatArray:
+    """Check a noise matrix and return it as an array (K, K), with infinity where nothing is observed."""
     if len(sigma) != n_arms:
         raise ValueError(f"sigma has {len(sigma)} rows, expected {n_arms}: one for each of the means")
     for i, row in enumerate(sigma):
         if len(row) != n_arms:
             raise ValueError(f"sigma[{i}] has {len(row)} entries, expected {n_arms}: sigma is a K x K matrix")
-    matrix = np.array([[_level(entry, i, j) for j, entry in enumerate(row)] for i, row in enumerate(sigma)])
+
+    matrix = np.array([[_read_noise_level(entry, i, j) for j, entry in enumerate(row)] for i, row in enumerate(sigma)])
     warn_of_zeros(matrix)
     return matrix
 
 
 def warn_of_unobserved_arms(graphs: list[FeedbackGraph]) -> list[FeedbackGraph]:
-    """Return the graphs, with a warning for each of the first arms that no arm observes in any of them."""
+    """Warn of the first few arms that no graph observes, and return the graphs unchanged."""
     observed = np.zeros(graphs[0].n_arms, dtype=np.bool_)
     for graph in graphs:
         observed[graph.seen] = True
+
     for j in np.flatnonzero(~observed)[:_MOST_WARNINGS]:
         warnings.warn(
             f"arm {j} is never observed: column {j} of sigma is infinite, so no agent can know whether it is the best",
@@ -325,8 +338,8 @@ def warn_of_unobserved_arms(graphs: list[FeedbackGraph]) -> list[FeedbackGraph]:
     return graphs
 
 
-def _level(entry: Entry, i: int, j: int) -> float:
-    """One noise level as a number."""
+def _read_noise_level(entry: Entry, i: int, j: int) -> float:
+    """Check the entry ``sigma[i][j]``, and return it as a float."""
     wanted = "a noise level is a number of at least 0, or inf for an unobserved arm"
     if entry is None:
         return np.inf

@@ -54,25 +54,29 @@ def resolve(
     if isinstance(name := plain.get("graph"), str):
         plain["graph"] = _OTHER_NAMES.get(name, name)
     if plain.get("graphs") is not None:
-        return _with_graphs(plain, meanings, for_layer)
+        return _resolve_graphs(plain, meanings, for_layer)
     if plain.get("edge_sd") is not None:
         _check_edge_sd(plain)
+
     if names_file(plain.get("means")):
         plain["means"] = read_values(plain["means"], "means")
     means = plain.get("means")
     n_arms = len(means) if isinstance(means, Sized) else plain.get("n_arms")
     if isinstance(means, str) or not (n_arms is None or _is_whole(n_arms)):
-        return plain  # the check of types refuses it
+        return plain  # the type check will refuse these parameters
+
     arms = Nodes("graph", "arm", MAX_ARMS, None if n_arms is None else int(n_arms))
     arms.check_size(arms.n or 0)
     names = given_names(plain.get("arm_names"), arms)
     if names is not None:
         arms = replace(arms, n=len(names))
-    keyed = by_name(means, "means")
+    means_by_name = by_name(means, "means")
+
     sigma = plain.get("sigma")
     if isinstance(sigma, str | os.PathLike) or is_frame(sigma):
-        plain["sigma"], names = _noise_matrix(sigma, arms, names, means)
-    if is_given_graph(plain.get("graph"), get_args(BuiltIn)) and not _is_plain(plain, arms, keyed):
+        plain["sigma"], names = _load_noise_matrix(sigma, arms, names, means)
+
+    if is_given_graph(plain.get("graph"), get_args(BuiltIn)) and not _is_plain(plain, arms, means_by_name):
         graph = read_graph(plain["graph"], arms, weighted=plain.get("weights") != "ignore")
         if for_layer and names is None and not graph.lists_nodes and not are_whole(graph.labels):
             raise ValueError(
@@ -82,18 +86,19 @@ def resolve(
         names = graph.names
         if n_arms is None:
             plain["n_arms"] = graph.n
-        plain = _with_graph(plain, graph, meanings, as_edges=for_layer)
-    if keyed is not None:
-        names = names or keys_as_names(keyed)
-        plain["means"] = values_in_order(keyed, names or numbered(len(keyed)), "means")
+        plain = _store_edges(plain, graph, meanings, as_edges=for_layer)
+
+    if means_by_name is not None:
+        names = names or keys_as_names(means_by_name)
+        plain["means"] = values_in_order(means_by_name, names or numbered(len(means_by_name)), "means")
     plain.pop("arm_names", None)
     if names is not None:
         plain["arm_names"] = list(names)
     return plain
 
 
-def _with_graphs(parameters: dict[str, Any], meanings: Collection[str], for_layer: bool) -> dict[str, Any]:
-    """Resolve each of ``graphs`` like ``graph``, on the nodes of the first one that has any."""
+def _resolve_graphs(parameters: dict[str, Any], meanings: Collection[str], for_layer: bool) -> dict[str, Any]:
+    """Resolve each of ``graphs`` like ``graph``, on the nodes of the first graph that has nodes."""
     graphs = parameters.pop("graphs")
     if not isinstance(graphs, list | tuple) or not graphs or any(isinstance(graph, Real | None) for graph in graphs):
         raise ValueError(f"graphs must be a list of feedback graphs, such as ['cycle', 'star'], got {graphs!r:.80}")
@@ -102,18 +107,20 @@ def _with_graphs(parameters: dict[str, Any], meanings: Collection[str], for_laye
             raise ValueError(f"graphs and {name} exclude each other. Remove one.")
     if parameters.get("weights") not in (None, "ignore"):
         raise ValueError(f"graphs have one noise level, sigma, got weights={parameters['weights']!r}. Use 'ignore'.")
+
     shared = dict(parameters)
     edges = []
     directed = set()
     for turn, graph in enumerate(graphs):
         try:
-            one = resolve(shared | {"graph": graph}, {"ignore"}.intersection(meanings), for_layer=for_layer)
+            resolved = resolve(shared | {"graph": graph}, {"ignore"}.intersection(meanings), for_layer=for_layer)
         except ValueError as error:
             raise ValueError(f"graphs[{turn}]: {error}") from error
-        edges.append(one["graph"])
-        if not isinstance(one["graph"], str):
-            directed.add(bool(one.get("directed")))
-        shared |= {name: one[name] for name in ("means", "n_arms", "arm_names") if name in one}
+        edges.append(resolved["graph"])
+        if not isinstance(resolved["graph"], str):
+            directed.add(bool(resolved.get("directed")))
+        shared |= {name: resolved[name] for name in ("means", "n_arms", "arm_names") if name in resolved}
+
     if len(directed) > 1:
         raise ValueError("some of graphs are directed, and some are not. Make all directed, as G.to_directed() does.")
     if directed:
@@ -134,8 +141,8 @@ def _check_edge_sd(parameters: Mapping[str, Any]) -> None:
         raise ValueError(f"edge_sd has {len(levels)} levels, expected one for each of the {len(graph)} edges of graph")
 
 
-def _noise_matrix(source: Any, arms: Nodes, names: Names, means: Any) -> tuple[list[list[float]], Names]:
-    """The matrix in a file or frame, an empty cell standing for infinity, and the names of the arms."""
+def _load_noise_matrix(source: Any, arms: Nodes, names: Names, means: Any) -> tuple[list[list[float]], Names]:
+    """Read a noise matrix and the arms' names from a file or frame. An empty cell stands for infinity."""
     rows, header = square_matrix(read_cells(source, "sigma", arms.n))
     for r, row in enumerate(rows, start=1):
         if len(row) != len(rows):
@@ -143,43 +150,49 @@ def _noise_matrix(source: Any, arms: Nodes, names: Names, means: Any) -> tuple[l
             raise ValueError(
                 f"{table}: row {r} of {len(rows)} has {len(row)} entries, expected a K x K matrix for sigma"
             )
+
     levels = [[math.inf if level is None else level for level in row] for row in rows]
-    keyed = by_name(means, "means")
+    means_by_name = by_name(means, "means")
     if not header or not names_of(header) or len(set(header)) < len(header):
         return levels, names
+
     order = names or tuple(header)
-    if set(order) != set(header) or (keyed is not None and keyed.keys().isdisjoint(header)):
+    if set(order) != set(header) or (means_by_name is not None and means_by_name.keys().isdisjoint(header)):
         return levels, names  # labels of another kind, such as V1, V2, ...
     position = {label: k for k, label in enumerate(header)}
     return [[levels[position[i]][position[j]] for j in order] for i in order], order
 
 
-def _is_plain(parameters: Mapping[str, Any], arms: Nodes, keyed: Mapping[str, Any] | None) -> bool:
-    """Whether the graph is stored as it is: lists of arms by their positions, which are edges or cliques."""
-    if parameters.get("edge_sd") is not None:  # its levels are in the order of these pairs
+def _is_plain(parameters: Mapping[str, Any], arms: Nodes, means_by_name: Mapping[str, Any] | None) -> bool:
+    """Return whether the graph can be stored unchanged: as edges or cliques that list arms by position."""
+    if parameters.get("edge_sd") is not None:  # the levels are in the order of these pairs
         return True
+
     names = parameters.get("arm_names")
     if names is not None:
         numbers_are_names = not all(isinstance(name, str) for name in names)
     else:
-        keys = keyed and keys_as_names(keyed)
+        keys = means_by_name and keys_as_names(means_by_name)
         numbers_are_names = bool(keys and are_whole(keys))
+
     if numbers_are_names or parameters.get("weights") is not None or arms.n is None:
         return False
     return _are_cliques(parameters["graph"], bool(parameters.get("directed")), arms.n)
 
 
 def _are_cliques(graph: Any, directed: bool, n_arms: int) -> bool:
-    """Whether these are lists of arms that cannot be a matrix: none names an arm twice, but for a self-loop [i, i]."""
+    """Return whether a graph lists arms, and cannot be a matrix: no row repeats an arm, except a self-loop [i, i]."""
     rows = graph.tolist() if isinstance(graph, np.ndarray) else graph
     if not isinstance(rows, list | tuple) or not all(issubclass(kind, Collection) for kind in set(map(type, rows))):
         return False
     arms = list(chain.from_iterable(rows))
     if set(map(type, arms)) != {int} and not all(map(_is_whole, arms)):  # the first test is for speed
         return False
+
     if len(rows) == n_arms and all(len(row) == n_arms for row in rows):
         pairs = [list(row) for row in rows]
         return pairs == [[0, 1], [1, 0]] or (directed and pairs == [[1, 0], [0, 1]])
+
     large = [row for row in rows if len(row) > 2]
     if not large and len(set(arms)) == n_arms:
         return set(arms) == set(range(n_arms))  # else all nodes are there, under other numbers
@@ -190,12 +203,13 @@ def _is_whole(value: Any) -> bool:
     return isinstance(value, int) or (isinstance(value, Real) and float(value).is_integer())
 
 
-def _with_graph(parameters: dict[str, Any], graph: Graph, meanings: Collection[str], as_edges: bool) -> dict[str, Any]:
-    """The parameters with the graph as sorted pairs, and with their noise levels if its weights count."""
+def _store_edges(parameters: dict[str, Any], graph: Graph, meanings: Collection[str], as_edges: bool) -> dict[str, Any]:
+    """Return the parameters with the graph as sorted pairs, and with their noise levels if its weights count."""
     directed = _is_directed(graph, parameters.get("directed"))
     edges = graph.edges()
     if directed and graph.form == "matrix" and not graph.directed:  # a symmetric matrix lists each edge once
         edges += [(j, i, weight) for i, j, weight in edges if i != j]
+
     looped = {i for i, j, _ in edges if i == j}
     self_loops = parameters.get("self_loops")
     if self_loops is None and graph.form == "matrix" and 0 < len(looped) < graph.n:
@@ -209,15 +223,18 @@ def _with_graph(parameters: dict[str, Any], graph: Graph, meanings: Collection[s
             "confirm that, or self_loops=False if no arm observes itself.",
             stacklevel=2,
         )
+
     weights = parameters.pop("weights", None)
-    _check_meaning(graph, weights, meanings)
+    _check_weights(graph, weights, meanings)
     if weights in ("sigma", "precision"):
-        return _with_levels(parameters, graph.n, _levels(graph, edges, directed, weights), directed, as_edges)
+        return _store_levels(parameters, graph.n, _collect_levels(graph, edges, directed, weights), directed, as_edges)
+
     pairs = {(i, j) for i, j, _ in edges if i != j or self_loops is False}
     if directed:
         parameters = parameters | {"directed": True}
     else:
         pairs = {(min(pair), max(pair)) for pair in pairs}
+
     listed = [[i, j] for i, j in sorted(pairs)]
     if graph.n == 2 and len(listed) == 2 and self_loops is False:
         listed.append(listed[-1])  # two pairs of two arms would look like a matrix
@@ -225,7 +242,7 @@ def _with_graph(parameters: dict[str, Any], graph: Graph, meanings: Collection[s
 
 
 def _is_directed(graph: Graph, stated: bool | None) -> bool:
-    """Whether the graph is played as a directed one. The parameter overrules what an edge list says of itself."""
+    """Return whether the graph is played as directed. For an edge list, ``stated`` overrules the list's own flag."""
     if stated is None:
         return bool(graph.directed)
     if graph.form != "edges" and stated != graph.directed and not (stated and graph.form == "matrix"):
@@ -234,8 +251,8 @@ def _is_directed(graph: Graph, stated: bool | None) -> bool:
     return bool(stated)
 
 
-def _check_meaning(graph: Graph, weights: Any, meanings: Collection[str]) -> None:
-    """Refuse an unknown meaning of the weights, and a weighted graph without one."""
+def _check_weights(graph: Graph, weights: Any, meanings: Collection[str]) -> None:
+    """Refuse an unknown meaning of the weights, and a weighted graph whose weights have no stated meaning."""
     allowed = " or ".join(_MEANINGS[meaning] for meaning in meanings)
     if weights not in (None, *meanings):
         raise ValueError(f"weights must be {allowed}, got {weights!r}")
@@ -247,37 +264,39 @@ def _check_meaning(graph: Graph, weights: Any, meanings: Collection[str]) -> Non
             )
 
 
-def _with_levels(
-    parameters: dict[str, Any], n_arms: int, found: Levels, directed: bool, as_edges: bool
+def _store_levels(
+    parameters: dict[str, Any], n_arms: int, edge_levels: Levels, directed: bool, as_edges: bool
 ) -> dict[str, Any]:
-    """The parameters with a weighted graph as a noise matrix, or as pairs with ``edge_sd`` if it is large."""
-    own = math.inf if parameters.get("self_loops") is False else parameters.get("sigma", 1.0)
-    if not isinstance(own, Real):
+    """Return the parameters with a weighted graph as a noise matrix, or a large graph as pairs with ``edge_sd``."""
+    loop_sd = math.inf if parameters.get("self_loops") is False else parameters.get("sigma", 1.0)
+    if not isinstance(loop_sd, Real):
         raise ValueError("sigma must be one number beside a weighted graph: the level at which an arm observes itself")
+
     if as_edges or n_arms > _MOST_ARMS_AS_MATRIX:
-        pairs = sorted((i, j) for i, j in found if directed or i <= j)
-        edges = {"graph": [list(pair) for pair in pairs], "edge_sd": [found[pair] for pair in pairs]}
+        pairs = sorted((i, j) for i, j in edge_levels if directed or i <= j)
+        edges = {"graph": [list(pair) for pair in pairs], "edge_sd": [edge_levels[pair] for pair in pairs]}
         return parameters | edges | {"directed": directed}
+
     levels = np.full((n_arms, n_arms), math.inf)
-    np.fill_diagonal(levels, float(own))
-    for pair, level in found.items():
+    np.fill_diagonal(levels, float(loop_sd))
+    for pair, level in edge_levels.items():
         levels[pair] = level
     kept = {name: value for name, value in parameters.items() if name not in ("graph", "directed", "self_loops")}
     return kept | {"sigma": levels.tolist()}
 
 
-def _levels(graph: Graph, edges: Sequence[tuple[int, int, float]], directed: bool, weights: str) -> Levels:
-    """The noise level of each directed edge of a weighted graph."""
-    found: Levels = {}
+def _collect_levels(graph: Graph, edges: Sequence[tuple[int, int, float]], directed: bool, weights: str) -> Levels:
+    """Return the noise level of each directed edge of a weighted graph."""
+    edge_levels: Levels = {}
     for i, j, weight in edges:
-        level = weight if weights == "sigma" else _level_of_precision(weight)
+        level = weight if weights == "sigma" else _convert_precision(weight)
         pairs = [(i, j)] if directed else [(i, j), (j, i)]
         for pair in pairs:
-            if found.setdefault(pair, level) != level:
+            if edge_levels.setdefault(pair, level) != level:
                 raise ValueError(
                     f"the edge {graph.edge_name(i, j)} of the graph has two weights. {_advise_on_weights(edges)}"
                 )
-    return found
+    return edge_levels
 
 
 def _advise_on_weights(edges: Sequence[tuple[int, int, float]]) -> str:
@@ -287,5 +306,5 @@ def _advise_on_weights(edges: Sequence[tuple[int, int, float]]) -> str:
     return "Keep one, or pass directed=True for a list of directed edges."
 
 
-def _level_of_precision(precision: float) -> float:
+def _convert_precision(precision: float) -> float:
     return 1.0 / math.sqrt(precision) if precision else math.inf

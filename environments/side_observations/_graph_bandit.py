@@ -27,7 +27,7 @@ _MOST_COMPILED_OBSERVATIONS = 512
 
 
 class GraphBandit(OnGraph):
-    """A stochastic bandit on a feedback graph. The time of a round follows the edges of the arms played.
+    """A stochastic bandit on a feedback graph. The time of a round is proportional to the edges of the arms played.
 
     Args:
         streams: Random streams of the batch.
@@ -127,7 +127,7 @@ class GraphBandit(OnGraph):
         return partial(draw_along_edges, self._key, self._law, self._edges[0], self._draws, revealed)
 
     def best_action(self, t: int) -> IntArray:
-        """For the oracle: arm with the largest mean, the lowest of equals, shape (B,)."""
+        """Return the arm with the largest mean, for the oracle, (B,). Ties go to the lowest arm."""
         return self._best
 
     def gap_of(self, t: int, action: IntArray) -> FloatArray:

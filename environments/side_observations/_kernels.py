@@ -20,9 +20,9 @@ class Law(NamedTuple):
     """The distribution of the observations, for kernels.
 
     Attributes:
-        means, gaps: Of each arm, (K, 1), or (K, B) if replications differ.
+        means, gaps: The mean and the gap of each arm, (K, 1), or (K, B) if replications differ.
         bernoulli: Whether observations are 0 or 1, and not Gaussian.
-        noise_factor: True Gaussian noise as a multiple of that on the edges.
+        noise_factor: True Gaussian noise as a multiple of the noise level on the edges.
     """
 
     means: FloatArray
@@ -43,7 +43,7 @@ class Edges(NamedTuple):
 
 
 class Draws(NamedTuple):
-    """Scratch for the observations of a round in one list: the lane and arm of each, and its normal or uniform."""
+    """Scratch list of a round's observations: the lane, the arm and the normal or uniform number of each."""
 
     lane: IntArray
     arm: IntArray
@@ -67,15 +67,15 @@ def _draw_numbers(key: Key, law: Law, draws: Draws, t: int, n: int) -> None:
 
 
 @inline
-def _column(law: Law, b: int) -> int:
-    """The column of the means and gaps of lane b."""
+def _get_column(law: Law, b: int) -> int:
+    """Return the column of the means and gaps of lane b."""
     return unsigned(b if law.means.shape[1] > 1 else 0)
 
 
 @inline
-def _observation(law: Law, arm: int, b: int, sd: float, number: float) -> float:
-    """The observation of an arm that its normal or uniform gives."""
-    mean = law.means[unsigned(arm), _column(law, b)]
+def _make_observation(law: Law, arm: int, b: int, sd: float, number: float) -> float:
+    """Turn a normal or uniform number into an observation of an arm."""
+    mean = law.means[unsigned(arm), _get_column(law, b)]
     if law.bernoulli:
         return 1.0 if number < mean else 0.0
     return float(mean + law.noise_factor * sd * number)
@@ -110,12 +110,13 @@ def draw_along_edges(
 ) -> None:  # fmt: skip  # the state, and then the round
     """Draw the observations of the arms that each play reveals."""
     _draw_numbers(key, law, draws, t, _list_revealed(key, edges, draws, out, t, action))
+
     i = 0
     for b in range(action.size):
         reward[b] = 0.0
-        regret[b] = law.gaps[unsigned(action[b]), _column(law, b)]
+        regret[b] = law.gaps[unsigned(action[b]), _get_column(law, b)]
         for n in range(out.count[b]):
-            value = _observation(law, out.arms[n, b], b, out.sd[n, b], draws.number[unsigned(i)])
+            value = _make_observation(law, out.arms[n, b], b, out.sd[n, b], draws.number[unsigned(i)])
             out.values[n, b] = value
             if out.arms[n, b] == action[b]:
                 reward[b] = value
@@ -127,8 +128,9 @@ def pick_along_edges(
     key: Key, edges: Edges, draws: Draws, out: Revealed, rewards: FloatArray, absent: BoolArray | None,
     t: int, action: IntArray, reward: FloatArray,
 ) -> bool:  # fmt: skip  # the state, and then the round
-    """List those of the rewards (K, B) that each play reveals, without absent arms; return whether all are finite."""
+    """List the rewards (K, B) that each play reveals, without absent arms; return whether all are finite."""
     _list_revealed(key, edges, draws, out, t, action)
+
     are_finite = True
     for b in range(action.size):
         reward[b] = 0.0
@@ -158,17 +160,18 @@ def draw_reward(
         draws.lane[b] = b
         draws.arm[b] = action[b]
     _draw_numbers(key, law, draws, t, action.size)
+
     for b in range(action.size):
         sd = own_sd[unsigned(action[b])]
-        reward[b] = _observation(law, action[b], b, sd, draws.number[b]) if sd < np.inf else 0.0
-        regret[b] = law.gaps[unsigned(action[b]), _column(law, b)]
+        reward[b] = _make_observation(law, action[b], b, sd, draws.number[b]) if sd < np.inf else 0.0
+        regret[b] = law.gaps[unsigned(action[b]), _get_column(law, b)]
 
 
 @kernel
 def draw_pair(key: Key, t: int, pair: int, x: FloatArray, y: FloatArray) -> None:
-    """Normals of the arms ``2 pair`` and ``2 pair + 1`` in round t: x and y are (B,).
+    """Draw the normals of the arms ``2 pair`` and ``2 pair + 1`` in round t: x and y are (B,).
 
-    They are those of `Stream.normals`, whose call from Python would take a tenth of a round of few replications.
+    The numbers equal those of `Stream.normals`. Calling that from Python would take a tenth of a small batch's round.
     """
     for b in range(x.size):
         x[b], y[b] = normal_pair(key, b, t, pair)
@@ -176,7 +179,7 @@ def draw_pair(key: Key, t: int, pair: int, x: FloatArray, y: FloatArray) -> None
 
 @kernel
 def observe_arm(mean: float, sd: FloatArray, action: IntArray, noise: FloatArray, out: FloatArray) -> None:
-    """``mean + sd[action] * noise``, 0 where sd is negative, which stands for infinity: sd is (K,), the rest (B,)."""
+    """Write ``mean + sd[action] * noise``, or 0 where sd < 0, which marks no edge: sd is (K,), the rest (B,)."""
     for b in range(action.size):
         level = sd[unsigned(action[b])]
         out[b] = mean + level * noise[b] if level >= 0.0 else 0.0

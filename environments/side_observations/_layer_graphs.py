@@ -28,7 +28,7 @@ from bandits.simulation.unbatched import check_environment
 
 from ..stochastic._arms import Arms
 from ..stochastic.arms import AnyArms
-from ._feedback_graph import Graphs, build_graphs, has_random_graph, matrix_rows, warn_of_unobserved_arms
+from ._feedback_graph import Graphs, build_graphs, get_matrix_rows, has_random_graph, warn_of_unobserved_arms
 from ._given_graph import BuiltIn, resolve
 from ._topologies import check_pairs
 
@@ -48,7 +48,8 @@ def build_inner(of: Spec, streams: Streams) -> Environment:
 def store_graph(parameters: Mapping[str, Any]) -> dict[str, Any]:
     """Replace a file, matrix or object by its edges.
 
-    Only that needs the arms of the inner environment. So a stored declaration can be read without its data.
+    Only this step needs the inner environment's arms, so a stored declaration can be read without that environment's
+    data.
     """
     given = dict(parameters)
     graphs = given["graphs"] if isinstance(given.get("graphs"), list | tuple) else [given.get("graph")]
@@ -64,7 +65,7 @@ def store_graph(parameters: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _is_stored(graph: object, n_arms: float) -> bool:
-    """Return whether a graph is a name, or lists of arms by position that are no matrix of more than two arms."""
+    """Return whether a graph is in stored form: a name, or lists of arm positions that cannot be a matrix (K > 2)."""
     if not isinstance(graph, list):
         return not is_given_graph(graph, (*get_args(BuiltIn), SIMILAR))
     if not all(type(row) is list and all(type(arm) is int and 0 <= arm < n_arms for arm in row) for row in graph):
@@ -80,15 +81,15 @@ def _fit_to_arms(parameters: Mapping[str, Any], problem: Problem) -> dict[str, A
         if list(map(str, given.setdefault("arm_names", names))) != names:
             raise ValueError(f"the graph is for the arms {given['arm_names']!r:.80}, but they are {names!r:.80}")
 
-    read = resolve(given | {"n_arms": problem.n_arms}, for_layer=True)
-    del read["n_arms"]
-    return read
+    resolved = resolve(given | {"n_arms": problem.n_arms}, for_layer=True)
+    del resolved["n_arms"]
+    return resolved
 
 
 def is_computed(parameters: Mapping[str, Any]) -> bool:
     """Return whether the graph follows from the instance."""
     is_left_out = parameters["graph"] is None and parameters["graphs"] is None
-    return parameters["graph"] == SIMILAR or (is_left_out and matrix_rows(parameters["sigma"] or 0.0) is None)
+    return parameters["graph"] == SIMILAR or (is_left_out and get_matrix_rows(parameters["sigma"] or 0.0) is None)
 
 
 def has_edge_levels(parameters: Mapping[str, Any]) -> bool:
@@ -98,7 +99,7 @@ def has_edge_levels(parameters: Mapping[str, Any]) -> bool:
 
 
 class LayerGraphs:
-    """Builds the graphs of a batch. An edge without a noise level of its own has that of the arm that it reveals.
+    """Builds the graphs of a batch. By default, an edge has the noise level of the revealed arm's reward.
 
     Args:
         of: The declaration of the inner environment.
@@ -141,13 +142,14 @@ class LayerGraphs:
 
     def _set_levels(self, graphs: Sequence[FeedbackGraph]) -> list[FeedbackGraph]:
         keeps_levels = has_edge_levels(self._parameters)
-        return [
-            replace(one, sd=np.where(keeps_levels & (one.played != one.seen), one.sd, self._reward_sd[one.seen]))
-            for one in graphs
-        ]
+        result = []
+        for graph in graphs:
+            is_kept = keeps_levels & (graph.played != graph.seen)
+            result.append(replace(graph, sd=np.where(is_kept, graph.sd, self._reward_sd[graph.seen])))
+        return result
 
     def _find_lane(self, replication: int) -> tuple[Streams, int]:
-        """Return streams that hold a replication, and its lane. A trial play asks for one outside the batch."""
+        """Return streams that hold a replication, and its lane. A trial play may ask for one outside the batch."""
         lane = replication - self._streams.first
         if 0 <= lane < self._streams.size:
             return self._streams, lane
@@ -157,17 +159,17 @@ class LayerGraphs:
 
     def _read_graphs(self) -> Graphs:
         problem = self._inner.problem
-        read: dict[str, Any] = {**dict.fromkeys(self._parameters), "sigma": 1.0}
-        read |= _fit_to_arms(self._parameters, problem)
-        if read["draw"] and not has_random_graph(read):
-            raise ValueError(f"draw={read['draw']!r} selects a random graph. Remove draw, or use graph='random'.")
-        if read["edge_sd"] is not None and self._parameters["sigma"] is not None:
+        resolved: dict[str, Any] = {**dict.fromkeys(self._parameters), "sigma": 1.0}
+        resolved |= _fit_to_arms(self._parameters, problem)
+        if resolved["draw"] and not has_random_graph(resolved):
+            raise ValueError(f"draw={resolved['draw']!r} selects a random graph. Remove draw, or use graph='random'.")
+        if resolved["edge_sd"] is not None and self._parameters["sigma"] is not None:
             raise ValueError("the weights of the graph are its noise levels already. Remove sigma.")
-        graphs = build_graphs(read | {"n_arms": problem.n_arms}, self._streams.first, self._draw_key)
+        graphs = build_graphs(resolved | {"n_arms": problem.n_arms}, self._streams.first, self._draw_key)
 
         own_sd = graphs.first[0].own_sd
-        stated_loops = [i for i, j in read["graph"] if i == j] if read["edge_sd"] is not None else []
-        if matrix_rows(read["sigma"]) is not None:
+        stated_loops = [i for i, j in resolved["graph"] if i == j] if resolved["edge_sd"] is not None else []
+        if get_matrix_rows(resolved["sigma"]) is not None:
             stated_loops = np.flatnonzero(np.isfinite(own_sd)).tolist()
         for arm in stated_loops:
             if not np.isclose(own_sd[arm], self._reward_sd[arm], atol=0.0):

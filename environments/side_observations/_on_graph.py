@@ -23,7 +23,7 @@ from ._kernels import Draws, Edges
 
 
 class OnGraph(BaseEnvironment):
-    """Keeps the feedback graphs of a batch, and tells them to agents. A subclass fills the lists of each round.
+    """Holds a batch's feedback graphs, and adds them to the problem. A subclass lists each round's observations.
 
     Args:
         streams: Random streams of the batch.
@@ -33,7 +33,7 @@ class OnGraph(BaseEnvironment):
         draws_means: Whether the bound's means differ between replications.
 
     Attributes:
-        graphs: The feedback graphs that take turns. Of random ones, all lanes have those of the first replication,
+        graphs: The feedback graphs that take turns. If they are random, all lanes have the first replication's,
             until the job calls `use_graphs`.
     """
 
@@ -47,7 +47,7 @@ class OnGraph(BaseEnvironment):
         self._lanes = np.arange(streams.size)
         self._edge_probability = float(edge_probability)
         self.problem = problem
-        self._set_graphs(graphs.first, _union(graphs.first))
+        self._set_graphs(graphs.first, _unite_graphs(graphs.first))
 
     def _set_graphs(self, graphs: Sequence[FeedbackGraph], union: FeedbackGraph) -> None:
         """Play these graphs in turn, and tell agents their union."""
@@ -57,7 +57,9 @@ class OnGraph(BaseEnvironment):
 
         size = self._lanes.size
         n_arms = union.n_arms
-        self._edges = [Edges(one.start, one.seen, one.sd, n_arms, one.stride, self._edge_probability) for one in graphs]
+        self._edges = [
+            Edges(graph.start, graph.seen, graph.sd, n_arms, graph.stride, self._edge_probability) for graph in graphs
+        ]
         room = size * max(1, union.max_degree)
         self._draws = Draws(np.empty(room, np.int64), np.empty(room, np.int64), np.empty(room))
         self._lists = Revealed.nothing(union.max_degree, size)
@@ -73,16 +75,16 @@ class OnGraph(BaseEnvironment):
         )
 
     def draws_graphs(self) -> bool:
-        """Whether replications have different graphs."""
+        """Return whether replications have different graphs."""
         return self._source.of_replication is not None
 
     def use_graphs(self, replications: Sequence[int]) -> None:
         """Play the graphs of these replications, one for all lanes or one for each."""
-        by_replication = [self._graphs_of(replication) for replication in replications]
-        stacks = [FeedbackGraph.stack(of_turn) for of_turn in zip(*by_replication, strict=True)]
-        self._set_graphs(stacks, FeedbackGraph.stack([_union(graphs) for graphs in by_replication]))
+        by_replication = [self._find_graphs(replication) for replication in replications]
+        stacks = [FeedbackGraph.stack(same_turn) for same_turn in zip(*by_replication, strict=True)]
+        self._set_graphs(stacks, FeedbackGraph.stack([_unite_graphs(graphs) for graphs in by_replication]))
 
-    def _graphs_of(self, replication: int) -> list[FeedbackGraph]:
+    def _find_graphs(self, replication: int) -> list[FeedbackGraph]:
         if self._source.of_replication is None or replication == self._first:
             return self._source.first
         return self._source.of_replication(replication)
@@ -109,7 +111,7 @@ class OnGraph(BaseEnvironment):
         """Return the constant of `bound` in each of the first lanes, (count,); None if all have one instance."""
         if not self._is_drawn:
             return None
-        bounds = [self._bound_of(b, self._graphs_of(self._first + b)) for b in range(count)]
+        bounds = [self._bound_of(b, self._find_graphs(self._first + b)) for b in range(count)]
         return np.array([np.nan if bound is None else bound.constant for bound in bounds])
 
     def _bound_of(self, lane: int, graphs: Sequence[FeedbackGraph]) -> Bound | None:
@@ -117,5 +119,5 @@ class OnGraph(BaseEnvironment):
         return None
 
 
-def _union(graphs: Sequence[FeedbackGraph]) -> FeedbackGraph:
+def _unite_graphs(graphs: Sequence[FeedbackGraph]) -> FeedbackGraph:
     return FeedbackGraph.union(graphs) if len(graphs) > 1 else graphs[0]

@@ -1,4 +1,4 @@
-"""Side observations of any environment: a play reveals those of the round's ``outcomes`` that its edges lead to."""
+"""Side observations of any environment: a play reveals the round's ``outcomes`` that its edges lead to."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from ._feedback_graph import Graphs
 from ._kernels import pick_along_edges
 from ._on_graph import OnGraph
 
-_CHECKED_ROUNDS = 64  # in which a user's means are compared with the regret of its step
+_CHECKED_ROUNDS = 64  # first rounds, in which a user's means are compared with the regret of its step
 _ROUNDING = 1e-6  # float32 will do
 
 
@@ -38,7 +38,7 @@ class RevealedOutcomes(OnGraph):
     Args:
         streams: Random streams of the batch.
         inner: The environment.
-        outcomes: Its method ``outcomes``.
+        outcomes: The environment's method ``outcomes``.
         graphs: The feedback graphs.
         edge_probability: Probability that an edge between different arms fires.
         scales_noise: Whether edges have other noise levels than the Gaussian rewards of the arms that they reveal.
@@ -65,8 +65,8 @@ class RevealedOutcomes(OnGraph):
             )
 
         traits = Traits.of(inner)
-        is_users = not type(inner).__module__.startswith("bandits.")
-        self._checks_regret = is_users and traits.regret_is_gap and not traits.regret_unknown
+        is_user_class = not type(inner).__module__.startswith("bandits.")
+        self._checks_regret = is_user_class and traits.regret_is_gap and not traits.regret_unknown
         self._plain_bound = inner.bound() if type(inner) is AnyArms and not has_user_methods(AnyArms) else None
 
     @property

@@ -16,7 +16,7 @@ from bandits.protocol import FloatArray, IntArray
 Ends = tuple[IntArray, IntArray]  # of each directed edge: the arm played, and the arm seen
 
 
-def named_edges(name: str, n_arms: int) -> Ends:
+def build_named_edges(name: str, n_arms: int) -> Ends:
     """Return the edges of a built-in graph. Only "revealing" has a self-loop of its own, at the arm that shows all."""
     arms = np.arange(n_arms)
     hub = np.zeros(n_arms, dtype=np.int64)
@@ -25,15 +25,15 @@ def named_edges(name: str, n_arms: int) -> Ends:
         played, seen = np.nonzero(~np.eye(n_arms, dtype=np.bool_))
         return played, seen
     if name == "cycle" and n_arms > 1:
-        return both_ways(arms, (arms + 1) % n_arms)
+        return add_reverse_edges(arms, (arms + 1) % n_arms)
     if name == "star":
-        return both_ways(hub[1:], arms[1:])
+        return add_reverse_edges(hub[1:], arms[1:])
     if name == "revealing":
         return hub, arms
     return hub[:0], hub[:0]
 
 
-def listed_edges(groups: Sequence[Sequence[int]], directed: bool, n_arms: int) -> Ends:
+def build_listed_edges(groups: Sequence[Sequence[int]], directed: bool, n_arms: int) -> Ends:
     """Return the edges of pairs and cliques: the pairs first, in their order, and then their reverses.
 
     Raises:
@@ -47,40 +47,41 @@ def listed_edges(groups: Sequence[Sequence[int]], directed: bool, n_arms: int) -
         raise ValueError(
             f"graph contains {list(cliques[0])}, but a directed graph needs pairs [i, j], where playing i observes j"
         )
+
     pairs = np.fromiter(chain.from_iterable(group for group in groups if len(group) == 2), np.int64).reshape(-1, 2)
     if directed:
         return pairs[:, 0], pairs[:, 1]
-    parts = [both_ways(pairs[:, 0], pairs[:, 1]), *map(_clique_edges, cliques)]
+    parts = [add_reverse_edges(pairs[:, 0], pairs[:, 1]), *map(_build_clique_edges, cliques)]
     return np.concatenate([played for played, _ in parts]), np.concatenate([seen for _, seen in parts])
 
 
-def _clique_edges(clique: Sequence[int]) -> Ends:
-    """Return the edges between the different arms of a clique; that of a single arm is its self-loop."""
+def _build_clique_edges(clique: Sequence[int]) -> Ends:
+    """Return the edges between the different arms of a clique; a clique of one arm is a self-loop."""
     arms = np.unique(np.array(clique, dtype=np.int64))
     if arms.size == 1:
         return arms, arms
     check_pairs("a clique", arms.size)
-    played, seen = named_edges("full", arms.size)
+    played, seen = build_named_edges("full", arms.size)
     return arms[played], arms[seen]
 
 
-def both_ways(one: IntArray, other: IntArray) -> Ends:
+def add_reverse_edges(one: IntArray, other: IntArray) -> Ends:
     """Return undirected edges as directed ones."""
     return np.concatenate([one, other]), np.concatenate([other, one])
 
 
-def check_pairs(what: str, n_arms: int) -> None:
+def check_pairs(subject: str, n_arms: int) -> None:
     """Refuse a graph that takes time or memory for every pair of too many arms."""
     if n_arms > MAX_DENSE_ARMS:
         raise ValueError(
-            f"{what} has {n_arms:,} arms, but its limit is {MAX_DENSE_ARMS:,}, since it goes through all pairs. Use "
+            f"{subject} has {n_arms:,} arms, but its limit is {MAX_DENSE_ARMS:,}, since it goes through all pairs. Use "
             "fewer arms, graph='barabasi_albert', or a list of edges."
         )
 
 
 @kernel
-def _erdos_renyi_row(key: Key, table: int, first: int, density: float, seen: IntArray, share: FloatArray) -> int:
-    """Write the arms that one arm sees, and a uniform for each; its row of both tables begins at slot ``first``."""
+def _draw_erdos_renyi_row(key: Key, table: int, first: int, density: float, seen: IntArray, share: FloatArray) -> int:
+    """Write one arm's out-neighbours and a uniform for each, and return their number. Draws begin at slot ``first``."""
     n = 0
     for j in range(seen.size):
         if uniform_at(key, 0, table, first + j) < density:
@@ -90,7 +91,7 @@ def _erdos_renyi_row(key: Key, table: int, first: int, density: float, seen: Int
     return n
 
 
-def erdos_renyi(key: Key, table: int, n_arms: int, density: float) -> tuple[Ends, FloatArray]:
+def draw_erdos_renyi(key: Key, table: int, n_arms: int, density: float) -> tuple[Ends, FloatArray]:
     """Draw each edge between different arms with probability ``density``, and a uniform for its noise level.
 
     Args:
@@ -102,15 +103,17 @@ def erdos_renyi(key: Key, table: int, n_arms: int, density: float) -> tuple[Ends
     if not 0 <= density <= 1:
         raise ValueError(f"density must lie in [0, 1], got {density:g}: it is the probability of each edge")
     check_pairs("graph='random'", n_arms)
+
     row = np.empty(n_arms, dtype=np.int64)
     row_shares = np.empty(n_arms)
     seen = []
     shares = []
     for arm in range(n_arms):
-        n = _erdos_renyi_row(key, table, arm * n_arms, float(density), row, row_shares)
+        n = _draw_erdos_renyi_row(key, table, arm * n_arms, float(density), row, row_shares)
         others = row[:n] != arm
         seen.append(row[:n][others])
         shares.append(row_shares[:n][others])
+
     played = np.repeat(np.arange(n_arms), [len(arms) for arms in seen])
     return (played, np.concatenate(seen)), np.concatenate(shares)
 
@@ -122,6 +125,7 @@ def _attach(key: Key, table: int, links: int, ends: IntArray) -> None:
     for edge in range(links):
         ends[edge, 0] = edge + 1
         ends[edge, 1] = 0
+
     for first in range(links, len(ends), links):
         edge = first
         while edge < first + links:
@@ -137,8 +141,8 @@ def _attach(key: Key, table: int, links: int, ends: IntArray) -> None:
                 edge += 1
 
 
-def barabasi_albert(key: Key, table: int, n_arms: int, links: int) -> Ends:
-    """Draw an undirected graph by preferential attachment: each arm links to earlier ones, chosen by their degrees.
+def draw_barabasi_albert(key: Key, table: int, n_arms: int, links: int) -> Ends:
+    """Draw an undirected graph by preferential attachment: each arm links to earlier arms, chosen by their degrees.
 
     Args:
         key: Key of the instance's random stream.
@@ -149,6 +153,7 @@ def barabasi_albert(key: Key, table: int, n_arms: int, links: int) -> Ends:
     checks.whole("attachments", links, 1, 100)
     if n_arms <= links:
         raise ValueError(f"attachments={links} needs more than {links} arms, got {n_arms}. Lower attachments.")
+
     ends = np.empty((links * (n_arms - links), 2), dtype=np.int64)
     _attach(key, table, links, ends)
-    return both_ways(ends[:, 0], ends[:, 1])
+    return add_reverse_edges(ends[:, 0], ends[:, 1])

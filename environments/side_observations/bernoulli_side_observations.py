@@ -4,14 +4,14 @@ In round t every arm j draws ``X[t, j] = 1`` with probability ``means[j]``, else
 Playing arm i earns X[t, i], and reveals X[t, j] for every edge from i to j. Without a self-loop the reward is not
 observed: it is 0 in the feedback and in the log.
 
-Rewards in [0, 1] are sub-Gaussian with 1/2. So agents get a noise matrix with 1/2 on every edge, and those for Gaussian
-side observations can play, too. They are not asymptotically optimal here.
+Rewards in [0, 1] are sub-Gaussian with 1/2. So agents get a noise matrix with 1/2 on every edge, and agents for
+Gaussian side observations can play, too. They are not asymptotically optimal here.
 
 With gaps D and the best mean m, every consistent policy has ``liminf regret(T) / ln T >= C``, where
 
     C = min  sum_i D[i] c[i]    subject to    sum of c[i] over the i that observe j >= 1 / kl(means[j], m)
 
-for every suboptimal arm j. It is the Graves-Lai constant if the best arm is unique and observes itself. An edge that
+for every suboptimal arm j. C is the Graves-Lai constant if the best arm is unique and observes itself. An edge that
 fires with probability p counts p times in the sum; where graphs take turns, c has an entry for each arm in each graph.
 
 Provenance: the setting and the bound are from memory of [1] and [2], not checked against their texts.
@@ -35,7 +35,7 @@ from bandits.protocol import BoolArray
 from bandits.registry import register_environment
 
 from ..stochastic import bernoulli
-from ._feedback_graph import Draw, Graph, graph_note, instance, resolve
+from ._feedback_graph import Draw, Graph, describe_graph, instance, resolve
 from ._graph_bandit import GraphBandit
 
 __all__ = ["BernoulliSideObservations"]
@@ -57,7 +57,7 @@ class BernoulliSideObservations(GraphBandit):
         density: Probability of each directed edge, for the graph "random".
         draw: Index 0, 1, 2, ... of the random instance, if the means or the graph are drawn. "each" draws them anew for
             each replication, from the seed of the run.
-        self_loops: True: every arm observes itself. False: only those for which ``graph`` has a self-loop. Default:
+        self_loops: True: every arm observes itself. False: only the arms for which ``graph`` has a self-loop. Default:
             true, but it must be given for an adjacency matrix in which only some arms have one.
         weights: "ignore", to accept a graph with edge weights, which have no meaning here.
         arm_names: Name of each arm, in order. Default: the names of the graph's nodes.
@@ -102,6 +102,7 @@ class BernoulliSideObservations(GraphBandit):
     ) -> None:
         if graph is None and graphs is None:
             raise ValueError("needs the parameter 'graph', such as graph='cycle'")
+
         drawn = instance(
             streams,
             PRIORS,
@@ -120,9 +121,9 @@ class BernoulliSideObservations(GraphBandit):
         )
         bernoulli.probabilities(drawn.means.reshape(len(drawn.means), -1))
         super().__init__(streams, drawn, edge_probability, arm_names, noise_factor=None)
-        self.note = graph_note(graph, self.problem, drawn.graphs)
+        self.note = describe_graph(graph, self.problem, drawn.graphs)
 
     @cached_property
     def sees(self) -> BoolArray:
-        """The adjacency matrix (K, K), made on demand; of a graph that changes, that of the first round."""
+        """The adjacency matrix (K, K), made on demand; for a time-varying graph, the first round's."""
         return np.isfinite(self.graphs[0].matrix())

@@ -11,11 +11,11 @@ An arm with an infinite ``sigma[i][i]`` has no self-loop. Playing it incurs regr
 observed: it is 0 in the feedback and in the log. Agents that learn from rewards alone decline such a problem.
 
 z[t, j] does not depend on the arm played, so agents that observe the same arm in the same round get the same z (common
-random numbers). On a sparse graph, only those that are observed are drawn.
+random numbers). On a sparse graph, only the observed z are drawn.
 
-Three options make the graph inexact, and the lower bound follows each. With ``noise_factor`` it is that of the true
+Three options make the graph inexact, and the lower bound follows each. With ``noise_factor`` the bound is for the true
 noise. An edge that fires with probability p carries p times its information. Where graphs take turns, a policy can wait
-for the one in which an arm shows most, so the linear program has a variable for each arm in each graph. Provenance:
+for the graph in which an arm shows most, so the linear program has a variable for each arm in each graph. Provenance:
 the first two put the true information of a play into the same bound; the third has no written proof, and is
 conjectured.
 
@@ -37,7 +37,7 @@ from bandits.registry import register_environment
 from bandits.simulation.classes import keywords
 
 from ..stochastic import gaussian
-from ._feedback_graph import Draw, Graph, Sigma, Weights, graph_note, instance, resolve
+from ._feedback_graph import Draw, Graph, Sigma, Weights, describe_graph, instance, resolve
 from ._graph_bandit import GraphBandit
 
 __all__ = ["GaussianSideObservations"]
@@ -78,7 +78,7 @@ class GaussianSideObservations(GraphBandit):
         density: Probability of each directed edge, for the graph "random".
         draw: Index 0, 1, 2, ... of the random instance, if the means or the graph are drawn. "each" draws them anew for
             each replication, from the seed of the run.
-        self_loops: True: every arm observes itself. False: only those for which ``graph`` has a self-loop. Default:
+        self_loops: True: every arm observes itself. False: only the arms for which ``graph`` has a self-loop. Default:
             true, but it must be given for an adjacency matrix in which only some arms have one.
         weights: Meaning of the edge weights, required if ``graph`` has some: "sigma" (standard deviations), "precision"
             (1 / variance) or "ignore". An arm without a self-loop of its own observes itself at the level ``sigma``.
@@ -163,9 +163,9 @@ class GaussianSideObservations(GraphBandit):
             edge_sd=edge_sd,
         )
         super().__init__(streams, drawn, edge_probability, arm_names, noise_factor)
-        self.note = graph_note(graph, self.problem, drawn.graphs, noise_factor)
+        self.note = describe_graph(graph, self.problem, drawn.graphs, noise_factor)
 
     @cached_property
     def sigma(self) -> FloatArray:
-        """The stated noise matrix (K, K), made on demand; of a graph that changes, that of the first round."""
+        """The stated noise matrix (K, K), made on demand; for a time-varying graph, the first round's."""
         return self.graphs[0].matrix()

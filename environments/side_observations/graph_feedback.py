@@ -1,10 +1,12 @@
 """Graph feedback as a layer: in any environment, playing an arm also reveals the rewards of its out-neighbours.
 
-The inner environment states the rewards of all arms in ``outcomes(t)``. Playing arm i reveals that of every arm j with
-an edge from i to j, unless j is absent. Contexts, regret, oracles and log columns are those of the inner environment.
+The inner environment states the rewards of all arms in ``outcomes(t)``. Playing arm i reveals the reward of every arm j
+with an edge from i to j, unless j is absent. Contexts, regret, oracles and log columns are those of the inner
+environment.
 
 The Graves-Lai bound needs independent, stationary arms of a known family, and a graph that says nothing of their means.
-So it is shown for `gaussian`, `bernoulli` and the families of `arms`, on a given or drawn graph, and nowhere else.
+So the bound is shown for `gaussian`, `bernoulli` and the families of `arms`, on a given or drawn graph, and nowhere
+else.
 
 Provenance: the setting is from memory of [1], not checked against its text.
 
@@ -54,7 +56,7 @@ from bandits.simulation.used_names import list_reachable_names
 
 from ..stochastic.bernoulli import Bernoulli
 from ..stochastic.gaussian import Gaussian
-from ._feedback_graph import Draw, Graph, Graphs, Instance, Sigma, Weights, graph_note
+from ._feedback_graph import Draw, Graph, Graphs, Instance, Sigma, Weights, describe_graph
 from ._graph_bandit import GraphBandit
 from ._layer_graphs import LayerGraphs, build_inner, has_edge_levels, is_computed, store_graph
 from ._revealed_outcomes import RevealedOutcomes
@@ -85,7 +87,7 @@ class GraphFeedback:
             differ by less than ``radius``. Default: the result of the environment's method ``adjacency``.
         graphs: A time-varying feedback graph, instead of ``graph``: a list of graphs that take turns round by round.
         directed: Whether a pair [i, j] in ``graph`` is a directed edge: playing i observes j, but not the reverse.
-        self_loops: True: every arm observes itself. False: only those for which the graph has a self-loop. Default:
+        self_loops: True: every arm observes itself. False: only the arms for which the graph has a self-loop. Default:
             true, but it must be given for an adjacency matrix as ``graph`` in which only some arms have one.
         edge_probability: Probability that an edge between different arms fires, independently of all others.
         density: Probability of each directed edge, for the graph "random".
@@ -138,27 +140,27 @@ class GraphFeedback:
         self._arm_names = None if arm_names is None else tuple(arm_names)
         self._guesses_scale = scale is None and inner.problem.noise_sd is None and inner.problem.reward_range is None
 
-        described = {
+        graph_parameters = {
             "graph": graph, "graphs": graphs, "directed": directed or None, "self_loops": self_loops,
             "density": density, "attachments": attachments, "draw": draw, "radius": radius,
             "sigma": sigma, "weights": weights, "edge_sd": edge_sd, "arm_names": arm_names,
         }  # fmt: skip  # the graph, how it is drawn or computed, and its noise
-        built = LayerGraphs(of, inner, streams, _find_reward_sd(inner.problem, scale), described).build()
+        batch_graphs = LayerGraphs(of, inner, streams, _find_reward_sd(inner.problem, scale), graph_parameters).build()
 
         self._rounds: GraphBandit | RevealedOutcomes
         if isinstance(inner, Gaussian | Bernoulli) and of.built_in and not has_user_methods(type(inner)):
-            self._rounds = _draw_along_edges(streams, inner, built, edge_probability)
+            self._rounds = _draw_along_edges(streams, inner, batch_graphs, edge_probability)
             has_bound = inner.bound() is not None
         else:
-            scales_noise = has_edge_levels(described)
-            self._rounds = RevealedOutcomes(streams, inner, self.outcomes, built, edge_probability, scales_noise)
+            scales_noise = has_edge_levels(graph_parameters)
+            self._rounds = RevealedOutcomes(streams, inner, self.outcomes, batch_graphs, edge_probability, scales_noise)
             has_bound = self._rounds.has_bound
-        self._has_bound = has_bound and not is_computed(described)
+        self._has_bound = has_bound and not is_computed(graph_parameters)
         self._follow_problem()
 
         traits = Traits.of(inner)
         vars(self).update(vars(traits), **{name: method(inner, name) for name in _PASSED_ON if method(inner, name)})
-        self.note = " ".join(filter(None, (traits.note, graph_note(graph, self.problem, built)))) or None
+        self.note = " ".join(filter(None, (traits.note, describe_graph(graph, self.problem, batch_graphs)))) or None
 
     @property
     def problem(self) -> Problem:
@@ -208,8 +210,8 @@ class GraphFeedback:
             lines += self._inner.remarks(agent)
 
         learner = unwrap(agent)
-        is_of_package = type(learner).__module__.startswith("bandits.agents.")
-        if self._guesses_scale and is_of_package and "observations" in Abilities.of(learner).learns_from:
+        is_built_in_agent = type(learner).__module__.startswith("bandits.agents.")
+        if self._guesses_scale and is_built_in_agent and "observations" in Abilities.of(learner).learns_from:
             lines.append(
                 "rewards are neither Gaussian nor bounded, so it assumes the noise level 1: give the graph a scale="
             )
@@ -243,11 +245,12 @@ class GraphFeedback:
 
 def _check_inner(inner: Environment) -> None:
     """Refuse an environment whose round is not one arm with one reward."""
-    if reason := inner.problem.why_unsupported(_SUPPORTED, _WHY_UNSUPPORTED):
-        remedy = (
-            "" if reason in _WHY_UNSUPPORTED.values() else ": use an environment with one arm and one reward a round"
-        )
-        raise ValueError(f"a feedback graph {reason}{remedy}")
+    reason = inner.problem.why_unsupported(_SUPPORTED, _WHY_UNSUPPORTED)
+    if reason:
+        if reason not in _WHY_UNSUPPORTED.values():
+            reason += ": use an environment with one arm and one reward a round"
+        raise ValueError(f"a feedback graph {reason}")
+
     if supports(inner, SupportsRejection):
         raise ValueError("a feedback graph needs the rewards of all arms, but a replayed log has one: use click_model")
 
@@ -266,13 +269,14 @@ def _find_reward_sd(problem: Problem, scale: float | None) -> FloatArray:
 def _draw_along_edges(
     streams: Streams, arms: Gaussian | Bernoulli, graphs: Graphs, edge_probability: float
 ) -> GraphBandit:
-    """Return the fast path for stationary arms, which draws only those of their ``outcomes`` that a play reveals."""
+    """Return the fast path for stationary arms, which draws only the ``outcomes`` that a play reveals."""
     means = arms.means[:, 0] if arms.means.shape[1] == 1 else arms.means
     return GraphBandit(streams, Instance(means, graphs), edge_probability, None, None if arms.sd is None else 1.0)
 
 
 def _reads_table(agent: object) -> bool:
     """Return whether a user's agent may take side observations from the table of all arms."""
-    if Abilities.of(agent).reads_revealed or is_built_in(update := method(agent, "update")):
+    update = method(agent, "update")
+    if Abilities.of(agent).reads_revealed or is_built_in(update):
         return False
     return "observations" in list_reachable_names(update, type(agent))
