@@ -22,7 +22,7 @@ __all__ = ["OptunaAgent", "Study"]
 
 @contextmanager
 def _quiet_optuna() -> Iterator[Any]:
-    """Optuna without its announcements. Afterwards, its verbosity is as the program has set it."""
+    """Import Optuna and silence its messages. Restore the previous verbosity on exit."""
     optuna = needed("optuna")
     verbosity = optuna.logging.get_verbosity()
     optuna.logging.set_verbosity(optuna.logging.ERROR)
@@ -40,11 +40,11 @@ class Study:
     Args:
         box: The search space, (d, 2).
         sampler: Name of a class in ``optuna.samplers``.
-        options: Its arguments. Spell them out: their defaults change between releases of Optuna.
+        options: The sampler's arguments. Spell them out: their defaults change between releases of Optuna.
 
     Attributes:
         n_objectives: Number of values of a point; set it before the first `ask`.
-        ranges: In a search, the hyperparameter that each side of the unit cube stands for; set it before, too.
+        ranges: In a search, the hyperparameter that each side of the unit cube stands for; set it before `ask`, too.
     """
 
     def __init__(self, box: FloatArray, sampler: str, **options: Any) -> None:

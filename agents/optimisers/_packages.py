@@ -15,7 +15,7 @@ def needed(module: str) -> Any:
     """Import a module of another package.
 
     Raises:
-        UnsupportedProblem: It is not installed.
+        UnsupportedProblem: The package is not installed.
     """
     try:
         return importlib.import_module(module)

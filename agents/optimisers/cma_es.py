@@ -1,8 +1,8 @@
 """CMA-ES, the covariance matrix adaptation evolution strategy, from the package ``cma`` (Hansen, 2016).
 
-It draws a generation of points from a normal distribution, and moves it to the better half. Coordinates count as shares
-of their interval, and it begins in the middle. Values may be delayed: the next generation begins once as many are known
-as a generation has.
+CMA-ES draws a generation of points from a normal distribution, and moves the distribution towards the better half.
+Coordinates are scaled to [0, 1], and the search begins in the middle. Values may be delayed: the next generation begins
+once the number of known values reaches the population size.
 
 References:
     Hansen, "The CMA Evolution Strategy: A Tutorial", arXiv:1604.00772 (2016).
@@ -28,19 +28,20 @@ WIDEST = 1 / 3  # the package's limit of a standard deviation, as a share of the
 
 
 class _Generations:
-    """Points one by one, where the package has generations of them."""
+    """An ask-and-tell interface for single points, around a package that works with whole generations."""
 
     def __init__(self, box: FloatArray, seed: int, width: float, exact: bool = True) -> None:
-        draw = np.random.default_rng(seed)
+        generator = np.random.default_rng(seed)
         options = {
             "bounds": [0, 1],
             "verbose": -9,
             "seed": np.nan,  # leaves the global generator alone
-            "randn": lambda *shape: draw.standard_normal(shape),
+            "randn": lambda *shape: generator.standard_normal(shape),
         }
         if len(box) == 1:  # the package raises an error when it applies its limit to one coordinate, so `ask` does it
             options["maxstd"] = np.inf
         self._search = needed("cma").CMAEvolutionStrategy([0.5] * len(box), width, options)
+
         self._box = box
         self._low = box[:, 0]
         self._side = box[:, 1] - box[:, 0]
@@ -57,14 +58,20 @@ class _Generations:
             if len(self._box) == 1:
                 self._search.sigma *= min(1.0, WIDEST / self._search.stds[0])
             self._waiting = self._search.ask()
+
         sample = self._waiting.pop()
         point: FloatArray = np.clip(self._low + self._side * sample, *self._box.T)
         self._asked.setdefault(point.tobytes(), []).append(sample)
         return point
 
     def tell(self, point: FloatArray, value: float) -> None:
-        """The package finds a sample by its bits, to undo its mirroring at the bounds: scaling back loses the last."""
-        sample = self._asked[key := point.tobytes()].pop(0)
+        """Record a point's value with the original sample.
+
+        The package looks a sample up by its bits, to undo the mirroring at the bounds. Scaling the point back would
+        lose the last bit.
+        """
+        key = point.tobytes()
+        sample = self._asked[key].pop(0)
         if not self._asked[key]:
             del self._asked[key]
         self._evaluated.append((sample if self._exact else (point - self._low) / self._side, value))

@@ -20,7 +20,7 @@ from ._optuna import OptunaAgent, Study
 __all__ = ["NSGA2"]
 
 CROSSOVER = 0.9  # probability that a child has two parents
-SWAP = 0.5  # probability that it takes a coordinate from the second one
+SWAP = 0.5  # probability that a child takes a coordinate from the second parent
 
 
 @register_agent("nsga2", source="Deb et al. (2002); package optuna")

@@ -20,7 +20,7 @@ from ._packages import needed
 __all__ = ["PyPop7"]
 
 ENDLESS = 10**9  # evaluations
-OF_A_SWARM = 10**6  # it tabulates an inertia weight for each generation of its budget, which is 1 GB for `ENDLESS`
+OF_A_SWARM = 10**6  # a swarm stores an inertia weight for each generation of its budget, which is 1 GB for `ENDLESS`
 
 
 @register_agent("pypop7", source="Duan et al. (2024); package pypop7")
@@ -52,7 +52,7 @@ class PyPop7(OptimiserAgent):
 
     @staticmethod
     def resolve(given: Mapping[str, Any]) -> dict[str, Any]:
-        """Declare a swarm's budget: it changes the swarm's numbers, so it belongs into the key of the cell."""
+        """Add a swarm's default budget to the parameters: the budget changes results, so the cell's key needs it."""
         is_swarm = str(given.get("method")).startswith("pso.")
         return {**given, "evaluations": given.get("evaluations", OF_A_SWARM)} if is_swarm else dict(given)
 
@@ -65,6 +65,7 @@ class PyPop7(OptimiserAgent):
         optimiser = getattr(needed(f"pypop7.optimizers.{module}"), cls, None)
         if optimiser is None:
             raise ValueError(f"method must be a module and a class of PyPop7, such as es.maes.MAES, got '{method}'")
+
         options = {
             "max_function_evaluations": evaluations,
             "seed_rng": seed,
@@ -73,7 +74,7 @@ class PyPop7(OptimiserAgent):
             "saving_fitness": 0,
         }
 
-        def search(function: Any) -> FloatArray:
+        def search(function: Callable[[FloatArray], float]) -> FloatArray:
             problem = {
                 "fitness_function": function,
                 "ndim_problem": len(box),

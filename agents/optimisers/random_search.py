@@ -26,6 +26,7 @@ class RandomSearch:
             raise UnsupportedProblem(
                 "needs a function to minimise, got a problem with arms: use the environment black_box"
             )
+
         self._low = problem.box[:, :1]
         self._width = np.diff(problem.box)
         self._stream = streams.agent
@@ -37,4 +38,4 @@ class RandomSearch:
         return self._arm
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        """Nothing to learn."""
+        """Ignore the feedback."""

@@ -1,7 +1,7 @@
 """The tree-structured Parzen estimator of the package ``optuna`` (Bergstra et al., 2011).
 
-It estimates the density of the points with good values and that of the others, and tries a point at which their ratio
-is large. With several objectives, the good points are chosen by non-dominated sorting and hypervolume.
+TPE estimates the density of the points with good values and the density of the other points, and tries a point at which
+their ratio is large. With several objectives, the good points are chosen by non-dominated sorting and hypervolume.
 
 References:
     Bergstra, Bardenet, Bengio and Kegl, "Algorithms for Hyper-Parameter Optimization", NeurIPS 2011.
