@@ -1,8 +1,8 @@
 """Batched serving for linear agents. Only the first replication counts, as in `bandits.Policy`.
 
 To choose, the agent is copied with one lane for each request. All lanes read the same regressions, and `act` is the
-agent's own, so the arms are those of one request after the other. To learn, rows are added to gram and moment, and each
-model is solved once.
+agent's own, so the arms are the same as if requests came one by one. To learn, rows are added to gram and moment, and
+each model is solved once.
 """
 
 from __future__ import annotations
@@ -29,16 +29,17 @@ from ._regression.standardised import FeatureScales
 
 T = TypeVar("T")
 
-FIRST = np.zeros(1, dtype=np.int64)  # the lanes that learn
+FIRST_LANE = np.zeros(1, dtype=np.int64)  # the lanes that learn
 
 
 class BulkPolicy(ScorePolicy, ABC):
     """An agent with regressions that can serve many requests at once.
 
     Attributes:
-        bulk: What a subclass can do in bulk: "act" if that uses the round only for random numbers, and "learn" if
-            `learn_all` does what its updates would. It must remember nothing but the features of the played arm.
-        uses_round: Whether its parameters make ``act`` depend on the round after all.
+        bulk: What a subclass can do in bulk: "act" if ``act`` uses the round only for random numbers, and "learn" if
+            `learn_all` does what its updates would. The subclass must remember nothing but the features of the played
+            arm.
+        uses_round: Whether the agent's parameters make ``act`` depend on the round after all.
         _scores_any_arms: Whether ``score`` takes any subset of the arms, and gives each the same bits as among all.
     """
 
@@ -49,10 +50,11 @@ class BulkPolicy(ScorePolicy, ABC):
     def _score_present(
         self, score: Callable[[int, FloatArray, FloatArray], None], t: int, x: FloatArray, out: FloatArray
     ) -> bool:
-        """Call ``score`` for the arms that are present alone, if that is possible and faster; return whether it was."""
+        """Call ``score`` for the present arms only, if that is possible and faster. Return whether it was called."""
         absent = self._problem.absent
         if absent is None or x.shape[1] < MANY_ARMS or not self._scores_any_arms:
             return False
+
         has_one_model = self._can("act") and len(self.models.gram) == 1
         if not has_one_model or has_user_methods(type(self)) or not is_built_in(vars(self).get("score", score)):
             return False
@@ -66,25 +68,26 @@ class BulkPolicy(ScorePolicy, ABC):
         """Return the number of lanes for serving n requests at once; 0 if they are better served one by one."""
         if n < TILE // 4 or not self._can("act") or self.uses_round:
             return 0
+
         needed = -(-n // TILE)  # tiles, rounded up
         fitting = 2**16 // (TILE * self.models.dimension)  # every lane has a copy of theta
         return TILE * int(np.clip(min(needed, fitting), 1, 32))
 
     def learns_all(self, n: int) -> bool:
-        """Whether `learn_all` is possible, and faster than n updates: it solves every model again, in O(d^3)."""
+        """Return whether `learn_all` is possible, and faster than n updates. It solves every model again, in O(d^3)."""
         return self._can("learn") and n >= max(16, self.models.dimension // 16)
 
     def is_capturable(self) -> bool:
-        """Whether a round only launches kernels. A subclass confirms this with `keeps_compiled_loop`."""
+        """Return whether a round only launches kernels. A subclass confirms this with `keeps_compiled_loop`."""
         return self._can("act") and not self.uses_round
 
-    def _can(self, what: str) -> bool:
-        """Whether it can "act" or "learn" in bulk: never with discounted regressions, or with an oracle."""
-        return what in self.bulk and type(self.models) in (Ridge, Posterior) and len(self.models.gram) > 0
+    def _can(self, operation: str) -> bool:
+        """Return whether the agent can "act" or "learn" in bulk. Discounted regressions and oracles cannot."""
+        return operation in self.bulk and type(self.models) in (Ridge, Posterior) and len(self.models.gram) > 0
 
     def for_requests(self, problem: Problem, streams: Streams) -> BulkPolicy:
-        """A copy that can only act, with the knowledge of the first replication in every lane of the streams."""
-        wide = _widened(self, streams)
+        """Return a copy that can only act, with the first replication's knowledge in every lane of the streams."""
+        wide = _copy_to_all_lanes(self, streams)
         wide._problem = problem
         return wide
 
@@ -105,8 +108,8 @@ class BulkPolicy(ScorePolicy, ABC):
         return changed
 
 
-def _widened(holder: T, streams: Streams) -> T:
-    """A copy of an agent, or of a part of it, with its first lane in all lanes."""
+def _copy_to_all_lanes(holder: T, streams: Streams) -> T:
+    """Copy an agent, or a part of an agent, and repeat the first lane in all lanes."""
     wide = copy.copy(holder)
     for name, value in vars(holder).items():
         if isinstance(value, np.ndarray):
@@ -116,12 +119,12 @@ def _widened(holder: T, streams: Streams) -> T:
         elif isinstance(value, Ridge):
             setattr(wide, name, SharedModels(value, streams.size))
         elif isinstance(value, NoiseLevel | FeatureScales):
-            setattr(wide, name, _widened(value, streams))
+            setattr(wide, name, _copy_to_all_lanes(value, streams))
     return wide
 
 
 class SharedModels:
-    """Read-only stand-in for a `Ridge` or a `Posterior`, with the models of its first lane in all of N lanes."""
+    """Read-only stand-in for a `Ridge` or a `Posterior`, with the first lane's models in all N lanes."""
 
     def __init__(self, models: Any, size: int) -> None:
         self._models = models
@@ -148,7 +151,7 @@ class SharedModels:
         whitened = models.moment[..., 0].T.copy()
         for factor, right in zip(lower, whitened, strict=True):
             solve_lower(factor[:, None], right[:, None])
-        order, rows = _substitution_order(models.d)
+        order, rows = _compute_substitution_order(models.d)
         return lower.take(order, axis=1), rows, not Ridge.is_wide(models.d), whitened
 
     @cached_property
@@ -164,10 +167,10 @@ class SharedModels:
 
 
 @lru_cache(maxsize=4)
-def _substitution_order(d: int) -> tuple[IntArray, IntArray]:
-    """Positions and rows of a factor's entries in the order of ``solve_upper``, which decides the last bits.
+def _compute_substitution_order(d: int) -> tuple[IntArray, IntArray]:
+    """Return the positions and rows of a factor's entries in the order of ``solve_upper``, which decides rounding.
 
-    Within a column, `_packed` goes down the rows. `_panels` goes up the panels and down within each, and then up the
+    Within a column, `packed` goes down the rows. `panels` goes up the panels and down within each, and then up the
     corner.
     """
     rows, columns = np.tril_indices(d)

@@ -14,20 +14,21 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from .._estimates import average
 from .._requirements import known_context
 
-__all__ = ["QueryAndCommit", "fixed_features", "largest_noise"]
+__all__ = ["QueryAndCommit", "get_largest_noise", "require_fixed_features"]
 
 
-def fixed_features(problem: Problem) -> FloatArray:
-    """Features of the arms, shape (K, d), if all replications share them and they are of length at most 1.
+def require_fixed_features(problem: Problem) -> FloatArray:
+    """Return the features of the arms, shape (K, d), if all replications share them and they are of length at most 1.
 
     Raises:
-        UnsupportedProblem: The features change, or are longer.
+        UnsupportedProblem: The features change, or have a norm above 1.
     """
     context = known_context(problem)
     if context.features is None or context.features.shape[2] != 1:
         raise UnsupportedProblem(
             "needs features that are the same in every round and replication: use the environment misspecified_linear"
         )
+
     features = np.ascontiguousarray(context.features[:, :, 0].T)
     longest = max(math.hypot(*row) for row in features.tolist())
     if longest > 1.0 + 1e-9:
@@ -35,8 +36,8 @@ def fixed_features(problem: Problem) -> FloatArray:
     return features
 
 
-def largest_noise(problem: Problem) -> float:
-    """Largest standard deviation of a reward.
+def get_largest_noise(problem: Problem) -> float:
+    """Return the largest standard deviation of a reward.
 
     Raises:
         UnsupportedProblem: The noise level is not known.
@@ -47,7 +48,7 @@ def largest_noise(problem: Problem) -> float:
 
 
 class QueryAndCommit:
-    """Play each arm of a list a number of times, then for ever the one that `choose` names.
+    """Plays each arm of a list a given number of times, and then commits to the arm that `choose` returns.
 
     Attributes:
         arms: The arms to query, (Q,).
@@ -55,38 +56,42 @@ class QueryAndCommit:
         reward_sum, received: Sum and number of the rewards of each query, (Q, B).
     """
 
-    learns_any_arm = False  # it keeps rewards only of the arms that it queries
+    learns_any_arm = False  # only the rewards of the queried arms are kept
 
     def __init__(self, problem: Problem, streams: Streams, arms: IntArray, repeats: IntArray) -> None:
         self.arms = arms
         self.repeats = repeats
         self.reward_sum, self.received = np.zeros((2, arms.size, streams.size))
+
         self._ends = np.cumsum(repeats)
         self._query = np.zeros(problem.n_arms, dtype=np.int64)
         self._lane = np.arange(streams.size)
         self._query[arms] = np.arange(arms.size)
+
         self._action = np.empty(streams.size, dtype=np.int64)
         self.committed = np.full(streams.size, -1)
         self.queries = True
 
     @property
     def n_queries(self) -> int:
-        """Rounds before it commits."""
+        """Number of rounds before the agent commits."""
         return int(self._ends[-1])
 
     def choose(self, means: FloatArray) -> IntArray:
-        """The arm to commit to, (B,), from the mean reward of each query (Q, B)."""
+        """Return the arm to commit to, (B,), from the mean reward of each query (Q, B)."""
         raise TypeError(f"{type(self).__name__} does not define choose(means)")
 
     def act(self, t: int, context: Any = None) -> IntArray:
         if t <= self.n_queries:
             self._action[:] = self.arms[np.searchsorted(self._ends, t)]
             return self._action
-        if self.queries:  # rewards may be late or missing: then it goes on with one arm after the other
+
+        if self.queries:  # rewards may be delayed or missing: then the queries go on in round-robin order
             ready = (self.committed < 0) & (self.received >= self.repeats[:, None]).all(axis=0)
             choice = self.choose(self.reward_sum / np.maximum(self.received, 1.0))
             self.committed = np.where(ready, choice, self.committed)
             self.queries = bool((self.committed < 0).any())
+
         if not self.queries:
             return self.committed
         self._action[:] = np.where(self.committed < 0, self.arms[t % self.arms.size], self.committed)

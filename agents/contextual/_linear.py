@@ -23,17 +23,17 @@ from bandits.protocol import BoolArray, Context, Feedback, FloatArray, IntArray,
 from .._policy import Tie
 from .._requirements import known_context
 from ..stochastic._rewards import NoiseLevel
-from ._bulk import FIRST, BulkPolicy
+from ._bulk import FIRST_LANE, BulkPolicy
 from ._regression.packed import take
 from ._regression.ridge import Posterior, Ridge
 
 __all__ = [
     "LinearPolicy",
-    "feature_length",
-    "features_of_arms",
-    "models_of",
-    "parameter_length",
-    "prior_of",
+    "as_arm_features",
+    "choose_prior",
+    "resolve_feature_norm",
+    "resolve_models",
+    "resolve_parameter_norm",
 ]
 
 _FLAT = 1e-6  # share of the usual ridge where means can be of any size
@@ -47,7 +47,7 @@ def add_widths(squares: FloatArray, factor: FloatArray, scores: FloatArray) -> N
             scores[a, b] += factor[b] * np.sqrt(squares[a, b])
 
 
-def models_of(problem: Problem, disjoint: bool | None) -> tuple[Context, int]:
+def resolve_models(problem: Problem, disjoint: bool | None) -> tuple[Context, int]:
     """Return the description of the contexts, and the number of models: one for all arms, or one for each.
 
     If ``disjoint`` is None, each arm has a model where all arms have the same features.
@@ -66,35 +66,35 @@ def models_of(problem: Problem, disjoint: bool | None) -> tuple[Context, int]:
     return context, problem.n_arms if disjoint else 1
 
 
-def features_of_arms(context: FloatArray) -> FloatArray:
-    """Context as (d, K, B), or as (d, 1, B) where one vector goes with all arms."""
+def as_arm_features(context: FloatArray) -> FloatArray:
+    """Return the context as (d, K, B), or as (d, 1, B) where one vector goes with all arms."""
     return context if context.ndim == 3 else context[:, None]
 
 
-def ridge_of(context: Context, ridge: float | None, noise: NoiseLevel | None = None) -> float:
-    """Lambda: as given, else 1, or L^2 where features are known to be shorter than 1.
+def choose_ridge(context: Context, ridge: float | None, noise: NoiseLevel | None = None) -> float:
+    """Return lambda: the given value, else 1, or L^2 if features are known to have a norm of at most L < 1.
 
-    With 1, a regression on short features would trust its prior for long, and an optimist see no need to explore. Where
-    the noise level is learnt, means may be far larger than it: the default is a millionth then.
+    With 1, a regression on short features would trust its prior for long, and an optimistic agent would not explore.
+    If the noise level is learnt, means may be far larger than the noise, so the default is multiplied by 1e-6.
     """
     if ridge is not None:
         return ridge
-    usual = _unit(context) ** 2
+    usual = _get_feature_unit(context) ** 2
     if noise is not None and noise.learnt:
         return usual * _FLAT
     return usual
 
 
-def _unit(context: Context) -> float:
-    """The length L that features may have, if that is known and below 1; else 1."""
+def _get_feature_unit(context: Context) -> float:
+    """Return the bound L on the feature norm if it is known and below 1, else 1."""
     length = context.feature_norm
     return length if length and 1e-100 < length < 1 else 1.0
 
 
-def parameter_length(problem: Problem, parameter_norm: float | None) -> float:
-    """S, the length of a parameter: as given, else as known, else M / L.
+def resolve_parameter_norm(problem: Problem, parameter_norm: float | None) -> float:
+    """Return S, the norm of the parameter: the given value, else the environment's, else M / L.
 
-    M is the largest size of a reward, and L that of the features; 1 if they are larger or unknown.
+    M is the largest absolute reward, and L the largest feature norm. Each counts as 1 if it is larger or unknown.
     """
     checks.at_least("parameter_norm", parameter_norm, 0, "it bounds the norm of the parameter", optional=True)
     context = known_context(problem)
@@ -103,30 +103,31 @@ def parameter_length(problem: Problem, parameter_norm: float | None) -> float:
     if context.parameter_norm is not None:
         return context.parameter_norm
     largest = max(map(abs, problem.reward_range or (1.0,))) or 1.0
-    return min(largest, 1.0) / _unit(context)
+    return min(largest, 1.0) / _get_feature_unit(context)
 
 
-def prior_of(problem: Problem, noise: NoiseLevel, ridge: float | None) -> tuple[float | FloatArray, float]:
-    """Noise level R and lambda of the prior N(0, R^2 / lambda I) on the parameter.
+def choose_prior(problem: Problem, noise: NoiseLevel, ridge: float | None) -> tuple[float | FloatArray, float]:
+    """Return the noise level R and the lambda of the prior N(0, R^2 / lambda I) on the parameter.
 
-    Lambda is as given, else that of `ridge_of`, or less where the prior would be too narrow for a parameter as long as
-    it may be: an agent that draws its parameter does not explore then. R is at least a thousandth of this length (of
-    the means, where features are shorter than 1), also without noise.
+    The default lambda comes from `choose_ridge`. It is lowered if the prior is too narrow for the largest possible
+    parameter norm, because Thompson sampling would then not explore. Even without noise, R is at least a thousandth of
+    that norm, or of the size of the means if features are shorter than 1.
     """
     context = known_context(problem)
     if not isinstance(noise.level, float):
-        return noise.level, ridge_of(context, ridge, noise)
-    length = parameter_length(problem, None)
-    level = max(noise.level, 1e-3 * length * _unit(context))
+        return noise.level, choose_ridge(context, ridge, noise)
+
+    length = resolve_parameter_norm(problem, None)
+    level = max(noise.level, 1e-3 * length * _get_feature_unit(context))
     if ridge is None:
-        ridge = ridge_of(context, None)
+        ridge = choose_ridge(context, None)
         if length:
             ridge = min(ridge, context.n_features * (level / length) ** 2)
     return level, ridge
 
 
-def feature_length(context: Context, feature_norm: float | None) -> float:
-    """L, the length of an arm's features: as given, else as known."""
+def resolve_feature_norm(context: Context, feature_norm: float | None) -> float:
+    """Return L, the norm of an arm's features: the given value, else the environment's."""
     length = context.feature_norm if feature_norm is None else feature_norm
     if length is None:
         raise UnsupportedProblem("needs a bound on the feature norm, got none from the environment: pass feature_norm=")
@@ -137,12 +138,13 @@ def feature_length(context: Context, feature_norm: float | None) -> float:
 class LinearPolicy(BulkPolicy):
     """Plays the arm with the largest score, and regresses rewards on features.
 
-    A subclass passes ``noise`` if it uses the noise level, which it makes from its parameter ``scale``, and ``copies``
-    to keep several of each regression.
+    A subclass that uses the noise level builds ``noise`` from its parameter ``scale``. A subclass passes ``copies`` to
+    keep several copies of each regression.
 
     Args:
         scale: R, the sub-Gaussian constant of the noise. Default: the largest known noise level, or half the width of
-            the rewards' interval. If it is not 1 to 2 wide, the level is learnt, and the default ridge is 1e-6.
+            the rewards' interval. If the interval is not 1 to 2 wide, the level is learnt, and the default ridge is
+            1e-6.
         ridge: Ridge regularisation lambda. Default: 1, or L^2 if all features have a norm below L < 1.
         disjoint: Disjoint model, with one parameter vector per arm. Default: only if all arms have the same features.
 
@@ -155,7 +157,7 @@ class LinearPolicy(BulkPolicy):
     remembers = ("_x",)
     remembers_played_arm_only = True
     leaves_out_arms = True
-    noise: NoiseLevel | None = None  # only where it is learnt
+    noise: NoiseLevel | None = None  # set only if the noise level is learnt
 
     def __init__(
         self,
@@ -169,14 +171,16 @@ class LinearPolicy(BulkPolicy):
         tie: Tie = "first",
     ) -> None:
         super().__init__(problem, streams, tie)
-        self.context, n_models = models_of(problem, disjoint)
+        self.context, n_models = resolve_models(problem, disjoint)
         self.n_arms = problem.n_arms
+
         size = streams.size
         d = self.context.n_features
-        self.models = self.regression(copies * n_models, d, size, ridge_of(self.context, ridge, noise))
+        self.models = self.regression(copies * n_models, d, size, choose_ridge(self.context, ridge, noise))
         if noise is not None and noise.learnt:
             self.noise = noise
             noise.ridge = self.models.ridge
+
         self._x = empty((d, 1, size))
         self._chosen = empty((d, size))
         self._ones = np.ones(size)
@@ -186,7 +190,7 @@ class LinearPolicy(BulkPolicy):
 
     @classmethod
     def state_size(cls, problem: Problem) -> int:
-        """Bytes of a lane's two matrices for each model, if lanes take turns and so gain little from a large batch."""
+        """Return the bytes of a lane's matrices if the kernels run lane by lane, where batches gain little; else 0."""
         context = problem.context
         if context is None or not cls.regression.is_wide(context.n_features):
             return 0
@@ -213,7 +217,7 @@ class LinearPolicy(BulkPolicy):
         launch(add_widths, squares, self._factor, out)
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        self._x = features_of_arms(context)
+        self._x = as_arm_features(context)
         if not self._score_present(self.score, t, self._x, self._scores):
             self.score(t, self._x, self._scores)
         return self.largest_number(t, self._scores)
@@ -232,7 +236,7 @@ class LinearPolicy(BulkPolicy):
         self.learn(t, action, reward, weight)
 
     def learn(self, t: int, action: IntArray, reward: FloatArray, weight: FloatArray) -> None:
-        """Absorb the features ``_chosen`` (d, B) and the reward of each lane, where its weight is 1 and not 0."""
+        """Absorb the features ``_chosen`` (d, B) and the reward in each lane of weight 1. Skip lanes of weight 0."""
         self.models.learn(t, action, self._chosen, reward, weight)
 
     def learn_all(self, x: FloatArray, action: IntArray, reward: FloatArray) -> None:
@@ -240,10 +244,10 @@ class LinearPolicy(BulkPolicy):
             self.noise.see_all(reward)
         solve = self.models.factorise if isinstance(self.models, Posterior) else self.models.recompute
         for m in self._add_all(x, action, reward):
-            solve(m, FIRST)
+            solve(m, FIRST_LANE)
 
     def estimate_rewards(self, context: Any) -> FloatArray:
         """Return the regression's mean reward of every arm, (K, B)."""
         means = np.empty(self._scores.shape)
-        inner_products(features_of_arms(context), self.models.theta, means)
+        inner_products(as_arm_features(context), self.models.theta, means)
         return means

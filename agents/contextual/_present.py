@@ -11,7 +11,7 @@ from bandits.protocol import BoolArray, FloatArray, IntArray
 
 __all__ = ["MANY_ARMS", "score_present_arms"]
 
-MANY_ARMS = 128  # fewer are scored in about the time that it takes to list them
+MANY_ARMS = 128  # fewer arms are scored in about the time that it takes to list them
 
 
 @kernel

@@ -7,8 +7,8 @@ random number of times of mean 1:
     double_or_nothing    0 or 2, with probability 1/2 each
     poisson              a Poisson number of mean 1
 
-Each regression is drawn towards a random parameter N(0, prior_sd^2 I), so that they differ before there is anything to
-resample ([2]; with ``prior_sd=0`` all begin at 0). No regret bound is known for it here.
+Each regression is drawn towards a random parameter N(0, prior_sd^2 I), so that the regressions differ before there is
+anything to resample ([2]; with ``prior_sd=0`` all begin at 0). No regret bound is known for this version.
 
 With ``oracle`` this is online bagging of a scikit-learn estimator, without a random prior.
 
@@ -30,7 +30,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ._linear import features_of_arms, parameter_length
+from ._linear import as_arm_features, resolve_parameter_norm
 from ._oracles.oracle import OraclePolicy, refuse_with_oracle
 from ._regression.packed import take
 
@@ -50,7 +50,7 @@ def resample(uniform: FloatArray, thresholds: FloatArray) -> IntArray:
 class BootstrappedLinear(OraclePolicy):
     """Bootstrap Thompson sampling (bagging): greedy on one of J ridge regressions or scikit-learn oracles.
 
-    Its defaults are neither tuned nor those of a proof. The default prior is as wide as a parameter may be, and
+    The defaults are neither tuned nor those of a proof. The default prior is as wide as a parameter may be, and
     explores much where there are many features: `lin_ts_auto` has nothing to tune.
 
     Args:
@@ -76,19 +76,22 @@ class BootstrappedLinear(OraclePolicy):
         checks.at_least("prior_sd", prior_sd, 0, optional=True)
         refuse_with_oracle(shared.get("oracle"), prior_sd=prior_sd)
         super().__init__(problem, streams, copies=replicates, **shared)
+
         self.replicates = replicates
         d, n = self.models.theta.shape[:2]
         self._per_replicate = n // replicates  # one model, or one for each arm
+
         if prior_sd is None:
-            prior_sd = parameter_length(problem, None)
+            prior_sd = resolve_parameter_norm(problem, None)
         if self.oracle is None:
             self.models.theta[:] = prior_sd * streams.agent.normals(0, d * n).reshape(d, n, streams.size)
             self.models.moment[:] = self.models.ridge * self.models.theta
+
         self._thresholds = POISSON if weights == "poisson" else DOUBLE_OR_NOTHING
         self._stream = streams.agent
         self._theta = np.empty((self._per_replicate, d, streams.size))
         self._round = 0
-        self._turn = np.zeros(streams.size, np.int64)  # numbers a round's rewards: each needs weights of its own
+        self._turn = np.zeros(streams.size, np.int64)  # counts a round's rewards, since each needs new weights
 
     def score(self, t: int, x: FloatArray, out: FloatArray) -> None:
         """Write the prediction of every arm by the regression drawn for this round."""
@@ -96,33 +99,37 @@ class BootstrappedLinear(OraclePolicy):
         if self.oracle is not None:
             self.oracle.predict(x, out, drawn)
             return
+
         first = self._per_replicate * drawn
         for m, theta in enumerate(self._theta):
             take(self.models.theta, first + m, theta)
         inner_products(x, np.ascontiguousarray(self._theta.swapaxes(0, 1)), out)
 
     def learn(self, t: int, action: IntArray, reward: FloatArray, weight: FloatArray) -> None:
-        """Absorb one observation in each lane, in every regression as often as it drew."""
-        own = action if self._per_replicate > 1 else np.zeros_like(action)
+        """Absorb one observation in each lane, with a new bootstrap weight for every regression."""
+        model = action if self._per_replicate > 1 else np.zeros_like(action)
         turn = self._turn * (t == self._round)
         self._turn = turn + (weight > 0)
         self._round = t
+
         slots = turn * self.replicates + np.arange(self.replicates)[:, None]
         uniforms = np.take_along_axis(self._stream.uniforms(t, int(slots.max()) + 1), slots, axis=0)
         counts = resample(uniforms, self._thresholds)
+
         if self.oracle is not None:
             self.oracle.add(action, self._chosen, reward, weight, counts)
             return
         for j, times in enumerate(counts * weight):
-            self.models.absorb(own + j * self._per_replicate, self._chosen, reward, times)
+            self.models.absorb(model + j * self._per_replicate, self._chosen, reward, times)
         self.models.refresh(t, weight)
 
     def estimate_rewards(self, context: Any) -> FloatArray:
         """Return the mean prediction of the replicates for every arm, (K, B)."""
         if self.oracle is not None:
             return super().estimate_rewards(context)
+
         d, _, size = self.models.theta.shape
         theta = self.models.theta.reshape(d, self.replicates, self._per_replicate, size).mean(axis=1)
         means = np.empty(self._scores.shape)
-        inner_products(features_of_arms(context), theta, means)
+        inner_products(as_arm_features(context), theta, means)
         return means

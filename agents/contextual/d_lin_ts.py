@@ -23,8 +23,8 @@ from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 
 from ..stochastic._rewards import NoiseLevel
-from ._linear import LinearPolicy, prior_of
-from ._regression.discounted import DiscountedRidge, discount_for
+from ._linear import LinearPolicy, choose_prior
+from ._regression.discounted import DiscountedRidge, choose_discount
 
 __all__ = ["DLinTS"]
 
@@ -59,9 +59,9 @@ class DLinTS(LinearPolicy):
         **shared: Any,
     ) -> None:
         noise = NoiseLevel(problem, scale, streams.size)
-        self.scale, ridge = prior_of(problem, noise, ridge)
+        self.scale, ridge = choose_prior(problem, noise, ridge)
         super().__init__(problem, streams, noise, ridge=ridge, **shared)
-        self.models.gamma = discount_for(problem, self.models.dimension, variation, gamma)
+        self.models.gamma = choose_discount(problem, self.models.dimension, variation, gamma)
         self._stream = streams.agent
 
     def score(self, t: int, x: FloatArray, out: FloatArray) -> None:

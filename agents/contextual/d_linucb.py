@@ -13,8 +13,8 @@ parameters at most S. If the total variation of the parameter up to round T is a
 
     gamma = 1 - (variation / (d T))^(2/3)
 
-is that of [1], Corollary 1. Its proof of a regret of order variation^(1/3) T^(2/3) has a gap; the corrected proof of
-[2] gives variation^(1/4) T^(3/4), for another discount: 1 - gamma of the order (variation / T)^(1/2).
+is that of [1], Corollary 1. The paper's proof of a regret of order variation^(1/3) T^(2/3) has a gap; the corrected
+proof of [2] gives variation^(1/4) T^(3/4), for another discount: 1 - gamma of the order (variation / T)^(1/2).
 
 Delayed rewards count from the round in which they arrive. With one parameter per arm (``disjoint``) d becomes d K, and
 S the norm of all parameters together, as in `oful`.
@@ -37,8 +37,8 @@ from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 
 from ..stochastic._rewards import NoiseLevel
-from ._linear import LinearPolicy, feature_length, parameter_length
-from ._regression.discounted import DiscountedRidge, discount_for
+from ._linear import LinearPolicy, resolve_feature_norm, resolve_parameter_norm
+from ._regression.discounted import DiscountedRidge, choose_discount
 
 __all__ = ["DLinUCB"]
 
@@ -80,19 +80,21 @@ class DLinUCB(LinearPolicy):
     ) -> None:
         checks.within("delta", delta, "(0, 1)", "it is a probability of failure")
         checks.at_least("alpha", alpha, 0, "it scales the confidence widths")
+
         noise = NoiseLevel(problem, scale, streams.size)
         super().__init__(problem, streams, noise, **shared)
         dimension = self.models.dimension
         n_models = len(self.models.gram)
-        self.gamma = self.models.gamma = discount_for(problem, dimension, variation, gamma)
+        self.gamma = self.models.gamma = choose_discount(problem, dimension, variation, gamma)
         self.alpha = alpha
         self.scale = noise.level
-        self._offset = math.sqrt(self.models.ridge * n_models) * parameter_length(problem, parameter_norm)
+
+        self._offset = math.sqrt(self.models.ridge * n_models) * resolve_parameter_norm(problem, parameter_norm)
         self._log_failure = -log(delta)
-        self._growth = feature_length(self.context, feature_norm) ** 2 / (dimension * self.models.ridge)
+        self._growth = resolve_feature_norm(self.context, feature_norm) ** 2 / (dimension * self.models.ridge)
 
     def beta(self, t: int) -> float | FloatArray:
-        """Radius of the ellipsoid in round t, one or (B,)."""
+        """Return the radius of the confidence ellipsoid in round t: a scalar or (B,)."""
         square = self.gamma * self.gamma
         rounds = (1.0 - power(square, t - 1.0)) / (1.0 - square) if square < 1.0 else t - 1.0
         spread = self.models.dimension * log(1.0 + self._growth * rounds)

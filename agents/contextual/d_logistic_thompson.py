@@ -1,6 +1,6 @@
 """Discounted logistic Thompson sampling: `logistic_thompson` with the discount of `d_linucb`.
 
-The posterior keeps a working response and a weight of each reward, as `logistic_thompson` does. Here they count
+The posterior keeps a working response and a weight of each reward, as `logistic_thompson` does. Here both count
 ``gamma`` times as much with every round that passes. A round draws the parameter as `d_lin_ts` does.
 
 Provenance: this combination is the project's own, for non-stationary click rates. No bound on its regret is known.
@@ -14,7 +14,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ._regression.discounted import DiscountedRidge, discount_for
+from ._regression.discounted import DiscountedRidge, choose_discount
 from .logistic_thompson import LogisticThompson
 
 __all__ = ["DLogisticThompson"]
@@ -37,9 +37,9 @@ class DLogisticThompson(LogisticThompson):
         self, problem: Problem, streams: Streams, *, gamma: float | None = None, variation: float = 1.0, **shared: Any
     ) -> None:
         super().__init__(problem, streams, **shared)
-        self.models.gamma = discount_for(problem, self.models.dimension, variation, gamma)
+        self.models.gamma = choose_discount(problem, self.models.dimension, variation, gamma)
 
     def learn(self, t: int, action: IntArray, reward: FloatArray, weight: FloatArray) -> None:
-        """Forget a little, and move to the new mode."""
+        """Discount past observations, and move the posterior to the new mode."""
         response, curvature = self._working_response(action, reward)
         self.models.learn(t, action, self._chosen, response, curvature * weight)

@@ -69,7 +69,7 @@ class EpsilonGreedyLinear(OraclePolicy):
         return self._decay
 
     def epsilon(self, t: int) -> float:
-        """Probability to explore in round t."""
+        """Return the probability of exploring in round t."""
         if not self._decay:
             return self._fixed
         share = self.n_arms * self.context.n_features * log(t + 1.0) / t

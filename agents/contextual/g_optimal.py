@@ -2,17 +2,17 @@
 
 A G-optimal design is a distribution w over the arms that minimises the largest ``|x[a]|^2`` in the norm of ``V^-1``,
 where ``V = sum of w[a] x[a] x[a]'``. That minimum is d, and the same design maximises det V (Kiefer and Wolfowitz). The
-agent plays the arms of its support, fits theta by least squares with weights w, and commits to the arm with the largest
-``<x[a], theta>``. If the means are within epsilon of linear, the fit is within ``epsilon sqrt(d)`` of the linear part
-at every arm, and the arm within ``2 epsilon (1 + sqrt(d))`` of the best [2]. Without sparsity, the root of d is needed;
-`net_elimination` uses sparsity to avoid it.
+agent plays the arms of the design's support, fits theta by least squares with weights w, and commits to the arm with
+the largest ``<x[a], theta>``. If the means are within epsilon of linear, the fit is within ``epsilon sqrt(d)`` of the
+linear part at every arm, and the arm within ``2 epsilon (1 + sqrt(d))`` of the best [2]. Without sparsity, the root of
+d is needed; `net_elimination` uses sparsity to avoid that factor.
 
 With noise of standard deviation sd, arm a is played ``ceil(2 sd^2 d w[a] log(2 K / delta) / accuracy^2)`` times,
 which adds at most ``accuracy sqrt(1 + slack)`` to the error of every fit, with probability 1 - delta.
 
-The design comes from the ascent of Wolfe and Atwood on log det V from d arms that span the space: it shifts weight to
-the arm of largest norm or away from that of smallest by an exact step; it stops when no norm exceeds d by more than
-``slack``. Tests compare it with cvxpy's solution of the convex program.
+The design comes from the ascent of Wolfe and Atwood on log det V, which starts from d arms that span the space. Each
+exact step shifts weight to the arm of largest norm, or away from the arm of smallest norm. The ascent stops when no
+norm exceeds d by more than ``slack``. Tests compare the design with cvxpy's solution of the convex program.
 
 References:
     [1] Kiefer and Wolfowitz, "The Equivalence of Two Extremum Problems", Canadian Journal of Mathematics 12 (1960).
@@ -35,7 +35,7 @@ from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._estimates import average
-from ._commit import QueryAndCommit, fixed_features, largest_noise
+from ._commit import QueryAndCommit, get_largest_noise, require_fixed_features
 
 __all__ = ["GOptimal", "g_optimal_design"]
 
@@ -43,7 +43,7 @@ _MOST_STEPS = 100_000
 
 
 def g_optimal_design(features: FloatArray, slack: float = 0.01) -> FloatArray:
-    """Weights (K,) whose largest norm is at most ``(1 + slack) rank``, for features (K, d).
+    """Return design weights (K,) for features (K, d), under which no squared norm exceeds ``(1 + slack) rank``.
 
     Features of rank below d are replaced by their coordinates in their span.
     """
@@ -54,20 +54,25 @@ def g_optimal_design(features: FloatArray, slack: float = 0.01) -> FloatArray:
     n_arms = features.shape[0]
     if rank == 0:
         return np.full(n_arms, 1.0 / n_arms)
+
     x = features @ directions[:rank].T
     w = np.zeros(n_arms)
     w[qr(x.T, mode="r", pivoting=True)[1][:rank]] = 1.0 / rank  # arms that span the space, each far from those before
+
     for steps in range(_MOST_STEPS):
         if steps % 50 == 0:  # afresh, so that rounding errors do not pile up
             inverse = np.linalg.inv(x.T @ (w[:, None] * x))
             norms = np.einsum("ki,ki->k", x @ inverse, x)
+
         far = int(norms.argmax())
         near = int(np.where(w > 0.0, norms, np.inf).argmin())
         if norms[far] <= (1.0 + slack) * rank:
             break
+
         a = far if norms[far] - rank >= rank - norms[near] else near
         step = (norms[a] - rank) / (rank * (norms[a] - 1.0)) if norms[a] > 1.0 else -np.inf
-        step = max(step, -w[a] / (1.0 - w[a]))  # all that it has, at most
+        step = max(step, -w[a] / (1.0 - w[a]))  # an away step removes at most the arm's whole weight
+
         y = inverse @ x[a]
         shrink = step / (1.0 - step + step * norms[a])
         w *= 1.0 - step
@@ -79,8 +84,8 @@ def g_optimal_design(features: FloatArray, slack: float = 0.01) -> FloatArray:
 
 
 @functools.lru_cache(maxsize=16)
-def _known_design(features: bytes, n_arms: int, slack: float) -> FloatArray:
-    """Design of the features (K, d) behind the bytes: once per problem, however many batches play it."""
+def _compute_cached_design(features: bytes, n_arms: int, slack: float) -> FloatArray:
+    """Return the design of features (K, d), given as bytes so that all batches of a problem share one result."""
     return g_optimal_design(np.frombuffer(features).reshape(n_arms, -1), slack)
 
 
@@ -103,20 +108,22 @@ class GOptimal(QueryAndCommit):
             raise ValueError(f"accuracy must be positive and lie in [1e-75, 1e75], got {accuracy:g}")
         checks.within("delta", delta, "(0, 1)")
         checks.at_least("slack", slack, 1e-6, "the ascent takes about 1 / slack steps")
-        features = fixed_features(problem)
-        sd = largest_noise(problem)
+
+        features = require_fixed_features(problem)
+        sd = get_largest_noise(problem)
         n_arms, d = features.shape
-        w = _known_design(features.tobytes(), n_arms, slack)
+        w = _compute_cached_design(features.tobytes(), n_arms, slack)
         arms = np.flatnonzero(w)
         factor = 2.0 * sd**2 * d * math.log(2.0 * n_arms / delta) / accuracy**2
         super().__init__(problem, streams, arms, np.clip(np.ceil(factor * w[arms]), 1, 2**62).astype(np.int64))
+
         chosen = features[arms]
         inverse = np.linalg.pinv(chosen.T @ (w[arms, None] * chosen))
         self.design = w.copy()
         self.prediction = features @ inverse @ (chosen * w[arms, None]).T  # (K, Q): from means of queries to fits
 
     def choose(self, means: FloatArray) -> IntArray:
-        """The arm with the largest fitted mean, the lowest of equals, (B,)."""
+        """Return the arm with the largest fitted mean, (B,). Ties go to the lowest arm."""
         return np.asarray(np.einsum("kq,qb->kb", self.prediction, means).argmax(axis=0), dtype=np.int64)
 
     def estimate_rewards(self, context: Any = None) -> FloatArray:

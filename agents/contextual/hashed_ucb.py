@@ -1,14 +1,14 @@
 """Hashed UCB: a contextual bandit for sparse features and changing pools, whose cost follows the non-zeros.
 
 The context x and the features z of an arm are sparse vectors, each scaled to length 1. A vector of at most four
-non-zeros, such as a lone number, is divided by the root mean square length of all such so far, and so keeps its size.
-An arm without features is its own indicator. x also gets a constant feature. The mean reward is
+non-zeros, such as a lone number, is divided by the root mean square length of all such vectors so far, and so keeps its
+size. An arm without features is its own indicator. x also gets a constant feature. The mean reward is
 
     level  +  sum_j x[j] shared[j]  +  sum_jk x[j] z[k] crossed[j, k]
 
 so the pool of arms may differ in every round, and a new arm starts from what is known of its features. The weights are
-hashed [2]. Each has a mean m and a variance v, and learns by assumed-density filtering [1]: the exact Gaussian update,
-of which only the diagonal is kept. With the features u of the weights, and the error e of the prediction,
+hashed [2]. Each weight has a mean m and a variance v, and learns by assumed-density filtering [1]: the exact Gaussian
+update, of which only the diagonal is kept. With the features u of the weights, and the error e of the prediction,
 
     S = noise + sum v u^2        m += v u e / S        v -= (v u)^2 / S
 
@@ -17,7 +17,7 @@ and are stacked with weights s (`_stacked/stack.py`). The agent plays the arm wi
 
     sum over models of  s (mean + 2 sqrt(unit * sum v u^2)),        unit = mean of e^2 / S so far,
 
-where the inner sum is over the crossed weights. Play is uniform until two rewards have differed. It does not change,
+where the inner sum is over the crossed weights. Play is uniform until two rewards have differed. Play does not change,
 except by rounding, if rewards are shifted or multiplied by a positive number.
 
 One unit serves all arms, so after a steady small reward the widths would rule out an arm that pays rarely but well.
@@ -26,9 +26,9 @@ Plays in contexts where little can be earned can meet this quota. So where rewar
 (`_regression/stakes.py`), every arm also has a probability of at least ``1 / sqrt(K (n + 1))``, unless its amount is
 known and at most the largest predicted mean.
 
-The first model assumes that numbered arms exclude each other, as classes do; the stack drops it where they do not. It
-also learns of the rival, the other arm with the largest bound. After a reward above the mean, the rival counts as
-played for the mean of the rewards that were not. After any other, its features count as u = -x / (K - 1).
+The first model assumes that numbered arms exclude each other, as classes do; otherwise the stack drops that model. The
+model also learns about the rival, the other arm with the largest bound. After a reward above the mean, the rival counts
+as played, with the mean of the low rewards. After any other reward, the rival's features count as u = -x / (K - 1).
 
 A choice takes time O(non-zeros of x times those of all arms), an update O(non-zeros of x times those of one arm).
 
@@ -67,17 +67,17 @@ from ._hashed.model import (
     TALLY_ROWS,
     Models,
     Setting,
+    allocate_scratch,
+    count_needed_rows,
     estimate_arms,
     learn,
-    rows_needed,
     score_arms,
-    scratch_for,
     write_lengths,
     write_means,
 )
 from ._hashed.weights import N_MODELS, HashedWeights, Table
 from ._regression.payouts import allocate_payouts
-from ._regression.stakes import ROWS, applies, may_exceed
+from ._regression.stakes import ROWS, may_exceed, pays_amounts
 
 __all__ = ["HashedUCB"]
 
@@ -112,6 +112,7 @@ def draw(
     best = -np.inf
     for score in scores:
         best = max(best, score)
+
     n_best = 0
     n_available = 0
     all_forced = 0.0
@@ -119,6 +120,7 @@ def draw(
         n_best += scores[a] == best
         n_available += scores[a] > -np.inf
         all_forced += forced[a]
+
     greedy = (1.0 - epsilon) * max(1.0 - all_forced, 0.0)
     arm = 0
     for a in range(scores.size):
@@ -134,20 +136,20 @@ def draw(
 
 
 @inline
-def forced_share(models: Models, best_mean: float, arm: int, b: int) -> float:
+def compute_forced_share(models: Models, best_mean: float, arm: int, b: int) -> float:
     """Return the probability with which a numbered arm is played in lane b, whatever its score."""
     n_arms = len(models.pulls)
     rounds = models.tally[COUNT, b] + 1.0
     if models.pulls[arm, b] ** 2 * n_arms < rounds:
         return 1.0 / n_arms
-    if applies(models.stakes, b) and may_exceed(best_mean, models.payouts, arm, b):
+    if pays_amounts(models.stakes, b) and may_exceed(best_mean, models.payouts, arm, b):
         return 1.0 / math.sqrt(n_arms * max(rounds, n_arms))
     return 0.0
 
 
 @inline
-def best_two(scores: FloatArray, first: int) -> tuple[int, int]:
-    """Return the two arms with the largest scores, or -1 for the second if K = 1. Of equal ones, ``first`` is first."""
+def find_best_two(scores: FloatArray, first: int) -> tuple[int, int]:
+    """Return the two arms with the largest scores; the second is -1 if K = 1. Ties go cyclically from ``first``."""
     leader = first
     runner_up = -1
     for step in range(1, scores.size):
@@ -164,37 +166,39 @@ def choose(
     state: State, context: Entries, absent: BoolArray, uniform: FloatArray,
     probabilities: FloatArray, leader: IntArray, runner_up: IntArray, action: IntArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Score the arms and draw one in each lane. Lanes beyond those of the table draw uniformly."""
+    """Score the arms and draw one in each lane. Lanes that have no weights in the table draw uniformly."""
     setting = Setting(*state[0])
     table = Table(*state[1])
     models = Models(*state[2])
+
     scores = np.empty(setting.n_arms)
     lengths = np.empty(setting.n_arms)
     counts = np.empty(setting.n_arms, np.int64)
     means = np.empty(setting.n_arms)
     forced = np.empty(setting.n_arms)
-    scratch = scratch_for(context, setting.n_arms)
+    scratch = allocate_scratch(context, setting.n_arms)
+
     for b in range(action.size):
         write_lengths(context, b, setting, models.sizes, counts, lengths)
         if b < len(table.slots):
             score_arms(context, b, setting, table, models, scratch, lengths, scores)
         else:
             scores[:] = 0.0
-        leader[b], runner_up[b] = best_two(scores, int(uniform[b] * scores.size))
+        leader[b], runner_up[b] = find_best_two(scores, int(uniform[b] * scores.size))
 
         for a in range(scores.size):
             if absent[a, min(b, absent.shape[1] - 1)] or (setting.pooled and lengths[a] == 0.0):
                 scores[a] = -np.inf
 
         best_mean = -np.inf
-        if setting.forces and b < len(table.slots) and applies(models.stakes, b):
+        if setting.forces and b < len(table.slots) and pays_amounts(models.stakes, b):
             estimate_arms(context, b, setting, table, models, scratch, lengths, means)
             for a in range(scores.size):
                 if scores[a] > -np.inf:
                     best_mean = max(best_mean, means[a] - models.tally[FIRST, b])
 
         for a in range(scores.size):
-            forced[a] = forced_share(models, best_mean, a, b) if setting.forces and scores[a] > -np.inf else 0.0
+            forced[a] = compute_forced_share(models, best_mean, a, b) if setting.forces and scores[a] > -np.inf else 0.0
         action[b] = draw(scores, forced, setting.epsilon, uniform[b], probabilities, b)
 
 
@@ -207,14 +211,16 @@ def learn_where(
     setting = Setting(*state[0])
     table = Table(*state[1])
     models = Models(*state[2])
+
     n_lanes, n_rows = table.slots.shape
     needed = 0
     for b in range(n_lanes):
         if seen[b]:
-            needed = max(needed, 2 * (table.n_filled[b] + rows_needed(context, b, action[b])))
+            needed = max(needed, 2 * (table.n_filled[b] + count_needed_rows(context, b, action[b])))
     if min(needed, table.mask + 1) > n_rows:
         return needed
-    scratch = scratch_for(context, 1)
+
+    scratch = allocate_scratch(context, 1)
     for b in range(n_lanes):
         if not seen[b]:
             continue
@@ -249,7 +255,7 @@ class HashedUCB:
         products, stack: Mean products of the models' errors, (models, models, B), and their weights, (models, B).
         pulls: Number of rewards of each arm, (K, B).
         sizes: Of the vectors x and z with few non-zeros, their number and their mean squared length, (2, 2, B).
-        stakes, payouts: The statistics that tell whether rewards are either nothing or an amount.
+        stakes, payouts: The statistics that tell whether rewards are either nothing or an amount, as in pricing.
     """
 
     context_form = "sparse"
@@ -262,6 +268,7 @@ class HashedUCB:
         checks.whole("bits", bits, 4, 30)
         epsilon = float(checks.within("epsilon", epsilon, "[0, 1]"))
         context = known_context(problem)
+
         size = streams.size
         self.weights = HashedWeights(bits, streams.used)
         self.tally = np.zeros((TALLY_ROWS, size))
@@ -271,9 +278,11 @@ class HashedUCB:
         self.products = np.zeros((N_MODELS, N_MODELS, size))
         self.stack = np.full((N_MODELS, size), 1.0 / N_MODELS)
         self._allocate_statistics(problem.n_arms, size)
+
         self._problem = problem
         self._stream = streams.agent
         self._setting = self._make_setting(context, epsilon)
+
         self._context = np.zeros((0, size), ENTRY)
         self._nobody_absent = np.zeros((problem.n_arms, 1), np.bool_)
         self._all_lanes = np.ones(size, np.bool_)
@@ -301,7 +310,7 @@ class HashedUCB:
 
     @staticmethod
     def state_size(problem: Problem) -> int:
-        """Bytes of a usual table. Lanes take turns, so small batches are as fast as large ones, and save memory."""
+        """Return the bytes of a typical table. Lanes run in turn, so small batches are as fast, and save memory."""
         return 2**20
 
     def act(self, t: int, context: Any = None) -> IntArray:

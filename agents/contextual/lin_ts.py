@@ -38,7 +38,7 @@ from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from ..stochastic._rewards import NoiseLevel
-from ._linear import LinearPolicy, features_of_arms, prior_of
+from ._linear import LinearPolicy, as_arm_features, choose_prior
 from ._regression.ridge import Posterior
 
 __all__ = ["LinTS"]
@@ -49,8 +49,8 @@ __all__ = ["LinTS"]
 class LinTS(LinearPolicy):
     """LinTS: Thompson sampling for linear contextual bandits, with a Gaussian posterior.
 
-    By default it draws from the posterior for the largest noise that the rewards can have, as regret bounds assume.
-    With many features that explores far more than practice needs, and ``inflate`` more still. `lin_ts_auto` is
+    By default the agent draws from the posterior for the largest noise that the rewards can have, as regret bounds
+    assume. With many features that explores far more than practice needs, and ``inflate`` more still. `lin_ts_auto` is
     recommended instead.
 
     Args:
@@ -78,7 +78,7 @@ class LinTS(LinearPolicy):
     ) -> None:
         checks.within("delta", delta, "(0, 1)", "it is a probability of failure")
         noise = NoiseLevel(problem, scale, streams.size)
-        self.scale, ridge = prior_of(problem, noise, ridge)
+        self.scale, ridge = choose_prior(problem, noise, ridge)
         super().__init__(problem, streams, noise, ridge=ridge, **shared)
         self.inflate = inflate
         self.delta = delta
@@ -89,7 +89,7 @@ class LinTS(LinearPolicy):
         return self.inflate
 
     def v(self, t: int) -> float | FloatArray:
-        """Standard deviation of the sample, in units of V^(-1/2): one or (B,)."""
+        """Return the standard deviation of the sample, in units of V^(-1/2): a scalar or (B,)."""
         if not self.inflate:
             return self.scale
         return self.scale * math.sqrt(9.0 * self.models.dimension * log(t / self.delta))
@@ -103,8 +103,8 @@ class LinTS(LinearPolicy):
 
     def estimate_rewards(self, context: Any) -> FloatArray:
         """Return the posterior mean of every arm, (K, B)."""
-        theta = np.empty_like(self.models.theta)  # that of the models is not kept up to date
+        theta = np.empty_like(self.models.theta)  # models.theta is not kept up to date
         self.models.draw(np.zeros((self.models.dimension, theta.shape[-1])), theta)
         means = np.empty(self._scores.shape)
-        inner_products(features_of_arms(context), theta, means)
+        inner_products(as_arm_features(context), theta, means)
         return means

@@ -8,25 +8,26 @@ After n rewards, with d - 1 features that have varied and M models (one for each
     sigma^2 = (least value of the penalised sum of squares) / n        beta^2 = 1/4 + log(n + 1) / d
 
 V and theta are those of a ridge regression with an intercept, on features that are standardised online
-(`_standardised.py` has the prior). So play does not change, except by rounding, if each feature is shifted and
-multiplied by any number but 0, or rewards by a positive one. The problem need not state their ranges.
+(`_regression/standardised.py` has the prior). So play does not change, except by rounding, if each feature is shifted
+and multiplied by any number but 0, or rewards by a positive number. The problem need not state their ranges.
 
-Narrow widths suit most tables, where varied contexts explore by themselves. Forced exploration guards against the rest,
-such as rare rewards: each round draws an arm uniformly, and plays it if it counts fewer than ``sqrt((n + 1) / M)``
-rewards, or if all rewards so far were equal. The first of these takes about ``1.25 sqrt(M n)`` rounds at most. With the
-leverage ``q = u' V^-1 u``, an arm counts ``1.25 d / q`` rewards, but 0.8 to 2 times those that it has. So forced plays
-go to the contexts that its model knows least, as in an optimal design.
+Narrow widths suit most tables, where varied contexts explore by themselves. Forced exploration guards against other
+cases, such as rare rewards. Each round draws an arm uniformly, and plays that arm if its effective count of rewards is
+below ``sqrt((n + 1) / M)``, or if all rewards so far were equal. The first condition takes at most about
+``1.25 sqrt(M n)`` rounds. With the leverage ``q = u' V^-1 u``, the effective count is ``1.25 d / q``, clipped to 0.8
+to 2 times the actual count. So forced plays go to the contexts that the arm's model knows least, as in an optimal
+design.
 
-One model for all arms never lacks rewards, but fixed features can leave a direction unexplored. There beta^2 begins
-at 3, and the drawn arm counts ``2 d / q`` rewards. As in MOSS, `linucb_auto` also multiplies q by
-``1 + log(q n / d) / 2`` where it exceeds d / n, which is about its mean over the arms that were played.
+One model for all arms never lacks rewards, but fixed features can leave a direction unexplored. In that case beta^2
+begins at 3, and the effective count is ``2 d / q``. As in MOSS, `linucb_auto` also multiplies q by
+``1 + log(q n / d) / 2`` where q exceeds d / n, which is about the mean of q over the arms that were played.
 
 Where rewards are either nothing or an amount, such as sales at a price, and arms share the context, `linucb_auto` also
 explores more in the contexts where much can be earned: see `_regression/stakes.py`.
 
 Provenance: the rule is this project's own and has no regret bound. Its constants were chosen on the design
-problems of `benchmarks/regret/self_tuning.py`, which also measures it on held-out tables. The agents follow [1] and
-[2].
+problems of `benchmarks/regret/self_tuning.py`, which also measures the rule on held-out tables. The agents follow [1]
+and [2].
 
 References:
     [1] Li, Chu, Langford and Schapire, "A Contextual-Bandit Approach to Personalized News Article Recommendation",
@@ -52,8 +53,8 @@ from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._estimates import where_observed
-from ._bulk import FIRST, BulkPolicy
-from ._linear import LinearPolicy, add_widths, features_of_arms, models_of
+from ._bulk import FIRST_LANE, BulkPolicy
+from ._linear import LinearPolicy, add_widths, as_arm_features, resolve_models
 from ._regression import stakes
 from ._regression.packed import take
 from ._regression.payouts import allocate_payouts
@@ -68,7 +69,7 @@ class Rule(NamedTuple):
 
     Attributes:
         fading: Rewards of a model over which its pooling with the others fades.
-        fewest, most: Bounds on the rewards that an arm counts in a context, as multiples of those that it has.
+        fewest, most: Bounds on an arm's effective count of rewards in a context, as multiples of the actual count.
         widening: The factor of the logarithm in `widen`.
     """
 
@@ -79,7 +80,7 @@ class Rule(NamedTuple):
 
 
 class Tally(NamedTuple):
-    """The statistics of the rewards, and what the prior was set from, as `SelfTuning` describes them."""
+    """The reward statistics of `SelfTuning`, for kernels; see its attributes."""
 
     pulls: FloatArray
     first: FloatArray
@@ -98,16 +99,18 @@ def count_round(
     """Count a round where the weight is not 0, and write in which lanes the prior is ``outdated``, (B,).
 
     ``state`` has the fields of `Moments` and of `Tally`. The kernel writes the played arm's features into u (d + 1, B),
-    and the reward less the first one into ``centred`` (B,).
+    and the reward minus the first reward into ``centred`` (B,).
     """
     moments = Moments(*state[0])
     tally = Tally(*state[1])
     take(x, action, u)
     observe(u, weight, moments, outdated)
+
     for b in range(weight.size):
         centred[b] = 0.0
         if weight[b] == 0.0:
             continue
+
         count = int(moments.n_contexts[b])
         if count == 1:
             tally.first[b] = reward[b]
@@ -116,6 +119,7 @@ def count_round(
         tally.high[b] = max(tally.high[b], centred[b])
         tally.squares[b] += centred[b] * centred[b]
         tally.pulls[action[b] if len(tally.pulls) > 1 else 0, b] += 1.0
+
         is_power_of_two = count & (count - 1) == 0
         range_has_doubled = tally.high[b] - tally.low[b] > 2.0 * tally.span[b]
         outdated[b] |= is_power_of_two or range_has_doubled or not tally.has_prior[-1, b]
@@ -129,10 +133,12 @@ def write_radius(
     """Write sigma beta (B,): ``explained`` is theta' moment of each model, (M, B)."""
     least = 0.25 if len(centre) > 1 else 3.0
     for b in range(out.size):
-        rest = squares[b]
+        residual_squares = squares[b]
         for m in range(len(centre)):
-            rest += POOLING * centre[m, b] * centre[m, b] - explained[m, b]
-        out[b] = np.sqrt(max(rest, 0.0) / max(count[b], 1.0) * (least + log(count[b] + 1.0) / (n_varying[b] + 1.0)))
+            residual_squares += POOLING * centre[m, b] * centre[m, b] - explained[m, b]
+        out[b] = np.sqrt(
+            max(residual_squares, 0.0) / max(count[b], 1.0) * (least + log(count[b] + 1.0) / (n_varying[b] + 1.0))
+        )
 
 
 @inline
@@ -140,24 +146,24 @@ def lacks_rewards(
     q: float, pulls: FloatArray, arm: int, b: int, count: float, n_varying: float, squares: float, fewest: float,
     most: float,
 ) -> bool:  # fmt: skip  # arguments in rows that belong together
-    """Whether an arm of leverage q counts too few rewards in lane b, or no two rewards have differed."""
+    """Return whether an arm of leverage q has too low an effective count in lane b, or all rewards were equal."""
     if len(pulls) > 1:
-        own = 1.25 * (n_varying + 1.0) / max(q, FLAT)
-        own = min(max(own, fewest * pulls[arm, b]), most * pulls[arm, b])
+        effective_count = 1.25 * (n_varying + 1.0) / max(q, FLAT)
+        effective_count = min(max(effective_count, fewest * pulls[arm, b]), most * pulls[arm, b])
     else:
-        own = 2.0 * (n_varying + 1.0) / max(q, FLAT)
-    return squares == 0.0 or own * own * len(pulls) < count + 1.0
+        effective_count = 2.0 * (n_varying + 1.0) / max(q, FLAT)
+    return squares == 0.0 or effective_count * effective_count * len(pulls) < count + 1.0
 
 
 @kernel
 def may_lack_rewards(pulls: FloatArray, count: FloatArray, fewest: float) -> bool:
-    """Whether some leverage would make an arm with a model of its own count too few rewards, in any lane."""
-    found = False
+    """Return whether, in any lane, some context could give an arm's disjoint model too low an effective count."""
+    may_lack = False
     for arm in range(len(pulls)):
         for b in range(count.size):
-            own = fewest * pulls[arm, b]
-            found |= own * own * len(pulls) < count[b] + 1.0
-    return found
+            effective_count = fewest * pulls[arm, b]
+            may_lack |= effective_count * effective_count * len(pulls) < count[b] + 1.0
+    return may_lack
 
 
 @kernel
@@ -183,7 +189,7 @@ def force(
 
 @kernel
 def widen(count: FloatArray, n_varying: FloatArray, widening: float, q: FloatArray) -> None:
-    """Enlarge q (K, B) of the arms that one model knows less well than those that were played."""
+    """Enlarge the leverages q (K, B) of the arms that the shared model knows less well than the played arms."""
     for a in range(len(q)):
         for b in range(count.size):
             q[a, b] *= 1.0 + widening * log(max(q[a, b] * count[b] / (n_varying[b] + 1.0), 1.0))
@@ -196,9 +202,10 @@ class SelfTuning(BulkPolicy):
         disjoint: Disjoint model, with one parameter vector per arm. Default: only if all arms have the same features.
 
     Attributes:
-        models, scales, prior: The regressions, the scales of their features, and the prior that these give.
+        models, scales, prior: The regressions, the scales of their features, and the resulting prior.
         pulls: Number of rewards of each model, (M, B).
-        first, low, high, squares: The first reward; of all rewards less it, the extremes and sum of squares, (B,).
+        first: The first reward, used as an offset, (B,).
+        low, high, squares: Minimum, maximum and sum of squares of ``reward - first``, (B,).
         span: ``high - low`` when the prior was set, (B,).
         radius: sigma beta, (B,).
     """
@@ -214,13 +221,15 @@ class SelfTuning(BulkPolicy):
 
     def __init__(self, problem: Problem, streams: Streams, *, disjoint: bool | None = None) -> None:
         super().__init__(problem, streams)
-        context, n_models = models_of(problem, disjoint)
+        context, n_models = resolve_models(problem, disjoint)
         self.n_arms = problem.n_arms
         size = streams.size
         d = context.n_features
+
         self.models = self.regression(n_models, d + 1, size, FLAT)
         self.scales = FeatureScales(d, size)
         self.prior = Prior(self.models)
+
         self.pulls = zeros((n_models, size))
         self.first = zeros(size)
         self.low = zeros(size)
@@ -228,6 +237,7 @@ class SelfTuning(BulkPolicy):
         self.squares = zeros(size)
         self.span = zeros(size)
         self.radius = zeros(size)
+
         self._stream = streams.agent
         self._x = empty((d, 1, size))
         n_vectors = self.n_arms if context.per_arm else 1
@@ -247,7 +257,7 @@ class SelfTuning(BulkPolicy):
         """Write the score of every arm: u is (d + 1, K, B) or (d + 1, 1, B), out (K, B)."""
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        self._x = features_of_arms(context)
+        self._x = as_arm_features(context)
         drawn = self._stream.integers(t, self.n_arms)
         if self._score_present(self._score_some, t, self._x, self._scores):
             lanes = np.arange(drawn.size)
@@ -255,6 +265,7 @@ class SelfTuning(BulkPolicy):
         else:
             self.scales.encode(self._x, self._u)
             self.score(t, self._u, self._scores)
+
         if len(self.pulls) == 1:
             launch(take, self._u, drawn, self._drawn[:, 0])
             self.models.squares(self._drawn, self._q)
@@ -304,15 +315,18 @@ class SelfTuning(BulkPolicy):
         if self.scales.count[0] == 0.0:
             self.first[0] = reward[0]
         reward = reward - self.first[0]
+
         low = np.minimum(np.minimum.accumulate(reward), self.low[0])
         high = np.maximum(np.maximum.accumulate(reward), self.high[0])
-        doubled = np.frexp(self.scales.count[0] + np.arange(1.0, len(x) + 1))[0] == 0.5
+        is_power_of_two = np.frexp(self.scales.count[0] + np.arange(1.0, len(x) + 1))[0] == 0.5
+
         while done < len(x):
-            due = (doubled | (high - low > 2.0 * self.span[0]) | ~self.prior.is_set[-1, 0])[done:]
+            due = (is_power_of_two | (high - low > 2.0 * self.span[0]) | ~self.prior.is_set[-1, 0])[done:]
             end = done + due.argmax() + 1 if due.any() else len(x)
             n, grown = self.scales.observe_rows(u[done:end])
             rows = slice(done, done + n)
             done = done + n
+
             self.low[0] = low[done - 1]
             self.high[0] = high[done - 1]
             self.squares[0] = np.add.accumulate(np.append(self.squares[0], reward[rows] * reward[rows]))[-1]
@@ -320,23 +334,24 @@ class SelfTuning(BulkPolicy):
                 self.pulls[:, 0] += np.bincount(action[rows], minlength=self.n_arms)
             else:
                 self.pulls[0, 0] += n
+
             for m in self._add_all(u[rows], action[rows], reward[rows]):
-                self.models.recompute(m, FIRST)
+                self.models.recompute(m, FIRST_LANE)
                 if isinstance(self.models, Posterior):
-                    self.models.factorise(m, FIRST)
+                    self.models.factorise(m, FIRST_LANE)
             if grown or due[n - 1]:
-                self.renew(FIRST)
+                self.renew(FIRST_LANE)
         self._set_radius()
 
     def renew(self, lanes: IntArray) -> None:
-        """Set the prior of these lanes from all that they have seen."""
+        """Set the prior of these lanes from all their observations."""
         fading = self.rule.fading if len(self.pulls) > 1 else math.inf
         self.prior.renew(self.models, self.scales, lanes, 1.0 / (1.0 + self.pulls[:, lanes] / fading))
         self.span[lanes] = self.high[lanes] - self.low[lanes]
 
     def estimate_rewards(self, context: Any) -> FloatArray:
         """Return the regression's mean reward of every arm, (K, B); NaN before the first reward."""
-        self.scales.encode(features_of_arms(context), self._u)
+        self.scales.encode(as_arm_features(context), self._u)
         means = np.empty(self._scores.shape)
         inner_products(self._u, self.models.theta, means)
         return where_observed(means + self.first, self.scales.count)
@@ -363,7 +378,7 @@ class SelfTuningUCB(SelfTuning):
 class LinUCBAuto(SelfTuningUCB):
     """Self-tuning LinUCB: linear contextual bandits with nothing to tune, in any units of features and rewards.
 
-    Start with this one. Its rule is this project's own, and has no regret bound.
+    Start with this agent. Its rule is this project's own, and has no regret bound.
 
     Attributes:
         stakes: The statistics of `_regression/stakes.py`, (rows, B).
@@ -393,10 +408,11 @@ class LinUCBAuto(SelfTuningUCB):
         if not self._shares_context:
             super().score(t, u, out)
             return
+
         launch(inner_products, u, self.models.theta, out)
         self.models.squares(u, self._squares)
-        known = (self.radius, self.stakes, self._payouts)
-        launch(stakes.add_widths, self._squares, *known, out, self._largest_mean, self._rich)
+        statistics = (self.radius, self.stakes, self._payouts)
+        launch(stakes.add_widths, self._squares, *statistics, out, self._largest_mean, self._rich)
         launch_if(partial(any_true, self._rich), partial(self._force_in_rich_contexts, t, out))
 
     def _force_in_rich_contexts(self, t: int, scores: FloatArray) -> None:
@@ -408,6 +424,7 @@ class LinUCBAuto(SelfTuningUCB):
         if not self._shares_context:
             super()._learn(t, action, reward, weight)
             return
+
         launch_if(partial(any_true, self.has_amounts), partial(self._count_stakes, action, weight))
         super()._learn(t, action, reward, weight)
         launch(stakes.count_values, action, self._reward, weight, self.stakes, self._payouts, self.has_amounts)
@@ -418,10 +435,11 @@ class LinUCBAuto(SelfTuningUCB):
         launch(stakes.count_stakes, self._means, action, weight, self.stakes, self.rich_pulls)
 
     def learn_all(self, x: FloatArray, action: IntArray, reward: FloatArray) -> None:
-        """Learn from n rounds. Their contexts are judged by the models that have learnt from all of them."""
+        """Learn from n rounds. The stakes of their contexts are estimated after the models have learnt all n."""
         super().learn_all(x, action, reward)
         if not self._shares_context:
             return
+
         stakes.count_values_of_rows(action, reward - self.first[0], self.stakes, self._payouts, self.has_amounts)
         if self.has_amounts[0]:
             u = np.ones((x.shape[1] + 1, len(x), 1))

@@ -9,10 +9,10 @@ over the features x and rewards r of the arms that were played. `linucb` has one
 of a proof. No linear agent has an intercept: for arms that are good whatever the features are, one feature must always
 be 1.
 
-Differences from [1]: its Algorithm 1 is the disjoint one; its hybrid model, with parameters of both kinds, is not here.
-Its alpha is for rewards in [0, 1]; here it is multiplied by the scale of the rewards. This is the width of their
-interval, or the noise level that the agent learns if the interval is not 1 to 2 wide. Without an interval it is the
-known noise level or the size that means can have (1 at most), whichever is larger.
+Differences from [1]: the paper's Algorithm 1 is `linucb_disjoint`; its hybrid model, with parameters of both kinds, is
+not here. The paper's alpha is for rewards in [0, 1]; here it is multiplied by the scale of the rewards. That scale is
+the width of their interval, or the noise level that the agent learns if the interval is not 1 to 2 wide. Without an
+interval the scale is the known noise level or the size that means can have (1 at most), whichever is larger.
 
 References:
     [1] Li, Chu, Langford and Schapire, "A Contextual-Bandit Approach to Personalized News Article Recommendation",
@@ -32,7 +32,7 @@ from bandits.registry import register_agent
 
 from .._policy import Tie
 from ..stochastic._rewards import NoiseLevel, reward_scale, warn_of_unknown_scale
-from ._linear import LinearPolicy, parameter_length
+from ._linear import LinearPolicy, resolve_parameter_norm
 
 __all__ = ["LinUCB", "LinUCBDisjoint"]
 
@@ -67,10 +67,12 @@ class LinUCB(LinearPolicy):
     ) -> None:
         checks.within("delta", delta, "(0, 1)", "it is a probability of failure")
         checks.at_least("alpha", alpha, 0, "it scales the confidence widths", optional=True)
+
         noise = None
         if alpha is None and problem.reward_range:
             noise = NoiseLevel(problem, None, streams.size)
         super().__init__(problem, streams, noise, ridge=ridge, disjoint=self.disjoint, tie=tie)
+
         if alpha is None:
             alpha = 1.0 + math.sqrt(0.5 * log(2.0 / delta))
             if not self.noise:
@@ -78,12 +80,12 @@ class LinUCB(LinearPolicy):
         self.alpha = alpha
 
     def _scale(self, problem: Problem) -> float:
-        """The scale of the rewards, where it is not learnt."""
+        """Return the scale of the rewards, for an agent that does not learn the scale."""
         warn_of_unknown_scale(problem, self, "pass alpha=")
         scale = float(reward_scale(problem, None).max())
         if problem.reward_range is not None:
             return scale
-        return max(scale, min(1.0, math.sqrt(self.models.ridge) * parameter_length(problem, None)))
+        return max(scale, min(1.0, math.sqrt(self.models.ridge) * resolve_parameter_norm(problem, None)))
 
     def score(self, t: int, x: FloatArray, out: FloatArray) -> None:
         level = self.noise.level if self.noise else 1.0

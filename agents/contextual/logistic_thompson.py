@@ -1,14 +1,14 @@
 """Thompson sampling for logistic contextual bandits, with the Laplace approximation (Chapelle and Li, 2011).
 
 A reward in [0, 1] has the mean ``s(x' theta)`` with s the logistic function. The posterior is kept as a Gaussian,
-N(m, H^-1), beginning with N(0, I / ridge). A round draws theta from it, with H^-1 widened by v^2, and plays the arm
-with the largest ``x' theta``. Given the reward r, m moves to the mode of
+N(m, H^-1), beginning with N(0, I / ridge). A round draws theta from the posterior, with H^-1 widened by v^2, and plays
+the arm with the largest ``x' theta``. Given the reward r, m moves to the mode of
 
     1/2 (theta - m)' H (theta - m) - r log p - (1 - r) log(1 - p),        p = s(x' theta)
 
 and H grows by ``p (1 - p) x x'`` at the mode. Along the way the mode is the solution of one equation in one unknown,
-``z = x' m + (r - s(z)) x' H^-1 x`` for z = x' theta, so an update costs no more than one of a linear regression: that
-of the working response ``z + (r - p) / (p (1 - p))`` with weight ``p (1 - p)``.
+``z = x' m + (r - s(z)) x' H^-1 x`` for z = x' theta, so an update costs no more than in linear regression: it is a
+regression of the working response ``z + (r - p) / (p (1 - p))`` with weight ``p (1 - p)``.
 
 Differences from [1]: its Algorithm 3 keeps only the diagonal of H, so that it can have millions of features, and may
 absorb rewards in batches; here H is a full matrix and every round is absorbed by itself.
@@ -38,10 +38,10 @@ __all__ = ["LogisticThompson"]
 
 @kernel
 def find_modes(prediction: FloatArray, square: FloatArray, reward: FloatArray) -> tuple[FloatArray, FloatArray]:
-    """Working response and weight at the mode, given ``x' m`` and ``x' H^-1 x``: all are (B,).
+    """Return the working response and weight at the mode, given ``x' m`` and ``x' H^-1 x``: all are (B,).
 
-    The step s solves ``s = r - logistic(prediction + s square)``; it lies in [r - 1, r], and the difference of both
-    sides increases in s: Newton's method, with bisection where it would leave what is left of the interval.
+    The step s solves ``s = r - logistic(prediction + s square)`` and lies in [r - 1, r]. The difference of the two
+    sides increases in s. Newton's method finds s, with bisection wherever a Newton step would leave the bracket.
     """
     low, high = np.empty(reward.size), np.empty(reward.size)
     response = np.empty(reward.size)
@@ -50,6 +50,7 @@ def find_modes(prediction: FloatArray, square: FloatArray, reward: FloatArray) -
         low[b] = reward[b] - 1.0
         high[b] = reward[b]
         response[b] = reward[b] - 0.5
+
     for _ in range(40):
         for b in range(reward.size):
             s = response[b]
@@ -59,6 +60,7 @@ def find_modes(prediction: FloatArray, square: FloatArray, reward: FloatArray) -
             low[b] = low[b] if excess > 0.0 else s
             step = s - excess / (1.0 + square[b] * p * (1.0 - p))
             response[b] = step if (step > low[b]) & (step < high[b]) else 0.5 * (low[b] + high[b])
+
     for b in range(reward.size):
         z = prediction[b] + response[b] * square[b]
         p = 1.0 / (1.0 + exp(-z))
@@ -90,6 +92,7 @@ class LogisticThompson(LinearPolicy):
         super().__init__(problem, streams, **shared)
         if problem.reward_range != (0.0, 1.0):
             raise UnsupportedProblem("needs rewards in [0, 1]: for other rewards, use lin_ts")
+
         self.v = v
         self._stream = streams.agent
         self._predictions = np.empty_like(self._scores)
@@ -104,11 +107,12 @@ class LogisticThompson(LinearPolicy):
         self.models.refresh(t, weight)
 
     def _working_response(self, action: IntArray, reward: FloatArray) -> tuple[FloatArray, FloatArray]:
-        """The working response of each reward, and its weight ``p (1 - p)``: both (B,)."""
+        """Return the working response of each reward, and its weight ``p (1 - p)``: both (B,)."""
         x = self._chosen.reshape(-1, 1, action.size)
         n_models = len(self.models.gram)
         inner_products(x, self.models.theta, self._predictions[:n_models])
         self.models.squares(x, self._squares[:n_models])
+
         model = action if n_models > 1 else np.zeros_like(action)
         played = (model, np.arange(action.size))
         return find_modes(self._predictions[played], self._squares[played], reward)

@@ -11,8 +11,8 @@ As in NeuralLinear [1], a linear head explores, and the network below it is trai
 
 2. A new head learns all those rounds again, on the new embeddings. The output layer never chooses an arm.
 
-Adapters begin at zero. So until the first training it plays as `linucb_auto` does on the frozen embedding, but for
-rounding, and any later difference is the adapters' doing.
+Adapters begin at zero. So until the first training the agent plays as `linucb_auto` does on the frozen embedding, but
+for rounding, and any later difference is the adapters' doing.
 
 Provenance: the combination is this project's own, and has no regret bound.
 
@@ -64,14 +64,14 @@ class LoraLinUCB(TorchAgent):
         loss: "softmax" if one arm is right in each round, as in classification; else "squared".
         lr: Learning rate of Adam at the start of each training; it falls linearly to 0.
         epochs: Passes over the past rounds in each training.
-        first: Number of rewards at the first training. The next ones come whenever the number has doubled.
+        first: Number of rewards at the first training. The next trainings come whenever the number has doubled.
         trainings: Number of trainings. After the last one only the head learns.
     """
 
     gpus = 0.25
     at_once = 2  # replications take turns, so larger batches would gain nothing
     context_form = "tokens"
-    examples = ()  # it needs a model
+    examples = ()  # an example would need a pre-trained model
 
     def __init__(
         self,
@@ -97,11 +97,13 @@ class LoraLinUCB(TorchAgent):
             raise BadParameter(
                 f"first={first} and trainings={trainings} would replay more than {_MOST_REPLAYED:,} rounds: lower one"
             )
+
         table = problem.preparation and problem.preparation()
         if table is None or not any(source.kind == "token" for source in table.sources):
             raise UnsupportedProblem("needs a table with text: use classification or scored, with an encoder")
         if problem.reward_range is None:
             raise UnsupportedProblem("needs bounded rewards, but the problem has no reward_range: use linucb_auto")
+
         super().__init__(problem, streams)
         import torch
 
@@ -112,14 +114,17 @@ class LoraLinUCB(TorchAgent):
         self.epochs = epochs
         self._due = [first * 2**k for k in range(trainings)]
         self._reward_range = problem.reward_range
+
         name = str(table.encoder)
         frozen = self.batch.model((name, files_of(name)), lambda: deepcopy(transformer_encoder(name)).float())
         check_encoder(frozen, table)
         self.nets = self.networks(
             "adapters", lambda: AdaptedEncoder(frozen, table, self.n_arms, layers, rank), shared=frozen
         )
+
         context = torch.zeros(self.n_features)
         self.memory = self.replay(self._due[-1], context=context, action=torch.tensor(0), reward=torch.tensor(0.0))
+
         n_features = self.nets.weights["output.weight"].shape[-1]
         self._linear_problem = Problem(n_arms=self.n_arms, context=Context(n_features=n_features, per_arm=False))
         self.head = SelfTuningUCB(self._linear_problem, streams)
@@ -131,12 +136,13 @@ class LoraLinUCB(TorchAgent):
 
     def estimate_rewards(self, context: FloatArray) -> FloatArray:
         """Return the head's mean reward of every arm, (K, B)."""
-        return self.head.estimate_rewards(self._features(self.tensor(context)[:, None])[0])
+        return self.head.estimate_rewards(self._compute_features(self.tensor(context)[:, None])[0])
 
     def learn(self, t: int, context: Tensor, action: Tensor, reward: Tensor) -> None:
         """Update the head. If a training is due, fine-tune the adapters and replace the head."""
         self._update_head(t, self._features_of_round(context), action, reward)
         self.memory.add(context=context, action=action, reward=reward)
+
         n = int(self.memory.count[0])
         if n in self._due:
             contexts, actions, rewards = (field[:, :n] for field in self.memory.fields.values())
@@ -152,11 +158,13 @@ class LoraLinUCB(TorchAgent):
         batches = list(self._minibatches(t, rounds[0]))
         optimiser = torch.optim.Adam(self.nets.parameters(), self.lr, fused=True)
         schedule = torch.optim.lr_scheduler.LinearLR(optimiser, 1.0, 0.0, len(batches))
+
         lane = torch.arange(self.size, device=self.device)[:, None]
         for rows in batches:
             minibatch = [field[lane, rows] for field in rounds]
-            descend(partial(self._each, self._loss, *minibatch), optimiser, steps=1)
+            descend(partial(self._map_replications, self._loss, *minibatch), optimiser, steps=1)
             schedule.step()
+
         optimiser.zero_grad()
         self._embedded = None
 
@@ -179,6 +187,7 @@ class LoraLinUCB(TorchAgent):
         n = contexts.shape[1]
         lengths = (contexts != PADDING).sum(dim=2)
         offsets = torch.arange(_BATCH_SIZE, device=self.device)
+
         for _ in range(self.epochs):
             by_length = (lengths + _JITTER * noise.uniform(n)).argsort(dim=1, stable=True)
             shuffled = noise.uniform(math.ceil(n / _BATCH_SIZE)).argsort(dim=1, stable=True)
@@ -186,32 +195,32 @@ class LoraLinUCB(TorchAgent):
                 yield by_length.gather(1, (_BATCH_SIZE * batch[:, None] + offsets) % n)
 
     def _refit_head(self, contexts: Tensor, actions: Tensor, rewards: Tensor) -> None:
-        """Replace the head by one that has learnt these rounds, each (B, n, ...), on the present embeddings."""
+        """Replace the head by a new head that has learnt these rounds, each (B, n, ...), on the present embeddings."""
         self.head = SelfTuningUCB(self._linear_problem, self._streams)
-        features = self._features(contexts)
+        features = self._compute_features(contexts)
         for i in range(len(features)):
             self._update_head(i + 1, features[i], actions[:, i], rewards[:, i])
 
     def _update_head(self, t: int, features: FloatArray, action: Tensor, reward: Tensor) -> None:
         """Give the head one round: features (m, B), arms and rewards (B,)."""
-        self.head.act(t, features)  # it learns for the features that it saw last
+        self.head.act(t, features)  # the head's update uses the features of its last act
         rewards = reward.cpu().numpy().astype(np.float64)
         self.head.update(t, action.cpu().numpy().copy(), Feedback(rewards, np.zeros(self.size)))
 
     def _features_of_round(self, context: Tensor) -> FloatArray:
         """Return the features (m, B) of a context (B, d), computed once for `choose` and `learn` of a round."""
         if self._embedded is None or not self._embedded[0].equal(context):
-            self._embedded = (context, self._features(context[:, None])[0])
+            self._embedded = (context, self._compute_features(context[:, None])[0])
         return self._embedded[1]
 
-    def _features(self, contexts: Tensor) -> FloatArray:
+    def _compute_features(self, contexts: Tensor) -> FloatArray:
         """Return the features of contexts (B, n, d) in the layout of NumPy agents, (n, m, B)."""
         import torch
 
         with torch.no_grad():
-            features = self._each(lambda net, context: net(context)[0], contexts)
+            features = self._map_replications(lambda net, context: net(context)[0], contexts)
         return np.ascontiguousarray(features.permute(1, 2, 0).cpu().numpy(), dtype=np.float64)
 
-    def _each(self, function: Callable[..., Tensor], *inputs: Tensor) -> Tensor:
+    def _map_replications(self, function: Callable[..., Tensor], *inputs: Tensor) -> Tensor:
         """Apply a function to each replication in turn: vmap cannot run texts of different lengths."""
         return self.nets.one_by_one(function, *inputs, seeds=[0] * self.size)  # without dropout, nothing is drawn

@@ -5,8 +5,9 @@ best, where without sparsity exponentially many are needed. This algorithm has t
 
 1. For every support of s of the d features, a net of the unit ball: the lattice of spacing ``2 epsilon / sqrt(s)``, as
    far as it comes within epsilon of the ball. So every s-sparse parameter of norm at most 1 is within epsilon of a net
-   point, and for the s that are practical a support has at most ``(1 + 2 / epsilon)^s`` of them.
-2. Query, for every net point, the arm with the largest inner product; arms that several ask for are queried once.
+   point, and for the s that are practical a support has at most ``(1 + 2 / epsilon)^s`` net points.
+2. Query, for every net point, the arm with the largest inner product; an arm that wins at several points is queried
+   once.
 3. Commit to the queried arm with the largest mean reward.
 
 If the features have norm at most 1 and rewards are without noise, that arm is 4 epsilon from the best: the net point
@@ -34,7 +35,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ._commit import QueryAndCommit, fixed_features, largest_noise
+from ._commit import QueryAndCommit, get_largest_noise, require_fixed_features
 
 __all__ = ["NetElimination", "ball_net"]
 
@@ -43,10 +44,10 @@ _BLOCK = 4096
 
 
 def ball_net(dimension: int, epsilon: float) -> FloatArray:
-    """Points such that each of the unit ball is within epsilon of one: shape (M, dimension).
+    """Return an epsilon-net of the unit ball, shape (M, dimension).
 
-    The lattice of spacing ``2 epsilon / sqrt(dimension)`` around 0, without the points farther than epsilon from the
-    ball.
+    The net is the lattice of spacing ``2 epsilon / sqrt(dimension)`` around 0, without the points farther than epsilon
+    from the ball.
     """
     spacing = 2.0 * epsilon / math.sqrt(dimension)
     reach = math.ceil((1.0 + epsilon) / spacing)
@@ -73,29 +74,32 @@ class NetElimination(QueryAndCommit):
         checks.within("epsilon", epsilon, "(0, 1]")
         checks.within("delta", delta, "(0, 1)")
         checks.at_least("sparsity", sparsity, 1)
-        features = fixed_features(problem)
+
+        features = require_fixed_features(problem)
         d = features.shape[1]
         if sparsity > d:
             raise UnsupportedProblem(f"sparsity must be at most the number of features, {d}, got {sparsity}")
+
         upper = math.comb(d, sparsity) * (1.0 + 2.0 / epsilon) ** sparsity
         if upper > MOST_POINTS:
             raise UnsupportedProblem(
                 f"the net would have up to {upper:.3g} points, more than {MOST_POINTS:,}: increase epsilon"
             )
+
         net = ball_net(sparsity, epsilon)
         self.net_size = math.comb(d, sparsity) * net.shape[0]
-        sd = largest_noise(problem)
+        sd = get_largest_noise(problem)
         repeats = max(1, math.ceil(2.0 * sd**2 * math.log(2.0 * self.net_size / delta) / epsilon**2))
-        arms = queried_arms(features, net)
+        arms = list_queried_arms(features, net)
         super().__init__(problem, streams, arms, np.full(arms.size, repeats, dtype=np.int64))
 
     def choose(self, means: FloatArray) -> IntArray:
-        """The queried arm with the largest mean reward, the lowest of equals, (B,)."""
+        """Return the queried arm with the largest mean reward, (B,). Ties go to the lowest arm."""
         return np.asarray(self.arms[means.argmax(axis=0)], dtype=np.int64)
 
 
-def queried_arms(features: FloatArray, net: FloatArray) -> IntArray:
-    """Arms that are best for some net point on some support, sorted: features (K, d), net (M, s)."""
+def list_queried_arms(features: FloatArray, net: FloatArray) -> IntArray:
+    """Return the arms that are best for some net point on some support, sorted: features (K, d), net (M, s)."""
     wanted = np.zeros(features.shape[0], dtype=np.bool_)
     for support in itertools.combinations(range(features.shape[1]), net.shape[1]):
         for start in range(0, net.shape[0], _BLOCK):

@@ -1,16 +1,17 @@
 """NeuralLinear (Riquelme, Tucker and Snoek, 2018): Thompson sampling on the last layer of a neural network.
 
-The features of an arm go through a layer of hidden units, and `lin_ts` plays on these as if they were the features:
+The features of an arm go through a layer of hidden units, and `lin_ts` plays on the units as if they were the features:
 
     units = max(0, W (x, 1))            reward = units' theta + noise
 
-So it learns means that are not linear in the features. It has a posterior over theta, but only a point estimate of W.
-Whenever there are a tenth more observations, gradient descent improves W, and theta is regressed anew on the new units.
+So the agent learns means that are not linear in the features. It has a posterior over theta, but only a point estimate
+of W. Whenever there are a tenth more observations, gradient descent improves W, and theta is regressed anew on the new
+units.
 
 Differences from [1]: one hidden layer; the noise level is given, not learnt; normalised steps on single observations,
 not RMSProp on batches; the network is trained less and less often, and only the last observations count.
 
-With a small ``scale`` its posterior may concentrate on a wrong model in some replications, and never recover. No regret
+With a small ``scale`` the posterior may concentrate on a wrong model in some replications, and never recover. No regret
 bound is known.
 
 References:
@@ -27,7 +28,7 @@ from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._requirements import known_context
-from ._linear import features_of_arms
+from ._linear import as_arm_features
 from ._networks.trained import NeuralPolicy
 from .lin_ts import LinTS
 
@@ -44,13 +45,18 @@ class NeuralLinear(NeuralPolicy):
 
     def __init__(self, problem: Problem, streams: Streams, *, scale: float | None = None, **shared: Any) -> None:
         super().__init__(problem, streams, **shared)
+
         units = len(self.trained.network.inner)
-        shown = replace(known_context(problem), n_features=units, features=None, feature_norm=None, feature_range=None)
-        of_regression = {name: shared[name] for name in ("disjoint", "tie") if name in shared}
-        self.linear = LinTS(replace(problem, context=shown), streams, scale=scale, ridge=self._ridge, **of_regression)
+        hidden_context = replace(
+            known_context(problem), n_features=units, features=None, feature_norm=None, feature_range=None
+        )
+        options = {name: shared[name] for name in ("disjoint", "tie") if name in shared}
+        self.linear = LinTS(
+            replace(problem, context=hidden_context), streams, scale=scale, ridge=self._ridge, **options
+        )
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        self._x = self.trained.with_constant(features_of_arms(context))
+        self._x = self.trained.with_constant(as_arm_features(context))
         return self.linear.act(t, self.trained.network.units(self._x))
 
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
@@ -58,16 +64,17 @@ class NeuralLinear(NeuralPolicy):
         if self.linear.noise is not None:
             reward = self.linear.noise.centred(reward, seen)
         self.linear.update_some(t, action, replace(feedback, reward=reward), seen)
+
         models = self.linear.models
         for lesson in self.trained.see(*self._observation(action), reward, seen):
-            new = lesson.regression(self._n_models, self._ridge)
-            models.gram[..., lesson.lanes] = new.gram
-            models.moment[..., lesson.lanes] = new.moment
+            refitted = lesson.regression(self._n_models, self._ridge)
+            models.gram[..., lesson.lanes] = refitted.gram
+            models.moment[..., lesson.lanes] = refitted.moment
             for m in range(self._n_models):
                 models.factorise(m, lesson.lanes)
 
     def estimate_rewards(self, context: Any) -> FloatArray:
         """Return the last layer's mean reward of every arm, (K, B)."""
-        units = self.trained.network.units(self.trained.with_constant(features_of_arms(context)))
+        units = self.trained.network.units(self.trained.with_constant(as_arm_features(context)))
         noise = self.linear.noise
         return self.linear.estimate_rewards(units) + (0.0 if noise is None else noise.first)

@@ -1,22 +1,22 @@
 """NeuralUCB and NeuralTS, for neural contextual bandits (Zhou, Li and Gu, 2020; Zhang, Zhou, Li and Gu, 2021).
 
 A neural network f with weights w predicts rewards. The uncertainty of a prediction follows from its gradient g = df/dw,
-as if it were linear in its weights. With h hidden units, both play the arm with the largest
+as if f were linear in its weights. With h hidden units, both agents play the arm with the largest
 
     f(x) + scale * width(x)                      neural UCB
     f(x) + scale * width(x) * z,  z ~ N(0, 1)    neural Thompson sampling
 
     width(x)^2 = ridge * g(x)' Z^-1 g(x) / h,    Z = ridge I + sum of g g' / h  over the arms that were played
 
-So they learn means that are not linear in the features, and model the uncertainty of all weights. Of Z only the
+So the agents learn means that are not linear in the features, and model the uncertainty of all weights. Of Z only the
 diagonal is kept, as in the experiments of [1] and [2].
 
 Differences from both: one hidden layer. The network is trained less and less often, on the last observations only,
 with normalised steps that go on from the last weights; then rewards are regressed on the hidden units, which gives the
-output weights. At first these are 0, so that it predicts 0, as theirs does. Where one vector of features goes with all
-arms, every arm has output weights of its own, and all share the hidden units; [1] gives each arm a block of its own in
-a vector that is K times as long. The regret bounds of [1] and [2], for very wide networks and the full Z, do not hold
-for these simplifications. The width of [1] has no factor ``ridge``, which is 1 by default.
+output weights. At first the output weights are 0, so the network predicts 0, as in the papers. Where one vector of
+features goes with all arms, every arm has output weights of its own, and all share the hidden units; [1] gives each arm
+a block of its own in a vector that is K times as long. The regret bounds of [1] and [2], for very wide networks and the
+full Z, do not hold for these simplifications. The width of [1] has no factor ``ridge``, which is 1 by default.
 
 References:
     [1] Zhou, Li and Gu, "Neural Contextual Bandits with UCB-based Exploration", ICML 2020, Algorithm 1.
@@ -36,7 +36,7 @@ from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from ..stochastic._rewards import NoiseLevel
-from ._linear import features_of_arms
+from ._linear import as_arm_features
 from ._networks.network import Network
 from ._networks.trained import NeuralPolicy
 
@@ -45,14 +45,15 @@ __all__ = ["NeuralThompson", "NeuralUCB"]
 
 @kernel
 def predict(network: Network, variance: Network, x: FloatArray, n_arms: int) -> tuple[FloatArray, FloatArray]:
-    """Prediction and squared width of every arm, (K, B), for features (d, K, B) or (d, 1, B).
+    """Return the prediction and squared width of every arm, (K, B), for features (d, K, B) or (d, 1, B).
 
-    ``variance`` has that of each weight: ``ridge / h`` times the diagonal of ``Z^-1``.
+    ``variance`` holds the variance of each weight: ``ridge / h`` times the diagonal of ``Z^-1``.
     """
     size = x.shape[2]
     mean = np.zeros((n_arms, size))
     square = np.zeros((n_arms, size))
     unit, spread = np.empty(size), np.empty(size)
+
     for c in range(x.shape[1]):
         first, end = (c, c + 1) if x.shape[1] > 1 else (0, n_arms)
         for j in range(network.inner.shape[0]):
@@ -63,14 +64,15 @@ def predict(network: Network, variance: Network, x: FloatArray, n_arms: int) -> 
                 for b in range(unit.size):
                     unit[b] += network.inner[j, i, b] * x[i, c, b]
                     spread[b] += variance.inner[j, i, b] * x[i, c, b] * x[i, c, b]
+
             for a in range(first, end):
                 m = a if network.outer.shape[1] > 1 else 0
                 for b in range(unit.size):
                     positive = unit[b] > 0.0
                     weight = network.outer[j, m, b]
                     mean[a, b] += unit[b] * weight if positive else 0.0
-                    more = unit[b] * unit[b] * variance.outer[j, m, b] + weight * weight * spread[b]
-                    square[a, b] += more if positive else 0.0
+                    unit_variance = unit[b] * unit[b] * variance.outer[j, m, b] + weight * weight * spread[b]
+                    square[a, b] += unit_variance if positive else 0.0
     return mean, square
 
 
@@ -84,12 +86,14 @@ def narrow(network: Network, variance: Network, x: FloatArray, model: IntArray, 
         for i in range(x.shape[0]):
             for b in range(unit.size):
                 unit[b] += network.inner[j, i, b] * x[i, b]
+
         for b in range(unit.size):
             outer = network.outer[j, model[b], b]
             v = variance.outer[j, model[b], b]
             positive = unit[b] > 0.0
             variance.outer[j, model[b], b] = v / (1.0 + v * weight[b] * unit[b] * unit[b]) if positive else v
             unit[b] = weight[b] * outer * outer if positive else 0.0
+
         for i in range(x.shape[0]):
             for b in range(unit.size):
                 v = variance.inner[j, i, b]
@@ -102,30 +106,32 @@ class NeuralUCB(NeuralPolicy):
 
     Args:
         scale: Factor on the width: smaller values explore less. Default: the noise level, as in `lin_ts`. Set it if
-            that is 0.
+            the noise level is 0.
     """
 
     remembers = ("_x",)
     remembers_played_arm_only = True
-    noise: NoiseLevel | None = None  # only where it is learnt
+    noise: NoiseLevel | None = None  # set only if the noise level is learnt
 
     def __init__(self, problem: Problem, streams: Streams, *, scale: float | None = None, **shared: Any) -> None:
         super().__init__(problem, streams, **shared)
         self.trained.network.outer.fill(0.0)
+
         noise = NoiseLevel(problem, scale, streams.size)
         self.scale = noise.level
         if noise.learnt:
             self.noise = noise
+
         self.variance = Network(*(full(table.shape, 1.0 / len(table)) for table in self.trained.network))  # h rows each
         self._stream = streams.agent
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        self._x = self.trained.with_constant(features_of_arms(context))
+        self._x = self.trained.with_constant(as_arm_features(context))
         mean, square = predict(self.trained.network, self.variance, self._x, self._problem.n_arms)
         return self.largest_number(t, self.score(t, mean * self.trained.unit, self.scale * np.sqrt(square)))
 
     def score(self, t: int, mean: FloatArray, width: FloatArray) -> FloatArray:
-        """Score of every arm, (K, B), from its prediction and its confidence width."""
+        """Return the score of every arm, (K, B), from its prediction and its confidence width."""
         return mean + width
 
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
@@ -133,8 +139,10 @@ class NeuralUCB(NeuralPolicy):
         if self.noise is not None:
             reward = self.noise.centred(reward, seen)
             self.noise.see(reward, seen)
+
         x, model = self._observation(action)
         narrow(self.trained.network, self.variance, x, model, np.where(seen, 1.0 / self._ridge, 0.0))
+
         for lesson in self.trained.see(x, model, reward, seen):
             models = lesson.regression(self._n_models, self._ridge)
             for m in range(self._n_models):
@@ -143,7 +151,7 @@ class NeuralUCB(NeuralPolicy):
 
     def estimate_rewards(self, context: Any) -> FloatArray:
         """Return the network's mean reward of every arm, (K, B)."""
-        x = self.trained.with_constant(features_of_arms(context))
+        x = self.trained.with_constant(as_arm_features(context))
         mean, _ = predict(self.trained.network, self.variance, x, self._problem.n_arms)
         return mean * self.trained.unit + (0.0 if self.noise is None else self.noise.first)
 

@@ -13,8 +13,8 @@ the regret is at most
     4 sqrt(T G) max(1, sqrt(ridge) S + R sqrt(2 log(1 / delta) + G)),        G = d log(1 + T L^2 / (ridge d))
 
 (after [1], Theorem 3, for means in [-1, 1]). With one parameter per arm (``disjoint``) this is the same algorithm on
-features that are zero outside the block of the arm: V has one block per arm, det(V) is the product of theirs, d becomes
-d K, and S the norm of all parameters together, sqrt(K) times that of each.
+features that are zero outside the block of the arm: V has one block per arm, det(V) is the product of the blocks'
+determinants, d becomes d K, and S the norm of all parameters together, sqrt(K) times that of each.
 
 References:
     [1] Abbasi-Yadkori, Pal and Szepesvari, "Improved Algorithms for Linear Stochastic Bandits", NeurIPS 2011, Figure 1,
@@ -35,7 +35,7 @@ from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 
 from ..stochastic._rewards import NoiseLevel
-from ._linear import LinearPolicy, feature_length, parameter_length
+from ._linear import LinearPolicy, resolve_feature_norm, resolve_parameter_norm
 
 __all__ = ["OFUL"]
 
@@ -71,22 +71,25 @@ class OFUL(LinearPolicy):
         checks.within("delta", delta, "(0, 1)", "it is a probability of failure")
         if feature_norm is not None and radius != "closed":
             raise ValueError(f"feature_norm needs radius='closed', got radius='{radius}': remove feature_norm")
+
         noise = NoiseLevel(problem, scale, streams.size)
         super().__init__(problem, streams, noise, **shared)
         self.scale = noise.level
         n_models = len(self.models.gram)
-        self._offset = math.sqrt(self.models.ridge * n_models) * parameter_length(problem, parameter_norm)
+        self._offset = math.sqrt(self.models.ridge * n_models) * resolve_parameter_norm(problem, parameter_norm)
         self._log_failure = -log(delta)
-        self._feature_norm = feature_length(self.context, feature_norm) if radius == "closed" else None
+        self._feature_norm = resolve_feature_norm(self.context, feature_norm) if radius == "closed" else None
 
     @property
     def uses_round(self) -> bool:
         return self._feature_norm is not None
 
     def beta(self, t: int) -> float | FloatArray:
-        """Radius of the ellipsoid in round t, one number or (B,)."""
+        """Return the radius of the confidence ellipsoid in round t: a scalar or (B,)."""
         if self._feature_norm is None:
-            log_det: FloatArray = sum(self.models.log_det)  # in order: that of NumPy's sum depends on the shape
+            log_det: FloatArray = sum(
+                self.models.log_det
+            )  # sums in order; the order of NumPy's sum depends on the shape
             return self.scale * np.sqrt(log_det + 2.0 * self._log_failure) + self._offset
         growth = log(1.0 + (t - 1) * self._feature_norm**2 / self.models.ridge)
         return self.scale * math.sqrt(self.models.dimension * (growth + self._log_failure)) + self._offset

@@ -15,7 +15,7 @@ Differences from [1]: predictions are not clipped. Rewards need not lie in an in
 multiplied by R^2, with R = 1/2 for rewards in [0, 1], so that gamma is a little larger there. Where Reg is not given it
 is taken to be ``R^2 d log(1 + T L^2 / (ridge d)) + ridge S^2``, the order of a ridge regression's regret (with one
 parameter per arm, d K in place of d and sqrt(K) S in place of S); that choice is this project's own. An estimator
-has no known Reg. Unless that or gamma is given, gamma is then ``10 sqrt(K n)`` over the range of the n rewards so far:
+has no known Reg. Unless Reg or gamma is given, gamma is then ``10 sqrt(K n)`` over the range of the n rewards so far:
 the order of [1] with a constant of this project, and no proof.
 
 References:
@@ -38,7 +38,7 @@ from bandits.registry import register_agent
 
 from .._requirements import known_horizon
 from ..stochastic._rewards import NoiseLevel, noise_scale
-from ._linear import parameter_length
+from ._linear import resolve_parameter_norm
 from ._oracles.oracle import REFIT, OraclePolicy, refuse_with_oracle
 
 __all__ = ["SquareCB", "inverse_gap_weights"]
@@ -50,19 +50,21 @@ def inverse_gap_weights(
 ) -> None:
     """Write the probabilities of all arms: prediction and out are (K, B), all else (B,).
 
-    The prediction is -HUGE for arms that are not there. ``best`` is the arm with the largest, and ``best_value`` that
-    prediction, which is overwritten.
+    The prediction is -HUGE for absent arms. ``best`` is the arm with the largest prediction, and ``best_value`` is that
+    prediction. ``best_value`` is overwritten.
     """
     n_arms = prediction.shape[0]
     for a in range(n_arms):
         for b in range(best.size):
             weight = 1.0 / (n_arms + gamma[b] * (best_value[b] - prediction[a, b]))
             out[a, b] = 0.0 if best[b] == a or prediction[a, b] == -HUGE else weight
+
     for b in range(best.size):
         best_value[b] = 1.0
     for a in range(n_arms):
         for b in range(best.size):
             best_value[b] -= out[a, b]
+
     for a in range(n_arms):
         for b in range(best.size):
             out[a, b] = best_value[b] if best[b] == a else out[a, b]
@@ -104,41 +106,48 @@ class SquareCB(OraclePolicy):
         checks.at_least("gamma", gamma, 0, "with 0 play is uniform", optional=True)
         checks.at_least("regression_regret", regression_regret, 0, optional=True)
         checks.within("delta", delta, "(0, 1)", "it is a probability of failure")
-        unknown = gamma is None and regression_regret is None
+
+        uses_default_gamma = gamma is None and regression_regret is None
         noise = None
-        if unknown:
+        if uses_default_gamma:
             refuse_with_oracle(oracle, scale=scale)
             if oracle is None:
                 noise = NoiseLevel(problem, scale, streams.size)
         super().__init__(problem, streams, noise, ridge=ridge, disjoint=disjoint, oracle=oracle, refit=refit)
-        self._anytime = unknown
+        self._anytime = uses_default_gamma
         self._probabilities = np.empty_like(self._scores)
         self._stream = streams.agent
-        if unknown and oracle is not None:
+
+        if uses_default_gamma and oracle is not None:
             gamma = 10.0 * math.sqrt(self.n_arms)
         elif gamma is None:  # where the noise level is learnt, this is for level 1
-            gamma = self._theory(problem, regression_regret, delta, 1.0 if self.noise else scale)
+            gamma = self._compute_theoretical_gamma(problem, regression_regret, delta, 1.0 if self.noise else scale)
         self.gamma = gamma
         self._gamma = np.full(streams.size, float(self.gamma))
 
-    def _theory(self, problem: Problem, regret: float | None, delta: float, scale: float | None) -> float:
+    def _compute_theoretical_gamma(
+        self, problem: Problem, regret: float | None, delta: float, scale: float | None
+    ) -> float:
         """Return the theorem's gamma, for a regression regret that is given or else bounded for ridge regression."""
         square = float(noise_scale(problem, scale).max()) ** 2
         horizon = known_horizon(problem, "to choose gamma", "pass gamma=")
         ridge = self.models.ridge
         n_models = len(self.models.gram)
         d = self.context.n_features
+
         if regret is None:
             length = self.context.feature_norm or math.sqrt(d)
             regret = square * d * n_models * log(1.0 + horizon * length**2 / (ridge * d * n_models))
-            regret += ridge * n_models * parameter_length(problem, None) ** 2
+            regret += ridge * n_models * resolve_parameter_norm(problem, None) ** 2
         return math.sqrt(self.n_arms * horizon / max(regret + square * log(2.0 / delta), 1e-200))
 
     def act(self, t: int, context: Any = None) -> IntArray:
         best = super().act(t, context)
         gamma = self._gamma / self.noise.level if self.noise else self._gamma
-        if self._anytime and (oracle := self.oracle) is not None:
+        oracle = self.oracle
+        if self._anytime and oracle is not None:
             width = np.where(oracle.high > oracle.low, oracle.high - oracle.low, np.inf)
             gamma = gamma * np.sqrt(oracle.pulls.sum(axis=0)) / width
+
         inverse_gap_weights(self._scores, gamma, best, self._best, self._probabilities)
         return self._stream.categorical(t, self._probabilities)

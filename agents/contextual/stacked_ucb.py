@@ -7,9 +7,9 @@ Four experts predict the mean reward of every arm, and learn from each reward at
     forest     extremely randomised trees, whose splits the arms share (`forest.py`)
     rivals     deeper trees, for which a reward above the mean also counts as a low one of all other arms
 
-Each predicts a reward before it learns it. The stack s is their convex mixture with the least recent squared error [1].
-It is trusted as far as a running likelihood ratio prefers it to the linear expert alone. With e the errors on a reward,
-and mse their recent mean squares,
+Each expert predicts a reward before learning from it. The stack s is the experts' convex mixture with the least recent
+squared error [1]. The stack is trusted as far as a running likelihood ratio prefers it to the linear expert alone. With
+e the errors on a reward, and mse their recent mean squares,
 
     L += (e_linear^2 - e_stack^2) / (mse_linear + mse_stack),  within [-4, 20] and from -4
     w  = sigmoid(L) s + (1 - sigmoid(L)) (1, 0, 0, 0)
@@ -18,8 +18,8 @@ The agent plays the arm with the largest
 
     w' means  +  w_linear * (width of linucb_auto)  +  (1 - w_linear) * (standard deviation of the process)
 
-and has the forced exploration of `linucb_auto`. So it plays nearly as that does until rewards show it to be wrong. No
-step uses BLAS, and the bits are the same on every machine.
+and has the forced exploration of `linucb_auto`. So play is close to `linucb_auto` until rewards refute the linear
+model. No step uses BLAS, and the bits are the same on every machine.
 
 Provenance: the rule is this project's own and has no regret bound. Its constants were chosen on design tables and
 synthetic problems.
@@ -45,7 +45,7 @@ from bandits.registry import register_agent
 
 from .._estimates import where_observed
 from .._policy import leave_out
-from ._linear import features_of_arms
+from ._linear import as_arm_features
 from ._regression.packed import take
 from ._stacked.experts import Experts, Lane, is_due, learn, predict, remember
 from ._stacked.forest import MOST_NODES, TREES
@@ -56,7 +56,7 @@ from .linear_auto import Rule, SelfTuningUCB, lacks_rewards
 __all__ = ["StackedUCB"]
 
 N_EXPERTS = 4
-LEAST_LOG_ODDS = -4.0  # bounds on L let it change sides soon after the evidence has
+LEAST_LOG_ODDS = -4.0  # bounds on L let its sign follow a change of the evidence quickly
 MOST_LOG_ODDS = 20.0
 
 
@@ -70,13 +70,13 @@ class Counts(NamedTuple):
 
 
 class Played(NamedTuple):
-    """A round as the linear expert has learnt it, in all lanes.
+    """One round in all lanes, as the linear expert has recorded it.
 
     Attributes:
         x: The features of the played arm, (d, 1, B).
-        linear: The prediction of each of its M models from before, (M, B).
-        action, reward, weight: The arm, its reward less the first one, and 0 if none has come, (B,).
-        n_rewards, low, high: The number of rewards with this one, and their extremes, (B,).
+        linear: The predictions of the M linear models before the update, (M, B).
+        action, reward, weight: The arm, the reward minus the first reward, and a weight of 0 if no reward came, (B,).
+        n_rewards, low, high: The number of rewards including this round's, and their extremes, (B,).
     """
 
     x: FloatArray
@@ -99,7 +99,7 @@ def predict_in_lane(fields: tuple[Any, ...], b: int, x: FloatArray, means: Float
 
 @kernel
 def widen_in_lane(fields: tuple[Any, ...], b: int, rest: FloatArray, scores: FloatArray) -> None:
-    """Add ``rest`` (B,) deviations of the process of `Lane` b to its scores (K, B), once it is fitted."""
+    """Add ``rest`` (B,) standard deviations of lane b's Gaussian process, once fitted, to the scores (K, B)."""
     lane = Lane(*fields)
     if lane.span > 0.0:
         add_deviations(lane.process, rest[b], scores[:, b])
@@ -122,14 +122,16 @@ def weigh(
     predicted: FloatArray, reward: float, scored: FloatArray, products: FloatArray, stack: FloatArray,
     log_odds: FloatArray, b: int,
 ) -> float:  # fmt: skip  # arguments in rows that belong together
-    """Update s and L of lane b from the experts' predictions (4,), which are used up; return the stack's error."""
+    """Update s and L of lane b from the experts' predictions (4,), which are overwritten; return the stack's error."""
     errors = predicted
     stacked = 0.0
     for i in range(errors.size):
         errors[i] -= reward
         stacked += stack[i, b] * errors[i]
+
     scored[b] += 1.0
     restack(errors, scored[b], products, stack, b)
+
     variances = products[0, 0, b] + mean_squared_error(products, stack, b)
     if variances > 0.0:
         log_odds[b] += (errors[0] * errors[0] - stacked * stacked) / variances
@@ -141,9 +143,9 @@ def weigh(
 def learn_in_lane(
     fields: tuple[Any, ...], b: int, outcome: tuple[Any, ...], stacking: tuple[Any, ...], due: BoolArray
 ) -> None:
-    """Teach the experts of `Lane` b and their stack what was `Played`; ``stacking`` has the arrays of `weigh`.
+    """Update lane b's experts and their stack with a `Played` round; ``stacking`` has the arrays of `weigh`.
 
-    It writes in ``due`` (2, B) whether the experts must be fitted, and whether their ring must grow.
+    Write into ``due`` (2, B) whether the experts must be refitted, and whether their ring buffer must grow.
     """
     lane = Lane(*fields)
     played = Played(*outcome)
@@ -151,6 +153,7 @@ def learn_in_lane(
     due[1, b] = False
     if played.weight[b] == 0.0:
         return
+
     x = played.x[:, :, b].T
     model = played.action[b] % len(played.linear)
     reward = played.reward[b]
@@ -161,6 +164,7 @@ def learn_in_lane(
         learn(lane, x, model, reward, predicted[1:])
         scored, products, stack, log_odds = stacking
         error = weigh(predicted, reward, scored, products, stack, log_odds, b)
+
     count = int(played.n_rewards[b])
     remember(lane, count, x[0], model, reward, abs(error))
     due[0, b] = is_due(lane, count, played.high[b] - played.low[b])
@@ -172,7 +176,7 @@ def explore(
     drawn: IntArray, scores: FloatArray, q: FloatArray, counts: Counts, rule: Rule,
     action: IntArray, probabilities: FloatArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Replace the best arm ``action`` (B,) by the drawn one if that lacks rewards; write the probabilities (K, B)."""
+    """Play the drawn arm in place of ``action`` (B,) if the drawn arm lacks rewards; write the probabilities (K, B)."""
     pulls, count, n_varying, squares = counts
     n_arms = len(scores)
     for b in range(action.size):
@@ -199,6 +203,7 @@ def mix_in_uniform(
         for a in range(len(scores)):
             n_available += scores[a, b] > -HUGE
         floor = epsilon / n_available
+
         rest = uniform[b]
         for a in range(len(scores)):
             probabilities[a, b] *= 1.0 - epsilon
@@ -237,6 +242,7 @@ class StackedUCB(SelfTuningUCB):
     def __init__(self, problem: Problem, streams: Streams, *, epsilon: float = 0.0) -> None:
         super().__init__(problem, streams)
         self._epsilon = float(checks.within("epsilon", epsilon, "[0, 1]"))
+
         size = streams.size
         n_models = len(self.pulls)
         d = len(self._x)
@@ -245,6 +251,7 @@ class StackedUCB(SelfTuningUCB):
         self.log_odds = full(size, LEAST_LOG_ODDS)
         self.products = zeros((N_EXPERTS, N_EXPERTS, size))
         self.scored = zeros(size)
+
         self._means = zeros((size, N_EXPERTS - 1, self.n_arms))
         self._rest = empty(size)
         self._probabilities = zeros((self.n_arms, size))
@@ -255,7 +262,7 @@ class StackedUCB(SelfTuningUCB):
 
     @classmethod
     def state_size(cls, problem: Problem) -> int:
-        """Bytes of a lane's experts once they are full-grown. Lanes take turns, and so gain little from a batch."""
+        """Return the bytes of a lane's experts at full size. Lanes run in turn, and so gain little from a batch."""
         context = problem.context
         if context is None:
             return 0
@@ -264,7 +271,7 @@ class StackedUCB(SelfTuningUCB):
         return 8 * n_models * (d * d + LANDMARKS * (LANDMARKS + d) + 2 * TREES * MOST_NODES)
 
     def score(self, t: int, u: FloatArray, out: FloatArray) -> None:
-        """Write the score of every arm; of an arm that cannot win, without the deviation of the process."""
+        """Write the score of every arm. The deviation of the process is left out for arms that cannot win."""
         super().score(t, u, out)
         lanes = self._lanes()
         self._mix_experts(lanes, self._x, out)
@@ -275,16 +282,17 @@ class StackedUCB(SelfTuningUCB):
         return [experts.fields() for experts in self.experts]
 
     def _mix_experts(self, lanes: list[tuple[Any, ...]], x: FloatArray, linear: FloatArray) -> None:
-        """Mix the other experts' means at the features x into the linear expert's numbers, (K, B)."""
+        """Mix the other experts' means at the features x into the linear expert's scores or means, (K, B)."""
         launch_each(predict_in_lane, lanes, x, self._means)
         launch(mix, self.stack, self.log_odds, self._means, linear, self._rest)
 
     def estimate_rewards(self, context: Any) -> FloatArray:
         """Return the stack's mean reward of every arm, (K, B)."""
-        x = features_of_arms(context)
+        x = as_arm_features(context)
         self.scales.encode(x, self._u)
         means = np.empty(self._scores.shape)
         inner_products(self._u, self.models.theta, means)
+
         stacked = means.copy()
         self._mix_experts(self._lanes(), x, stacked)
         for b, experts in enumerate(self.experts):
@@ -293,10 +301,11 @@ class StackedUCB(SelfTuningUCB):
         return where_observed(means + self.first, self.scales.count)
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        self._x = features_of_arms(context)
+        self._x = as_arm_features(context)
         self.scales.encode(self._x, self._u)
         self.score(t, self._u, self._scores)
         action = self.largest_number(t, self._scores)
+
         if len(self.pulls) == 1:  # `score` has widened the leverages
             self.models.squares(self._u, self._squares)
         counts = Counts(
@@ -312,17 +321,19 @@ class StackedUCB(SelfTuningUCB):
         count = self.scales.count
         for b, experts in enumerate(self.experts):
             experts.make_room(int(count[b]))
+
         launch(take, self._x, action, self._played[:, 0])
         self.scales.encode(self._played, self._encoded)
         launch(inner_products, self._encoded, self.models.theta, self._linear)
         super()._learn(t, action, reward, weight)
+
         played = (self._played, self._linear, action, self._reward, weight, count, self.low, self.high)
         stacking = (self.scored, self.products, self.stack, self.log_odds)
         launch_each(learn_in_lane, self._lanes(), played, stacking, self._due)
         recapture_if(partial(any_true, self._due.reshape(-1)), self._fit_experts)
 
     def _fit_experts(self) -> None:
-        """Fit those that are due. A ring that is full is left to `_learn`, which is captured anew after this."""
+        """Fit the experts that are due. `_learn` enlarges a full ring buffer, and is captured again after this call."""
         for b in np.flatnonzero(self._due[0]).tolist():
             span = float(self.high[b] - self.low[b])
             prior = self.prior.centre[0, b] / self.prior.anchor[-1, 0, b]  # without its fading

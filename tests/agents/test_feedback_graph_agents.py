@@ -11,7 +11,7 @@ import pytest
 from scipy import special
 
 from bandits import Feedback, Streams, agent, environment, simulate
-from bandits.agents.side_observations._graph_losses import independence_number
+from bandits.agents.side_observations._graph_losses import compute_independence_number
 from bandits.errors import BadParameter, UnsupportedProblem
 from bandits.feedback_graph import FeedbackGraph
 
@@ -132,6 +132,6 @@ def test_exp3_g_explores_as_the_observability_of_the_graph_asks():
 def test_the_independence_number_is_the_largest_clique_of_the_complement():
     for known in (*(nx.gnp_random_graph(30, p, seed=0) for p in (0.1, 0.3, 0.7)), nx.petersen_graph()):
         largest = nx.max_weight_clique(nx.complement(known), weight=None)[1]
-        assert independence_number(FeedbackGraph.of_matrix(nx.to_numpy_array(known, nonedge=np.inf))) == largest
+        assert compute_independence_number(FeedbackGraph.of_matrix(nx.to_numpy_array(known, nonedge=np.inf))) == largest
     cycle = FeedbackGraph.of_matrix(nx.to_numpy_array(nx.cycle_graph(201), nonedge=np.inf))
-    assert independence_number(cycle) == 100
+    assert compute_independence_number(cycle) == 100

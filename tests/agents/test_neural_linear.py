@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from bandits import Feedback, Streams, agent, environment, simulate
-from bandits.agents.contextual._networks.network import Network, first_network
+from bandits.agents.contextual._networks.network import Network, draw_initial_network
 from bandits.errors import BadParameter
 
 
@@ -17,7 +17,7 @@ def predictions(network, x):
 
 def test_a_step_follows_the_gradient_and_goes_its_share_of_the_way():
     lanes, model = np.arange(8), np.arange(8) % 3
-    old = first_network(4, 2.0, 3, 6, Streams(1, 8).agent)
+    old = draw_initial_network(4, 2.0, 3, 6, Streams(1, 8).agent)
     x, reward = Streams(2, 8).agent.normals(1, 4), Streams(3, 8).agent.normals(1, 1)
     new = Network(*(table.copy() for table in old))
     new.learn(x[:, None].copy(), model[None], reward, 1e-6)

@@ -19,7 +19,7 @@ from sklearn.utils._param_validation import StrOptions
 
 from bandits import Context, Policy, Problem, agent
 from bandits.agents.contextual._oracles import allowed as _allowed
-from bandits.agents.contextual._oracles.estimators import estimator_of, text_of
+from bandits.agents.contextual._oracles.estimators import build_estimator, format_estimator
 from bandits.agents.contextual._oracles.oracle import Model
 from bandits.applications.serving import file
 from bandits.errors import BadParameter, PolicyFileError
@@ -71,7 +71,7 @@ class OwnPipeline(Pipeline):
 )
 def test_a_text_sets_no_path_at_any_depth(text):
     with pytest.raises(ValueError, match="may not set"):
-        text_of(text)
+        format_estimator(text)
 
 
 @pytest.mark.parametrize(
@@ -93,7 +93,7 @@ def test_a_text_sets_no_path_at_any_depth(text):
 )
 def test_other_forms_and_huge_texts_are_refused(text, message):
     with pytest.raises(ValueError, match=message):
-        text_of(text)
+        format_estimator(text)
 
 
 def test_an_object_has_the_limits_of_its_text():
@@ -101,7 +101,7 @@ def test_an_object_has_the_limits_of_its_text():
     for _ in range(40):
         estimator = BaggingRegressor(estimator)
     with pytest.raises(ValueError, match="more than 8 deep"):
-        text_of(estimator)
+        format_estimator(estimator)
 
 
 @pytest.mark.parametrize(
@@ -121,7 +121,7 @@ def test_an_object_has_the_limits_of_its_text():
     ],
 )
 def test_options_labels_and_parameters_of_own_classes_keep_their_text(text):
-    assert text_of(text) == text
+    assert format_estimator(text) == text
 
 
 def test_every_option_of_scikit_learn_is_allowed():
@@ -151,14 +151,14 @@ def test_every_option_of_xgboost_is_allowed():
         assert not _allowed._is_location(name, ())
         assert "str" not in str(parameter.annotation) or name in _allowed.OPTIONS, name
     options = {"eval_metric": "error@0.7", "monotone_constraints": "(1, -1)", "interaction_constraints": "[[0], [1]]"}
-    built = estimator_of(text_of(xgboost.XGBRegressor(n_estimators=1, n_jobs=1, **options)))
+    built = build_estimator(format_estimator(xgboost.XGBRegressor(n_estimators=1, n_jobs=1, **options)))
     assert options.items() <= built.fit(np.eye(2), np.arange(2)).get_params().items()
 
 
 def test_no_name_is_free_beside_a_library_class_that_takes_every_name(monkeypatch):
-    monkeypatch.setattr(_allowed, "_is_of_a_library", lambda kind: kind is Open or "sklearn" in kind.__module__)
+    monkeypatch.setattr(_allowed, "_is_from_library", lambda kind: kind is Open or "sklearn" in kind.__module__)
     with pytest.raises(ValueError, match="may not set m__output"):
-        text_of("GridSearchCV(Pipeline([('output', 'drop'), ('m', Open())]), {'m__output': ['file']})")
+        format_estimator("GridSearchCV(Pipeline([('output', 'drop'), ('m', Open())]), {'m__output': ['file']})")
 
 
 def test_a_script_of_another_package_is_not_imported(tmp_path, monkeypatch):
@@ -171,9 +171,9 @@ def test_a_script_of_another_package_is_not_imported(tmp_path, monkeypatch):
     monkeypatch.setattr(_allowed, "builds_on_scikit_learn", lambda name: name == "boosters")
     for text in ("boosters.script.Booster", "boosters.script.deeper.Booster"):
         with pytest.raises(ValueError, match="no known estimator"):
-            text_of(text)
+            format_estimator(text)
     assert "boosters.script" not in sys.modules
-    assert text_of("boosters.models.Booster(2)") == "boosters.models.Booster(alpha=2)"
+    assert format_estimator("boosters.models.Booster(2)") == "boosters.models.Booster(alpha=2)"
 
 
 @pytest.mark.parametrize("where", ["parameters", "state"])
@@ -194,12 +194,12 @@ def test_a_saved_policy_passes_the_same_list(where, tmp_path, monkeypatch):
 
 
 def test_splitters_distributions_and_ranges_are_stored():
-    assert text_of("sklearn.linear_model.RidgeCV(np.logspace(0, 1, 2))") == "RidgeCV(alphas=[1.0, 10.0])"
-    assert text_of(RidgeCV(cv=RepeatedKFold(n_splits=2))) == "RidgeCV(cv=RepeatedKFold(n_splits=2))"
+    assert format_estimator("sklearn.linear_model.RidgeCV(np.logspace(0, 1, 2))") == "RidgeCV(alphas=[1.0, 10.0])"
+    assert format_estimator(RidgeCV(cv=RepeatedKFold(n_splits=2))) == "RidgeCV(cv=RepeatedKFold(n_splits=2))"
     search = RandomizedSearchCV(Ridge(), {"alpha": stats.loguniform(0.01, b=1), "max_iter": range(1, 3)})
     grid = "{'alpha': scipy.stats.loguniform(0.01, b=1), 'max_iter': [1, 2]}"
-    assert text_of(search) == f"RandomizedSearchCV(estimator=Ridge(), param_distributions={grid})"
-    assert text_of(text_of(search).replace("scipy.stats.", "")) == text_of(search)
+    assert format_estimator(search) == f"RandomizedSearchCV(estimator=Ridge(), param_distributions={grid})"
+    assert format_estimator(format_estimator(search).replace("scipy.stats.", "")) == format_estimator(search)
 
 
 @pytest.mark.parametrize(

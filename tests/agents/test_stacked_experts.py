@@ -9,7 +9,7 @@ from scipy.stats import rankdata
 
 from bandits import Streams
 from bandits.agents.contextual._stacked import forest as _forest
-from bandits.agents.contextual._stacked.experts import Experts, Lane, _landmarks_first, remember
+from bandits.agents.contextual._stacked.experts import Experts, Lane, _draw_landmark_order, remember
 from bandits.agents.contextual._stacked.forest import TREES, Draws, Forest, add_to_leaves, predict_by_forest
 from bandits.agents.contextual._stacked.sparse_process import (
     LANDMARKS,
@@ -156,5 +156,5 @@ def test_features_become_mid_ranks():
 
 def test_landmarks_are_drawn_where_the_stack_was_wrong():
     error = np.arange(4000) % 2 * 5.0
-    first = _landmarks_first(error, DRAWS)[:300]
+    first = _draw_landmark_order(error, DRAWS)[:300]
     assert (error[first] > 0).mean() == pytest.approx(2.3 / 2.6, abs=0.05)

@@ -1,7 +1,7 @@
 """The four diagonal Bayesian regressions of `hashed_ucb`: prediction and update for one replication, lane b.
 
 The slot of a weight is the hash of its feature of the context, plus an offset: 0 for the shared weight, and 1 + k for
-the one that is crossed with feature k of an arm. So the weights of numbered arms are neighbours in memory.
+the weight that is crossed with feature k of an arm. So the weights of numbered arms are neighbours in memory.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from bandits.protocol import FloatArray, IntArray
 
 from .._regression.stakes import count_value
 from .._stacked.stack import restack
-from .weights import N_MODELS, Table, claim_row, find_row, scatter
+from .weights import N_MODELS, Table, claim_row, find_row, hash_index
 
 __all__ = [
     "COUNT",
@@ -26,24 +26,24 @@ __all__ = [
     "TALLY_ROWS",
     "Models",
     "Setting",
+    "allocate_scratch",
+    "count_needed_rows",
     "learn",
-    "rows_needed",
     "score_arms",
-    "scratch_for",
     "write_lengths",
     "write_means",
 ]
 
-# Prior variances, as multiples of that of a crossed weight.
+# Prior variances, as multiples of the variance of a crossed weight.
 NOISE_VARIANCES = (0.3, 0.1, 3.0, 30.0)  # of each model; the first also learns of rivals
 SHARED_VARIANCES = (0.0, 0.0, 0.5, 0.5)
 LEVEL_VARIANCE = 10.0
 CONSTANT_SQUARE = 0.05  # of the constant feature, which carries the weights of the arms' features alone
 WIDTH = 2.0  # standard deviations in the upper bound
-FEW = 4  # non-zeros; to scale so few numbers to length 1 would lose much of what they say, and all of a lone one
+FEW = 4  # non-zeros; normalising so few numbers would lose much of their information, and all for a single number
 LONGEST = 3.0  # such a vector may get this length at most, so that an outlier cannot drown the others
 
-# The rows of a tally. All rewards are taken less the first one.
+# The rows of a tally. The first reward is subtracted from all rewards.
 COUNT, FIRST, MEAN, N_LOW, LOW = range(5)  # LOW is the mean of those rewards that were not above the MEAN before them
 TALLY_ROWS = 5
 OF_CONTEXT, OF_ARM = range(2)  # the rows of the sizes
@@ -52,7 +52,7 @@ _CONSTANT_INDEX = -2  # which no feature has
 
 
 class Setting(NamedTuple):
-    """What is the same in every round and lane."""
+    """The constants of `hashed_ucb`, which are the same in every round and lane."""
 
     n_arms: int
     per_arm: bool  # whether arms have features of their own
@@ -63,7 +63,7 @@ class Setting(NamedTuple):
 
 
 class Models(NamedTuple):
-    """The state of the models beside their weights, as `HashedUCB` describes it."""
+    """The state of the models apart from their weights; see the attributes of `HashedUCB`."""
 
     tally: FloatArray
     level: FloatArray
@@ -96,7 +96,7 @@ class Scratch(NamedTuple):
 
 
 @kernel
-def scratch_for(context: Entries, n_arms: int) -> Scratch:
+def allocate_scratch(context: Entries, n_arms: int) -> Scratch:
     """Allocate the arrays for a call."""
     n = len(context) + 1
     moments = np.empty((n_arms + 2, 2 * N_MODELS))
@@ -106,7 +106,7 @@ def scratch_for(context: Entries, n_arms: int) -> Scratch:
 
 
 @inline
-def n_entries(context: Entries, b: int) -> int:
+def count_entries(context: Entries, b: int) -> int:
     """Return the number of entries of lane b."""
     n = 0
     while n < len(context) and context[n, b]["value"] != 0.0:
@@ -115,31 +115,31 @@ def n_entries(context: Entries, b: int) -> int:
 
 
 @inline
-def rows_needed(context: Entries, b: int, arm: int) -> int:
+def count_needed_rows(context: Entries, b: int, arm: int) -> int:
     """Return an upper bound on the weights that a reward of this arm changes."""
     n_shared = 0
     n_own = 0
-    for i in range(n_entries(context, b)):
+    for i in range(count_entries(context, b)):
         n_shared += context[i, b]["arm"] == SHARED
         n_own += context[i, b]["arm"] == arm
     return (n_shared + 1) * (max(n_own, 2) + 1)  # without features: those of the arm and of its rival
 
 
 @inline
-def length_of(square: float, n: int, few: int, sizes: FloatArray, kind: int, b: int) -> float:
-    """Return the length by which a vector of n non-zeros is divided: its own, or if they are few, the usual one."""
-    own = math.sqrt(square)
+def compute_divisor(square: float, n: int, few: int, sizes: FloatArray, kind: int, b: int) -> float:
+    """Return the divisor of a vector with n non-zeros: its norm, or the root mean square norm if n <= ``few``."""
+    norm = math.sqrt(square)
     if n == 0 or n > few or sizes[kind, 0, b] == 0.0:
-        return own
-    return max(math.sqrt(sizes[kind, 1, b]), own / LONGEST)
+        return norm
+    return max(math.sqrt(sizes[kind, 1, b]), norm / LONGEST)
 
 
 @lean_kernel
 def gather(context: Entries, b: int, arm: int, indices: IntArray, values: FloatArray) -> tuple[int, float]:
-    """Write the features of an arm, or the `SHARED` ones; return their number and their squared length."""
+    """Write the features of an arm, or the `SHARED` features; return their number and their squared length."""
     n = 0
     square = 0.0
-    for i in range(n_entries(context, b)):
+    for i in range(count_entries(context, b)):
         if context[i, b]["arm"] == arm:
             indices[n] = context[i, b]["index"]
             values[n] = context[i, b]["value"]
@@ -149,12 +149,12 @@ def gather(context: Entries, b: int, arm: int, indices: IntArray, values: FloatA
 
 
 @inline
-def scaled_vector(
+def gather_scaled(
     context: Entries, b: int, arm: int, few: int, sizes: FloatArray, indices: IntArray, values: FloatArray
 ) -> int:
-    """`gather` features, and divide them by their `length_of`; return their number."""
+    """Write the features as `gather` does, divided by the result of `compute_divisor`; return their number."""
     n, square = gather(context, b, arm, indices, values)
-    scale = 1.0 / length_of(square, n, few, sizes, OF_CONTEXT if arm == SHARED else OF_ARM, b)
+    scale = 1.0 / compute_divisor(square, n, few, sizes, OF_CONTEXT if arm == SHARED else OF_ARM, b)
     for j in range(n):
         values[j] *= scale
     return n
@@ -162,7 +162,7 @@ def scaled_vector(
 
 @inline
 def count_size(context: Entries, b: int, arm: int, few: int, sizes: FloatArray, scratch: Scratch) -> None:
-    """Add the features of an arm, or the `SHARED` ones, to the mean squared length of vectors with few non-zeros."""
+    """Add an arm's features, or the `SHARED` features, to the mean squared length of vectors with few non-zeros."""
     n, square = gather(context, b, arm, scratch.indices, scratch.z)
     if 0 < n <= few:
         kind = OF_CONTEXT if arm == SHARED else OF_ARM
@@ -171,17 +171,18 @@ def count_size(context: Entries, b: int, arm: int, few: int, sizes: FloatArray, 
 
 
 @inline
-def shared_features(context: Entries, b: int, few: int, sizes: FloatArray, scratch: Scratch) -> Features:
+def gather_shared_features(context: Entries, b: int, few: int, sizes: FloatArray, scratch: Scratch) -> Features:
     """Return x: the shared features, and the constant.
 
-    Call it only from `inline` functions: a `kernel` would release references to its arrays that it has not counted.
+    Call this function only from `inline` functions: a `kernel` would release references to the arrays that it has not
+    counted.
     """
     hashes, x = scratch.hashes, scratch.x
-    n = scaled_vector(context, b, SHARED, few, sizes, hashes, x)
+    n = gather_scaled(context, b, SHARED, few, sizes, hashes, x)
     hashes[n] = _CONSTANT_INDEX
     x[n] = math.sqrt(CONSTANT_SQUARE) if n else 1.0
     for j in range(n + 1):
-        hashes[j] = scatter(hashes[j])
+        hashes[j] = hash_index(hashes[j])
     return Features(hashes[: n + 1], x[: n + 1])
 
 
@@ -204,16 +205,17 @@ def add_moments(table: Table, b: int, x: Features, offset: int, z: float, moment
         v1 += u * u * (1.0 - weight[5])
         v2 += u * u * (1.0 - weight[6])
         v3 += u * u * (1.0 - weight[7])
+
     for e, (mean, variance) in enumerate(((m0, v0), (m1, v1), (m2, v2), (m3, v3))):
         moments[at, e] += z * mean
         moments[at, N_MODELS + e] += z * z * max(variance, 0.0)
 
 
 @lean_kernel
-def condition(
+def update_weights(
     table: Table, b: int, x: Features, offset: int, z: tuple[float, ...], errors: FloatArray, precisions: FloatArray
 ) -> None:
-    """Update the weights of x crossed with one feature; its value z, e and 1 / S are given for each model."""
+    """Update the weights of x crossed with one feature; the feature's value z, e and 1 / S are given for each model."""
     e = (errors[0], errors[1], errors[2], errors[3])  # in registers, as the table might overlap an array
     p = (precisions[0], precisions[1], precisions[2], precisions[3])
     for j in range(x.values.size):
@@ -229,30 +231,32 @@ def condition(
 def write_lengths(
     context: Entries, b: int, setting: Setting, sizes: FloatArray, counts: IntArray, lengths: FloatArray
 ) -> None:
-    """Write the `length_of` each arm's features, (K,), which is 1 for an indicator; ``counts`` (K,) is scratch."""
+    """Write the divisor of each arm's features, (K,), which is 1 for an indicator; ``counts`` (K,) is scratch."""
     if not setting.per_arm:
         lengths[:] = 1.0
         return
+
     lengths[:] = 0.0
     counts[:] = 0
-    for i in range(n_entries(context, b)):
+    for i in range(count_entries(context, b)):
         entry = context[i, b]
         if 0 <= entry["arm"] < lengths.size:
             lengths[entry["arm"]] += entry["value"] * entry["value"]
             counts[entry["arm"]] += 1
+
     for a in range(lengths.size):
-        lengths[a] = length_of(lengths[a], counts[a], setting.few, sizes, OF_ARM, b)
+        lengths[a] = compute_divisor(lengths[a], counts[a], setting.few, sizes, OF_ARM, b)
 
 
 @inline
 def write_crossed(context: Entries, b: int, setting: Setting, table: Table, x: Features, moments: FloatArray) -> None:
-    """Write the moments of each arm's crossed weights, for its features at their own length, and 0 in later rows."""
+    """Write the moments of each arm's crossed weights, for unscaled features, and 0 in later rows."""
     moments[:] = 0.0
     if not setting.per_arm:
         for a in range(setting.n_arms):
             add_moments(table, b, x, 1 + a, 1.0, moments, a)
         return
-    for i in range(n_entries(context, b)):
+    for i in range(count_entries(context, b)):
         entry = context[i, b]
         if 0 <= entry["arm"] < setting.n_arms:
             a = entry["arm"] + 0  # 64 bits, as above, so that add_moments is compiled once
@@ -266,8 +270,9 @@ def score_arms(
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Write each arm's upper bound without the terms that all arms share, (K,)."""
     moments = scratch.moments
-    x = shared_features(context, b, setting.few, models.sizes, scratch)
+    x = gather_shared_features(context, b, setting.few, models.sizes, scratch)
     write_crossed(context, b, setting, table, x, moments)
+
     for a in range(scores.size):
         score = 0.0
         for e in range(N_MODELS):
@@ -284,9 +289,10 @@ def estimate_arms(
     """Write the stack's mean reward of every arm, (K,)."""
     n_arms = setting.n_arms
     moments = scratch.moments
-    x = shared_features(context, b, setting.few, models.sizes, scratch)
+    x = gather_shared_features(context, b, setting.few, models.sizes, scratch)
     write_crossed(context, b, setting, table, x, moments)
     add_moments(table, b, x, 0, 1.0, moments, n_arms)  # the shared weights
+
     for a in range(n_arms):
         means[a] = models.tally[FIRST, b]
         for e in range(N_MODELS):
@@ -301,7 +307,8 @@ def write_means(context: Entries, setting: Setting, table: Table, models: Models
     lengths = np.empty(setting.n_arms)
     counts = np.empty(setting.n_arms, np.int64)
     means = np.empty(setting.n_arms)
-    scratch = scratch_for(context, setting.n_arms)
+    scratch = allocate_scratch(context, setting.n_arms)
+
     for b in range(len(table.slots)):
         write_lengths(context, b, setting, models.sizes, counts, lengths)
         estimate_arms(context, b, setting, table, models, scratch, lengths, means)
@@ -312,7 +319,7 @@ def write_means(context: Entries, setting: Setting, table: Table, models: Models
 
 @inline
 def count_reward(tally: FloatArray, b: int, reward: float) -> bool:
-    """Add a reward, less the first one, to the tally; return whether it is above the mean of those before."""
+    """Add a reward, minus the first reward, to the tally; return whether it exceeds the previous mean."""
     is_high = reward > tally[MEAN, b]
     tally[COUNT, b] += 1.0
     tally[MEAN, b] += (reward - tally[MEAN, b]) / tally[COUNT, b]
@@ -327,25 +334,28 @@ def learn(
     context: Entries, b: int, setting: Setting, arm: int, rival: int, reward: float,
     table: Table, models: Models, scratch: Scratch,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Teach all models a reward, and stack them anew. ``rival`` is -1 if there is none. The table must have room."""
+    """Update all models and the stack with a reward. ``rival`` is -1 if there is none. The table must have room."""
     tally, level, unit, products, stack, pulls, sizes, stakes, payouts = models
     pulls[arm, b] += 1.0
     count_size(context, b, SHARED, setting.few, sizes, scratch)
     if setting.per_arm:
         count_size(context, b, arm, setting.few, sizes, scratch)
+
     if tally[COUNT, b] == 0.0:
         tally[FIRST, b] = reward
     reward -= tally[FIRST, b]
     count_value(arm, reward, stakes, payouts, b)
     is_high = count_reward(tally, b, reward)
+
     _, _, indices, z, moments, errors, precisions = scratch
-    x = shared_features(context, b, setting.few, models.sizes, scratch)
+    x = gather_shared_features(context, b, setting.few, models.sizes, scratch)
     if setting.per_arm:
-        n_own = scaled_vector(context, b, arm, setting.few, sizes, indices, z)
-    else:  # its indicator
+        n_own = gather_scaled(context, b, arm, setting.few, sizes, indices, z)
+    else:  # the arm's only feature is its indicator
         n_own = 1
         indices[0] = arm
         z[0] = 1.0
+
     moments[:3] = 0.0  # of the shared weights, of the arm's, and of its rival's
     add_moments(table, b, x, 0, 1.0, moments, 0)
     for k in range(n_own):
@@ -357,16 +367,17 @@ def learn(
     shared = (math.sqrt(s0), math.sqrt(s1), math.sqrt(s2), math.sqrt(s3))
     for e in range(N_MODELS):
         errors[e] = reward - level[0, e, b] - shared[e] * moments[0, e] - moments[1, e]
-        of_weights = SHARED_VARIANCES[e] * moments[0, N_MODELS + e] + moments[1, N_MODELS + e]
-        precisions[e] = 1.0 / (NOISE_VARIANCES[e] + level[1, e, b] + of_weights)
+        weight_variance = SHARED_VARIANCES[e] * moments[0, N_MODELS + e] + moments[1, N_MODELS + e]
+        precisions[e] = 1.0 / (NOISE_VARIANCES[e] + level[1, e, b] + weight_variance)
         unit[e, b] += (errors[e] * errors[e] * precisions[e] - unit[e, b]) / tally[COUNT, b]
         level[0, e, b] += level[1, e, b] * errors[e] * precisions[e]
         level[1, e, b] -= level[1, e, b] * level[1, e, b] * precisions[e]
     restack(errors, tally[COUNT, b], products, stack, b)
-    condition(table, b, x, 0, shared, errors, precisions)
+
+    update_weights(table, b, x, 0, shared, errors, precisions)
     for k in range(n_own):
         in_all_models = (z[k], z[k], z[k], z[k])
-        condition(table, b, x, 1 + indices[k], in_all_models, errors, precisions)
+        update_weights(table, b, x, 1 + indices[k], in_all_models, errors, precisions)
 
     if rival < 0:
         return
@@ -376,4 +387,4 @@ def learn(
         errors[0] = tally[LOW, b] - former_level - moments[2, 0]
         precisions[0] = 1.0 / (NOISE_VARIANCES[0] + moments[2, N_MODELS])
         share = 1.0
-    condition(table, b, x, 1 + rival, (share, 0.0, 0.0, 0.0), errors, precisions)
+    update_weights(table, b, x, 1 + rival, (share, 0.0, 0.0, 0.0), errors, precisions)

@@ -1,8 +1,8 @@
-"""Hashed weights of several diagonal Bayesian regressions, in memory that follows the weights that have learnt.
+"""Hashed weights of several diagonal Bayesian regressions, where only updated weights take memory.
 
 A pair of features has one of 2^bits slots, by its hash, and pairs that collide share their weights. Only slots that
-have learnt are stored, in a hash table with open addressing that doubles when it is half full. With 2^bits rows it is a
-plain array, in which each slot has its own row, and grows no more. Its size never changes a result.
+were updated are stored, in a hash table with open addressing that doubles when it is half full. With 2^bits rows it is
+a plain array, in which each slot has its own row, and grows no more. The table's size never changes a result.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from numpy.typing import NDArray
 from bandits.numerics.arrays import zeros
 from bandits.numerics.kernels import inline, kernel, unsigned
 
-__all__ = ["N_MODELS", "HashedWeights", "Table", "claim_row", "find_row", "scatter"]
+__all__ = ["N_MODELS", "HashedWeights", "Table", "claim_row", "find_row", "hash_index"]
 
 N_MODELS = 4
 _FIRST_ROWS = 2**10
@@ -32,8 +32,8 @@ class Table(NamedTuple):
 
 
 @inline
-def scatter(index: int) -> int:
-    """Mix the bits of a number into 31 others, so that neighbouring features get distant slots."""
+def hash_index(index: int) -> int:
+    """Hash an index to 31 bits, so that neighbouring features get distant slots."""
     h = (uint64(index) + uint64(1)) * uint64(0x9E3779B97F4A7C15)
     h = (h ^ (h >> uint64(32))) * uint64(0xD6E8FEB86659FD93)
     return int64(h >> uint64(33))  # type: ignore[return-value]  # an int to numba
@@ -46,14 +46,14 @@ def find_row(slots: NDArray[np.int32], b: int, slot: int) -> Any:
     row = slot & last
     key = slots[unsigned(b), unsigned(row)]
     while key != 0 and key != slot + 1:
-        row = (row + (scatter(slot) | 1)) & last  # double hashing: the slots of numbered arms come in runs
+        row = (row + (hash_index(slot) | 1)) & last  # double hashing: the slots of numbered arms come in runs
         key = slots[unsigned(b), unsigned(row)]
     return unsigned(row)
 
 
 @inline
 def claim_row(table: Table, b: int, slot: int) -> Any:
-    """Return the row of a slot in lane b, which gets one if it has none."""
+    """Return the row of a slot in lane b, and assign an empty row to a new slot."""
     row = find_row(table.slots, b, slot)
     if table.slots[unsigned(b), row] == 0:
         table.slots[unsigned(b), row] = slot + 1
@@ -97,11 +97,11 @@ class HashedWeights:
         self.values: NDArray[np.float32] = zeros((*shape, 2 * N_MODELS), np.float32)
 
     def arrays(self) -> tuple[NDArray[np.int32], NDArray[np.float32], NDArray[np.int64], int]:
-        """Return the fields of a `Table`. They are replaced when it grows, or a policy is loaded."""
+        """Return the fields of a `Table`. The arrays are replaced when the table grows, or a policy is loaded."""
         return self.slots, self.values, self.n_filled, self._n_slots - 1
 
     def grow(self, needed: int) -> None:
-        """Enlarge the table to the next power of 2 that has so many rows."""
+        """Enlarge the table to at least ``needed`` rows, rounded up to a power of 2."""
         old = Table(*self.arrays())
         self._allocate(1 << (needed - 1).bit_length())
         _move_rows(old, Table(*self.arrays()))

@@ -18,14 +18,14 @@ __all__ = ["AdaptedEncoder", "check_encoder"]
 
 # Under Adam, a factor on a layer's output is one on its learning rate. Embeddings of length 1 need large weights.
 _OUTPUT_SCALE = 25.0
-_AT_ONCE = 32  # texts in a forward pass
+_BATCH_SIZE = 32  # texts in a forward pass
 
 
 class AdaptedEncoder(nn.Module):
     """Turns contexts (n, d) into features (n, m), with embeddings in place of token ids, and into outputs (n, K).
 
     Args:
-        encoder: A frozen sentence-transformers model. It is not changed, and its tensors are not copied.
+        encoder: A frozen sentence-transformers model. The model is not changed, and its tensors are not copied.
         table: Says which entries of a context are tokens.
         n_arms: Number of outputs K.
         layers: Number of top layers that get adapters, on all their linear maps.
@@ -34,10 +34,11 @@ class AdaptedEncoder(nn.Module):
 
     def __init__(self, encoder: Any, table: Preparation, n_arms: int, layers: int, rank: int) -> None:
         super().__init__()
-        kept = (*encoder.parameters(), *encoder.buffers(), encoder.tokenizer)
-        self.encoder = deepcopy(encoder, {id(part): part for part in kept})
-        for layer in _layers_of(self.encoder)[-layers:]:
+        shared_parts = (*encoder.parameters(), *encoder.buffers(), encoder.tokenizer)
+        self.encoder = deepcopy(encoder, {id(part): part for part in shared_parts})
+        for layer in _find_layers(self.encoder)[-layers:]:
             with_lora(layer, rank)  # in place
+
         self.texts: dict[str, list[int]] = {}
         self.others: list[int] = []
         for i, source in enumerate(table.sources):
@@ -45,6 +46,7 @@ class AdaptedEncoder(nn.Module):
                 self.texts.setdefault(source.column, []).append(i)
             else:
                 self.others.append(i)
+
         width = len(table.probe) // len(PROBES)
         self.output = nn.Linear(len(self.texts) * width + len(self.others), n_arms)
         nn.init.zeros_(self.output.weight)
@@ -53,7 +55,7 @@ class AdaptedEncoder(nn.Module):
 
     def forward(self, context: Tensor) -> tuple[Tensor, Tensor]:
         """Return the features and the outputs."""
-        embeddings = [embed(self.encoder, context[:, at]) for at in self.texts.values()]
+        embeddings = [embed(self.encoder, context[:, columns]) for columns in self.texts.values()]
         features = torch.cat([*embeddings, context[:, self.others]], dim=1)
         return features, _OUTPUT_SCALE * self.output(features)
 
@@ -63,7 +65,7 @@ def embed(encoder: Any, tokens: Tensor) -> Tensor:
     lengths = (tokens != PADDING).sum(dim=1)
     order = lengths.argsort(stable=True)
     embeddings = []
-    for rows in order.split(_AT_ONCE):  # texts of similar lengths, padded only to the longest of them
+    for rows in order.split(_BATCH_SIZE):  # texts of similar lengths, padded only to the longest of them
         ids = tokens[rows, : max(1, int(lengths[rows].max()))].long()
         real = ids != PADDING
         inputs = {"input_ids": ids.where(real, encoder.tokenizer.pad_token_id), "attention_mask": real.long()}
@@ -81,7 +83,7 @@ def check_encoder(encoder: Any, table: Preparation) -> None:
         )
 
 
-def _layers_of(encoder: Any) -> nn.ModuleList:
+def _find_layers(encoder: Any) -> nn.ModuleList:
     """Return the layers of a model's transformer, whatever its architecture calls them."""
     transformer = encoder[0].auto_model
     depth = transformer.config.num_hidden_layers

@@ -2,9 +2,9 @@
 
     units = max(0, W x)            prediction[m] = V[m]' units
 
-A step of learning follows the gradient of the squared error of one observation. It goes so far that, to first order,
-the prediction makes the share ``rate`` of its way to the reward. Rewards should be of the order of 1: with much larger
-ones, both layers change so much in a step that it goes too far.
+A training step follows the gradient of the squared error of one observation. The step size is such that, to first
+order, the share ``rate`` of the error is removed. Rewards should be of the order of 1: with much larger rewards, both
+layers change so much that a step overshoots.
 """
 
 from __future__ import annotations
@@ -20,12 +20,12 @@ from bandits.numerics.streams import Stream
 from bandits.numerics.vectors import load, store
 from bandits.protocol import FloatArray, IntArray
 
-__all__ = ["Network", "first_network"]
+__all__ = ["Network", "draw_initial_network"]
 
 
 @kernel
 def activate(inner: FloatArray, x: FloatArray, out: FloatArray) -> None:
-    """Hidden units ``max(0, W x)``: inner is W (h, d, B), x (d, n, B), out (h, n, B)."""
+    """Write the hidden units ``max(0, W x)``: inner is W (h, d, B), x (d, n, B), out (h, n, B)."""
     for j in range(out.shape[0]):
         for a in range(out.shape[1]):
             for b in range(out.shape[2]):
@@ -39,7 +39,7 @@ def activate(inner: FloatArray, x: FloatArray, out: FloatArray) -> None:
 
 @inline
 def copy_weights(inner: FloatArray, b: int, weights: FloatArray, width: int) -> None:
-    """W' of lane b as rows of ``width`` numbers, a multiple of 8: kernels are then vectorised along the units."""
+    """Copy W' of lane b into rows of ``width`` numbers, a multiple of 8, so that kernels vectorise along the units."""
     for j in range(inner.shape[0]):
         for i in range(inner.shape[1]):
             weights[unsigned(i * width + j)] = inner[j, i, b]
@@ -47,7 +47,7 @@ def copy_weights(inner: FloatArray, b: int, weights: FloatArray, width: int) -> 
 
 @lean_kernel
 def write_inputs(weights: FloatArray, x: FloatArray, at: int, b: int, units: FloatArray) -> None:
-    """``W x`` for one observation of one lane, from `copy_weights`."""
+    """Write ``W x`` for one observation of one lane, with the weights from `copy_weights`."""
     for j in range(units.size):
         units[j] = 0.0
     for i in range(x.shape[0]):
@@ -58,7 +58,7 @@ def write_inputs(weights: FloatArray, x: FloatArray, at: int, b: int, units: Flo
 
 @kernel
 def activate_by_lane(inner: FloatArray, x: FloatArray, out: FloatArray) -> None:
-    """`activate` with the same bits, for few lanes."""
+    """Do the work of `activate` lane by lane, with the same bits. This is faster for few lanes."""
     width = (len(inner) + 7) & ~7
     weights = np.zeros(len(x) * width)
     units = np.empty(width)
@@ -80,6 +80,7 @@ def descend(
     weights = np.zeros(d * width)
     units = np.empty(width)
     change = np.zeros(width)
+
     for b in range(size):
         copy_weights(inner, b, weights, width)
         for at in range(x.shape[1]):
@@ -88,12 +89,14 @@ def descend(
             square = 0.0
             for i in range(d):
                 square += x[i, at, b] * x[i, at, b]
+
             prediction, slope = 0.0, 1e-12  # the slope is the squared length of the gradient
             for j in range(h):
                 unit = units[j] if units[j] > 0.0 else 0.0
                 weight = outer[j, m, b]
                 prediction += unit * weight
                 slope += unit * unit + (weight * weight * square if unit > 0.0 else 0.0)
+
             step = rate * (reward[at, b] - prediction) / slope
             for j in range(h):
                 unit = units[j] if units[j] > 0.0 else 0.0
@@ -103,6 +106,7 @@ def descend(
                 feature = x[i, at, b]
                 for j in range(0, width, 8):
                     store(weights, i * width + j, load(weights, i * width + j) + feature * load(change, j))
+
         for j in range(h):
             for i in range(d):
                 inner[j, i, b] = weights[unsigned(i * width + j)]
@@ -120,7 +124,7 @@ class Network(NamedTuple):
     outer: FloatArray
 
     def units(self, x: FloatArray) -> FloatArray:
-        """Hidden units (h, n, B) of features (d, n, B)."""
+        """Return the hidden units (h, n, B) of features (d, n, B)."""
         out = empty((len(self.inner), *x.shape[1:]))
         if x.shape[2] < FEW_LANES or x.shape[1] >= FEW_LANES:  # copying the weights pays for many observations
             activate_by_lane(self.inner, x, out)
@@ -133,10 +137,10 @@ class Network(NamedTuple):
         descend(self.inner, self.outer, x, model, reward, rate)
 
 
-def first_network(n_features: int, length: float, n_models: int, n_units: int, stream: Stream) -> Network:
+def draw_initial_network(n_features: int, length: float, n_models: int, n_units: int, stream: Stream) -> Network:
     """Draw the weights for d features, M predictions and h hidden units.
 
-    They are normal, and such that the units are about 1 for features of the usual ``length``.
+    The weights are normal, and such that the units are about 1 for features of the usual ``length``.
     """
     normals = stream.normals(0, n_units * (n_features + n_models))
     inner = math.sqrt(2.0) / length * normals[: n_units * n_features]

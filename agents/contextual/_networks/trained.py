@@ -1,7 +1,7 @@
 """Base of neural contextual agents: a network in every lane, retrained on the observations of that lane.
 
-It is trained whenever there are a tenth more observations, on the last ones that fit its memory. The largest reward
-counts as 1 while it learns: see `_network`.
+A network is retrained whenever the observations have grown by a tenth, on the latest observations that fit its memory.
+For training, rewards are scaled so that the largest is about 1: see `network.py`.
 """
 
 from __future__ import annotations
@@ -18,15 +18,15 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Context, Feedback, FloatArray, IntArray, Problem
 
 from ..._policy import ScorePolicy, Tie
-from .._linear import models_of
+from .._linear import resolve_models
 from .._regression.packed import take
 from .._regression.ridge import Ridge, check_ridge
-from .network import Network, first_network
+from .network import Network, draw_initial_network
 
 __all__ = ["NeuralPolicy"]
 
-_LEAST = 20  # observations between two trainings, at least
-_TOGETHER = 32  # replications that are trained at once: the units of all their observations take memory
+_MIN_INTERVAL = 20  # observations between two trainings, at least
+_LANES_PER_TRAINING = 32  # replications that are trained at once: the units of all their observations take memory
 
 
 class Lesson(NamedTuple):
@@ -34,7 +34,7 @@ class Lesson(NamedTuple):
 
     Attributes:
         lanes: The lanes, (L,).
-        network: Their networks.
+        network: The networks of these lanes.
         x: Features, (d, n, L).
         model: Which prediction each observation belongs to, (n, L).
         reward: Rewards, (n, L).
@@ -47,7 +47,7 @@ class Lesson(NamedTuple):
     reward: FloatArray
 
     def regression(self, n_models: int, ridge: float) -> Ridge:
-        """Gram and moment of the regression of the rewards on the hidden units."""
+        """Return the regression of the rewards on the hidden units, with only gram and moment filled in."""
         models = Ridge(n_models, len(self.network.inner), self.lanes.size, ridge)
         models.accumulate(self.model, self.network.units(self.x), self.reward)
         return models
@@ -57,7 +57,7 @@ class TrainedNetwork:
     """A network with ``n_models`` predictions, and its replay buffer. `NeuralPolicy` explains the parameters.
 
     Attributes:
-        network: It predicts rewards in units of ``unit``.
+        network: The network, which predicts rewards in units of ``unit``.
         unit: A power of two for each lane, (B,), at least 1 and the largest reward so far.
     """
 
@@ -68,26 +68,28 @@ class TrainedNetwork:
         checks.at_least("passes", passes, 1)
         checks.at_least("memory", memory, 1)
         checks.within("rate", rate, "(0, 2)", "it is the share of the error that one step removes")
+
         length = context.feature_norm or math.sqrt(context.n_features)
         self._one = length / math.sqrt(context.n_features)  # a constant feature, as large as the others
         d = context.n_features + 1
         size = streams.size
-        self.network = first_network(d, length, n_models, units, streams.agent)
+        self.network = draw_initial_network(d, length, n_models, units, streams.agent)
         self.unit = np.ones(size)
         self._passes = passes
         self._rate = rate
+
         self.seen: tuple[Any, Any, Any] = (  # features, models and rewards
             np.zeros((d, memory, size)), np.zeros((memory, size), np.int64), np.zeros((memory, size))
         )  # fmt: skip  # not filled, so that memory is taken as it is needed
         self.count = zeros(size, np.int64)
-        self.next = full(size, _LEAST, np.int64)
+        self.next = full(size, _MIN_INTERVAL, np.int64)
 
     def with_constant(self, x: FloatArray) -> FloatArray:
-        """Features (d, n, B) with a constant as the last one."""
+        """Return the features (d, n, B) with a constant as the last one."""
         return np.concatenate([x, np.full((1, *x.shape[1:]), self._one)])
 
     def see(self, x: FloatArray, model: IntArray, reward: FloatArray, seen: BoolArray) -> Iterator[Lesson]:
-        """Remember an observation where ``seen`` is true, and train the networks for which it is time.
+        """Remember an observation where ``seen`` is true, and train the networks that are due.
 
         x (d, B) has the features with the constant, and ``model`` (B,) says which prediction the reward belongs to.
         Yields the networks that were trained, with their observations.
@@ -99,20 +101,23 @@ class TrainedNetwork:
         models[at, lanes] = model[lanes]
         rewards[at, lanes] = reward[lanes]
         self.count[lanes] += 1
+
         due = lanes[self.count[lanes] == self.next[lanes]]
         for n in np.unique(self.count[due]):
-            alike = due[self.count[due] == n]
-            for start in range(0, alike.size, _TOGETHER):
-                yield self._train(alike[start : start + _TOGETHER], int(n))
+            same_count = due[self.count[due] == n]
+            for start in range(0, same_count.size, _LANES_PER_TRAINING):
+                yield self._train(same_count[start : start + _LANES_PER_TRAINING], int(n))
 
     def _train(self, lanes: IntArray, n: int) -> Lesson:
         """Train the networks of replications that have n observations each."""
-        self.next[lanes] += max(_LEAST, n // 10)
+        self.next[lanes] += max(_MIN_INTERVAL, n // 10)
         network = Network(*(np.take(table, lanes, axis=-1) for table in self.network))
         x, model, reward = (np.take(table[..., :n, :], lanes, axis=-1) for table in self.seen)
-        unit = np.maximum(self.unit[lanes], power_of_two(np.abs(reward).max(axis=0)))
+
+        unit = np.maximum(self.unit[lanes], round_up_to_power_of_two(np.abs(reward).max(axis=0)))
         network.outer[:] *= self.unit[lanes] / unit
         self.unit[lanes] = unit
+
         for _ in range(self._passes):
             network.learn(x, model, reward / unit, self._rate)
         for table, values in zip(self.network, network, strict=True):
@@ -150,9 +155,10 @@ class NeuralPolicy(ScorePolicy):
     ) -> None:
         check_ridge(ridge)
         super().__init__(problem, streams, tie)
-        context, self._n_models = models_of(problem, disjoint)
+        context, self._n_models = resolve_models(problem, disjoint)
         self.trained = TrainedNetwork(context, self._n_models, streams, units, passes, rate, memory)
         self._ridge = ridge
+
         d = context.n_features + 1
         size = streams.size
         self._x = zeros((d, 1, size))
@@ -162,13 +168,13 @@ class NeuralPolicy(ScorePolicy):
         self.update_some(t, action, feedback, np.ones(action.size, dtype=np.bool_))
 
     def _observation(self, action: IntArray) -> tuple[FloatArray, IntArray]:
-        """Features (d, B) of the arms that were played, and which prediction (B,) belongs to them."""
+        """Return the features (d, B) of the arms that were played, and which prediction (B,) belongs to them."""
         take(self._x, action, self._chosen)
         model = action if self._n_models > 1 else np.zeros_like(action)
         return self._chosen, model
 
 
-def power_of_two(x: FloatArray) -> FloatArray:
+def round_up_to_power_of_two(x: FloatArray) -> FloatArray:
     """Return the least power of two that is not below x > 0: dividing by it changes no digit."""
     fraction, exponent = np.frexp(x)
     power: FloatArray = np.ldexp(1.0, exponent - (fraction == 0.5))

@@ -38,7 +38,7 @@ MAX_PARTS = 200  # estimators, kernels, splitters and distributions in one text
 
 DISTRIBUTIONS = ("beta", "expon", "gamma", "geom", "lognorm", "loguniform", "norm", "poisson", "randint", "uniform")
 _GRIDS = ("np.geomspace", "np.linspace", "np.logspace")
-_MAX_POINTS = 1000  # of one of these
+_MAX_POINTS = 1000  # of one grid
 NUMBER_TYPES = {
     f"np.{name}": np.dtype(name).type
     for name in ("bool", "int8", "int16", "int32", "int64", "uint8", "float16", "float32", "float64")
@@ -75,7 +75,7 @@ _OPTIONS_OF_XGBOOST = """
     booster default_direction eval_metric feature_selector feature_types grow_policy lambdarank_pair_method
     multi_strategy normalize_type process_type sample_type sampling_method tree_method updater
     aft_loss_distribution
-"""  # beside those above, from the configuration of version 3.2
+"""  # in addition to the options above, from the configuration of version 3.2
 _OPTIONS_OF_OTHER_PACKAGES = "k_features kind kind_sel sampling_strategy"  # imbalanced-learn, mlxtend
 OPTIONS = frozenset(
     _OPTIONS_OF_SCIKIT_LEARN.split()
@@ -92,7 +92,7 @@ _LOCATIONS_OF_LIGHTGBM = """
     config convert_model data forced_splits fs input_model machine_list machines mlist model_in model_input model_out
     model_output name_pred nodes output_model output_result pred_name predict_name predict_result prediction_name
     prediction_result test test_data train train_data valid valid_data workers
-"""  # beside those whose names say so
+"""  # in addition to names that end in _file, _dir and the like
 # Parameters that name a file, a folder or a host.
 LOCATIONS = re.compile("|".join([r"\w*_(file|filenames?|dir|directory|folder)", *_LOCATIONS_OF_LIGHTGBM.split()]))
 
@@ -104,18 +104,19 @@ def named(name: str) -> Any:
     """Return the class or function of this name.
 
     Raises:
-        ValueError: A text may not name it.
+        ValueError: A text may not use this name.
     """
-    known = known_names()
+    known = list_known_names()
     module, _, last = name.rpartition(".")
     if name in known:
         return known[name]
     if module.startswith("sklearn.") and last in known:
         return known[last]
+
     base = import_module("sklearn.base").BaseEstimator
-    found = _imported(module, last) if module else _defined(base, name)
-    if isinstance(found, type) and issubclass(found, base):
-        return found
+    candidate = _import_attribute(module, last) if module else _find_subclass(base, name)
+    if isinstance(candidate, type) and issubclass(candidate, base):
+        return candidate
     raise ValueError(
         f"oracle names '{name:.80}', which is no known estimator.{did_you_mean(last, known)} Give one of another "
         "installed package by its path, and load a file with your own as a plug-in"
@@ -123,7 +124,7 @@ def named(name: str) -> Any:
 
 
 @cache
-def known_names() -> dict[str, Any]:
+def list_known_names() -> dict[str, Any]:
     """Return the classes and functions of scikit-learn, NumPy and SciPy that a text may name."""
     import_of_extra("sklearn", "data")
     from scipy import stats
@@ -136,33 +137,34 @@ def known_names() -> dict[str, Any]:
     known |= {f"scipy.stats.{name}": getattr(stats, name) for name in DISTRIBUTIONS}
     known |= {name: getattr(feature_selection, name) for name in feature_selection.__all__}
     known |= {name: value for name, value in vars(model_selection).items() if hasattr(value, "get_n_splits")}
-    known |= {cls.__name__: cls for cls in _subclasses(kernels.Kernel) if cls.__module__ == kernels.__name__}
+    known |= {cls.__name__: cls for cls in _walk_subclasses(kernels.Kernel) if cls.__module__ == kernels.__name__}
     return known | dict(utils.all_estimators()) | {"make_pipeline": pipeline.make_pipeline}
 
 
 @cache
 def builds_on_scikit_learn(package: str) -> bool:
-    """Whether a package is installed and depends on scikit-learn, also optionally. A text may import no other."""
+    """Return whether a package is installed and depends on scikit-learn, even optionally. Texts import no others."""
     if package in ("sklearn", "numpy", "scipy", "bandits", "builtins"):
         return False
-    required = (metadata.requires(name) or () for name in _distributions().get(package, ()))
+    required = (metadata.requires(name) or () for name in _list_distributions().get(package, ()))
     return any(line.replace("_", "-").startswith("scikit-learn") for lines in required for line in lines)
 
 
 @cache
-def _distributions() -> Mapping[str, list[str]]:
+def _list_distributions() -> Mapping[str, list[str]]:
     return metadata.packages_distributions()
 
 
-def _imported(module: str, name: str) -> Any:
-    """Return an attribute of a module of another package, or None. Its scripts are not imported: that runs them."""
+def _import_attribute(module: str, name: str) -> Any:
+    """Return an attribute of a third-party module, or None. Scripts are not imported, since that would run them."""
     if "__" in module or not builds_on_scikit_learn(module.partition(".")[0]):
         return None
+
     parts = module.split(".")
     try:
         for length in range(1, len(parts) + 1):
             path = ".".join(parts[:length])
-            if length > 1 and path not in sys.modules and not _may_hold(path, name):
+            if length > 1 and path not in sys.modules and not _may_define(path, name):
                 return None
             import_module(path)
     except ImportError as error:
@@ -170,30 +172,30 @@ def _imported(module: str, name: str) -> Any:
     return getattr(sys.modules[module], name, None)
 
 
-def _may_hold(module: str, name: str) -> bool:
-    """Whether a module that is not imported yet is a package, or its source defines a class of this name."""
+def _may_define(module: str, name: str) -> bool:
+    """Return whether a module that is not imported yet is a package, or its source defines a class of this name."""
     spec: Any = util.find_spec(module)
     if spec is None:
         return False
     return spec.submodule_search_locations is not None or f"class {name}(" in (spec.loader.get_source(module) or "")
 
 
-def _defined(base: type, name: str) -> Any:
+def _find_subclass(base: type, name: str) -> Any:
     """Return the latest subclass of this name, or None: a notebook defines a class again when its cell is rerun."""
-    return {cls.__name__: cls for cls in _subclasses(base)}.get(name)
+    return {cls.__name__: cls for cls in _walk_subclasses(base)}.get(name)
 
 
-def _subclasses(base: Any) -> Iterator[Any]:
+def _walk_subclasses(base: Any) -> Iterator[Any]:
     for cls in base.__subclasses__():
         yield cls
-        yield from _subclasses(cls)
+        yield from _walk_subclasses(cls)
 
 
 # --- calls and their arguments
 
 
 def check_call(name: str, target: Any, arguments: list[Any], keywords: Mapping[str, Any]) -> None:
-    """Refuse a call that a text may not make, before it is made.
+    """Refuse a call that a text may not make, before the call runs.
 
     Raises:
         ValueError: The target is a function that may only be passed on, or an argument is not allowed.
@@ -203,29 +205,33 @@ def check_call(name: str, target: Any, arguments: list[Any], keywords: Mapping[s
         if keywords or not all(isinstance(bound, int | None) for bound in arguments):
             raise ValueError("oracle may slice columns only by their numbers, as in slice(0, 2)")
         return
+
     if name.startswith(("np.", "scipy.stats.")):
         if not all(isinstance(value, int | float | np.number) for value in (*arguments, *keywords.values())):
             raise ValueError(f"oracle may call {name} only with numbers: write out the value that you mean")
         if name in _GRIDS and max([*arguments[2:3], keywords.get("num", 0)]) > _MAX_POINTS:
             raise ValueError(f"oracle asks {name} for more than {_MAX_POINTS:,} points: use fewer")
         return
+
     if not isinstance(target, type) and name != "make_pipeline":
         raise ValueError(f"oracle may not call {name}: pass it on without brackets, as in SelectKBest(f_regression)")
+
     signature = inspect.signature(target)
     given = dict(signature.bind_partial(*arguments).arguments) | dict(keywords)
-    free = _free_names(target, list(_estimators_in(given)))
+    free = _list_free_names(target, list(_walk_estimators(given)))
     for parameter, value in given.items():
         _check_value(parameter, value, free)
 
 
 def _check_value(parameter: str, value: Any, free: Collection[str]) -> None:
-    """Refuse what a parameter may not take, at any depth of its value."""
-    is_refused = "=" in parameter or (isinstance(value, str) and not _takes(parameter, value, free))
+    """Refuse a value that a parameter may not take, also inside lists and dicts."""
+    is_refused = "=" in parameter or (isinstance(value, str) and not _accepts_string(parameter, value, free))
     if is_refused or (value is not None and _is_location(parameter, free)):
         raise ValueError(
             f"oracle may not set {parameter:.40}={value!r:.60}: a stored text sets only numbers and known options, "
             "never a path. Leave it out, or set it inside an estimator class of your own"
         )
+
     if isinstance(value, dict):
         for key, item in value.items():
             is_label = not isinstance(key, str) or parameter.rpartition("__")[2] in _BY_LABEL
@@ -236,18 +242,19 @@ def _check_value(parameter: str, value: Any, free: Collection[str]) -> None:
 
 
 def _is_location(parameter: str, free: Collection[str]) -> bool:
-    """Whether a parameter, or a key such as ``step__parameter``, names a file, a folder or a host.
+    """Return whether a parameter, or a key such as ``step__parameter``, names a file, a folder or a host.
 
-    Every word of it counts, because LightGBM splits keys at spaces and strips their quotes.
+    Every word of the name counts, because LightGBM splits keys at spaces and strips their quotes.
     """
     name = parameter.rpartition("__")[2]
     return name not in free and any(map(LOCATIONS.fullmatch, re.findall(r"\w+", name.lower())))
 
 
-def _takes(parameter: str, string: str, free: Collection[str]) -> bool:
-    """Whether a parameter, or a key such as ``step__parameter``, may take a string.
+def _accepts_string(parameter: str, string: str, free: Collection[str]) -> bool:
+    """Return whether a parameter, or a key such as ``step__parameter``, may take a string.
 
-    No ``=`` reaches a library in a name or a value: some join their parameters into a line, and parse that again.
+    No ``=`` reaches a library in a name or a value: some libraries join their parameters into a line, and parse that
+    again.
     """
     name = parameter.rpartition("__")[2]
     if name in free:
@@ -257,46 +264,47 @@ def _takes(parameter: str, string: str, free: Collection[str]) -> bool:
     return name in OPTIONS and _OPTION.fullmatch(string) is not None
 
 
-def _free_names(target: Any, parts: list[Any]) -> set[str]:
+def _list_free_names(target: Any, parts: list[Any]) -> set[str]:
     """Return the names that take any string in a call: parameters of the user's own classes, and labels of steps.
 
     A search sets parameters of parts that other entries of its grid may have replaced by then. So a name is free only
     if no part, at any depth, can have it from a library.
     """
     kinds = [target, *map(type, parts)]
-    of_libraries = [
+    library_parameters = [
         parameter
         for kind in kinds
         for origin in getattr(kind, "__mro__", [kind])
-        if _is_of_a_library(origin)
-        for parameter in _own_parameters(origin)
+        if _is_from_library(origin)
+        for parameter in _list_declared_parameters(origin)
     ]
+
     names = set(inspect.signature(target).parameters)
-    if all(parameter.kind != parameter.VAR_KEYWORD for parameter in of_libraries):  # else one takes every name
+    if all(parameter.kind != parameter.VAR_KEYWORD for parameter in library_parameters):  # else one takes every name
         names.update(key for part in parts for key in part.get_params())
-    return names - {parameter.name for parameter in of_libraries}
+    return names - {parameter.name for parameter in library_parameters}
 
 
-def _estimators_in(value: Any) -> Iterator[Any]:
+def _walk_estimators(value: Any) -> Iterator[Any]:
     """Yield the estimators and kernels of a value, at any depth."""
     if isinstance(value, dict):
         value = list(value.values())
     if isinstance(value, list | tuple):
         for item in value:
-            yield from _estimators_in(item)
+            yield from _walk_estimators(item)
     elif hasattr(value, "get_params"):
         yield value
-        yield from _estimators_in(value.get_params(deep=False))
+        yield from _walk_estimators(value.get_params(deep=False))
 
 
-def _is_of_a_library(target: Any) -> bool:
+def _is_from_library(target: Any) -> bool:
     package = target.__module__.partition(".")[0]
     return package == "sklearn" or builds_on_scikit_learn(package)
 
 
 @cache
-def _own_parameters(target: Any) -> tuple[inspect.Parameter, ...]:
-    """Return the parameters of a function, or those of a constructor that a class does not inherit."""
+def _list_declared_parameters(target: Any) -> tuple[inspect.Parameter, ...]:
+    """Return the parameters of a function, or of a constructor that a class does not inherit."""
     if isinstance(target, type) and "__init__" not in vars(target):
         return ()
     return tuple(inspect.signature(target).parameters.values())

@@ -1,8 +1,8 @@
 """scikit-learn estimators as text, such as ``make_pipeline(StandardScaler(), Ridge(alpha=3))``.
 
 An agent's parameters are plain data: they are hashed into the key of a cell, stored, and sent to workers. So an
-estimator is written as a call with those of its parameters that are not defaults, and built again from that. The text
-is parsed, not evaluated, and `_allowed` decides what it may hold.
+estimator is written as a call with its non-default parameters, and built again from that text. The text
+is parsed, not evaluated, and `allowed.py` decides what it may hold.
 """
 
 from __future__ import annotations
@@ -19,42 +19,44 @@ from bandits.text.installing import import_of_extra
 
 from . import allowed as _allowed
 
-__all__ = ["estimator_of", "text_of"]
+__all__ = ["build_estimator", "format_estimator"]
 
 _EXAMPLE = "such as RandomForestRegressor(n_estimators=20)"
 _CONSTANTS = {"inf": np.inf, "-inf": -np.inf, "nan": np.nan, "true": True, "false": False, "null": None}
 
 
-def text_of(oracle: Any) -> str:
-    """Return the canonical text of an estimator, or of a text for it. Fitted state is left out.
+def format_estimator(oracle: Any) -> str:
+    """Return the canonical text of an estimator, given as an object or as text. Fitted state is left out.
 
     Raises:
-        ValueError: It is no regressor or classifier, or has a part that cannot be written or is not allowed.
+        ValueError: The oracle is no regressor or classifier, or has a part that cannot be written or is not allowed.
     """
     if not isinstance(oracle, str):
         if not hasattr(oracle, "get_params") or isinstance(oracle, type):
-            _check(oracle)
-        oracle = _written(oracle)
-    return _written(estimator_of(oracle))
+            _check_estimator(oracle)
+        oracle = _format_value(oracle)
+    return _format_value(build_estimator(oracle))
 
 
-def estimator_of(text: str) -> Any:
+def build_estimator(text: str) -> Any:
     """Build the regressor or classifier that a text names. A class without brackets has its defaults.
 
     Raises:
-        ValueError: It names none, is too large, or holds something that is not allowed.
+        ValueError: The text names no estimator, is too large, or holds something that is not allowed.
     """
     if len(text) > _allowed.MAX_CHARACTERS:
         raise ValueError(
             f"oracle has {len(text):,} characters, but the limit is {_allowed.MAX_CHARACTERS:,}: shorten it"
         )
+
     try:
         tree = parse(text.strip())
     except SyntaxError:
         raise ValueError(f"oracle must be an estimator, {_EXAMPLE}, got {text!r:.80}") from None
+
     _check_size(tree)
     estimator = _read(tree)
-    _check(estimator)
+    _check_estimator(estimator)
     return estimator
 
 
@@ -62,12 +64,12 @@ def _check_size(tree: ast.expr) -> None:
     parts = sum(isinstance(node, ast.Call) for node in ast.walk(tree))
     if parts > _allowed.MAX_PARTS:
         raise ValueError(f"oracle has {parts:,} parts, but the limit is {_allowed.MAX_PARTS}: use fewer")
-    _check_nesting(_nesting(tree))
+    _check_nesting(_measure_nesting(tree))
 
 
-def _nesting(node: ast.AST) -> int:
-    """Return the largest number of calls in each other."""
-    return isinstance(node, ast.Call) + max(map(_nesting, ast.iter_child_nodes(node)), default=0)
+def _measure_nesting(node: ast.AST) -> int:
+    """Return the largest depth of nested calls."""
+    return isinstance(node, ast.Call) + max(map(_measure_nesting, ast.iter_child_nodes(node)), default=0)
 
 
 def _check_nesting(depth: int) -> None:
@@ -75,7 +77,7 @@ def _check_nesting(depth: int) -> None:
         raise ValueError(f"oracle nests estimators more than {_allowed.MAX_NESTING} deep: use a flatter one")
 
 
-def _check(oracle: Any) -> None:
+def _check_estimator(oracle: Any) -> None:
     base = import_of_extra("sklearn.base", "data")
     if isinstance(oracle, type) and issubclass(oracle, base.BaseEstimator):
         raise ValueError(f"oracle must be an estimator, got the class {oracle.__name__}: write {oracle.__name__}()")
@@ -83,8 +85,8 @@ def _check(oracle: Any) -> None:
         raise ValueError(f"oracle must be a scikit-learn regressor or classifier, {_EXAMPLE}, got {oracle!r:.80}")
 
 
-def _written(value: Any, depth: int = 0) -> str:
-    """Write a value as `_read` reads it; it lies inside ``depth`` estimators."""
+def _format_value(value: Any, depth: int = 0) -> str:
+    """Return a value as text that `_read` can parse. ``depth`` is the number of enclosing estimators."""
     if isinstance(value, np.ndarray | np.generic):
         value = value.tolist()
     match value:
@@ -93,38 +95,40 @@ def _written(value: Any, depth: int = 0) -> str:
         case None | bool() | int() | float() | str():
             return repr(value)
         case list():
-            return f"[{_joined(value, depth)}]"
+            return f"[{_format_items(value, depth)}]"
         case range() if len(value) <= _allowed.MAX_CHARACTERS:
-            return f"[{_joined(value, depth)}]"
+            return f"[{_format_items(value, depth)}]"
         case slice():
-            return f"slice({_joined([value.start, value.stop, value.step], depth)})"
-        case np.dtype() | type() if name := _number_type_name(value):
+            return f"slice({_format_items([value.start, value.stop, value.step], depth)})"
+        case np.dtype() | type() if name := _name_number_type(value):
             return name
         case tuple([item]):
-            return f"({_written(item, depth)},)"
+            return f"({_format_value(item, depth)},)"
         case tuple():
-            return f"({_joined(value, depth)})"
+            return f"({_format_items(value, depth)})"
         case dict():
-            entries = sorted(f"{_written(key)}: {_written(item, depth)}" for key, item in value.items())
+            entries = sorted(f"{_format_value(key)}: {_format_value(item, depth)}" for key, item in value.items())
             return "{" + ", ".join(entries) + "}"
+
     if inspect.isroutine(value) or isinstance(value, np.ufunc | type):
-        return _name_of(value, called=False)
+        return _find_allowed_name(value, called=False)
+
     _check_nesting(depth + 1)
     name, arguments, keywords = _as_call(value)
-    inside = [_written(argument, depth + 1) for argument in arguments]
-    inside += [f"{key}={_written(keywords[key], depth + 1)}" for key in sorted(keywords)]
+    inside = [_format_value(argument, depth + 1) for argument in arguments]
+    inside += [f"{key}={_format_value(keywords[key], depth + 1)}" for key in sorted(keywords)]
     return f"{name}({', '.join(inside)})"
 
 
-def _number_type_name(dtype: Any) -> str | None:
+def _name_number_type(dtype: Any) -> str | None:
     """Return the name of a dtype such as ``np.float32`` or ``float``; None for any other class."""
     if isinstance(dtype, np.dtype) or dtype in (bool, int, float):
         dtype = np.dtype(dtype).type
     return next((name for name, known in _allowed.NUMBER_TYPES.items() if known is dtype), None)
 
 
-def _joined(items: Any, depth: int) -> str:
-    return ", ".join(_written(item, depth) for item in items)
+def _format_items(items: Any, depth: int) -> str:
+    return ", ".join(_format_value(item, depth) for item in items)
 
 
 def _as_call(value: Any) -> tuple[str, list[Any], dict[str, Any]]:
@@ -132,8 +136,9 @@ def _as_call(value: Any) -> tuple[str, list[Any], dict[str, Any]]:
     distribution = getattr(getattr(value, "dist", None), "name", None)  # a frozen distribution of scipy.stats
     if distribution in _allowed.DISTRIBUTIONS:
         return f"scipy.stats.{distribution}", list(value.args), value.kwds
-    name = _name_of(type(value), called=True)
-    given = _changed(value)
+
+    name = _find_allowed_name(type(value), called=True)
+    given = _find_changed_parameters(value)
     if name == "Pipeline" and given.keys() == {"steps"}:
         steps = [step for _, step in value.steps]
         automatic = _allowed.named("make_pipeline")(*steps)
@@ -142,7 +147,7 @@ def _as_call(value: Any) -> tuple[str, list[Any], dict[str, Any]]:
     return name, [], given
 
 
-def _changed(value: Any) -> dict[str, Any]:
+def _find_changed_parameters(value: Any) -> dict[str, Any]:
     """Return the parameters of an estimator, kernel or splitter that are not its defaults."""
     defaults = {name: parameter.default for name, parameter in inspect.signature(type(value)).parameters.items()}
     if hasattr(value, "get_params"):
@@ -158,14 +163,15 @@ def _is_default(value: Any, default: Any) -> bool:
     return type(value) is type(default) and repr(value) == repr(default)
 
 
-def _name_of(target: Any, *, called: bool) -> str:
-    """Return the name by which `_allowed.named` finds a class that is to be ``called``, or a function."""
+def _find_allowed_name(target: Any, *, called: bool) -> str:
+    """Return the name by which the allow-list finds a class that is to be ``called``, or a function."""
     name: str = target.__name__
     module = getattr(target, "__module__", None) or ""
     package = module.partition(".")[0]
     candidates = [f"np.{name}" if isinstance(target, np.ufunc) else name]
     if _allowed.builds_on_scikit_learn(package):
         candidates = [f"{package}.{name}", f"{module}.{name}", *candidates]
+
     if called or not isinstance(target, type):  # a class without brackets would be read as an instance
         for candidate in candidates:
             with suppress(ValueError):
@@ -188,7 +194,7 @@ def _read(node: ast.expr) -> Any:
             return {_read(key): _read(value) for key, value in zip(keys, values, strict=True) if key}
         case ast.Name() | ast.UnaryOp() if ast.unparse(node) in _CONSTANTS:
             return _CONSTANTS[ast.unparse(node)]
-        case ast.Name(word) if word.islower() and word not in _allowed.known_names():
+        case ast.Name(word) if word.islower() and word not in _allowed.list_known_names():
             return word  # as in the parameters of an agent, it needs no quotes
         case ast.Name() | ast.Attribute():
             target = _allowed.named(ast.unparse(node))
@@ -197,7 +203,9 @@ def _read(node: ast.expr) -> Any:
             return target
         case ast.Call(ast.Name() | ast.Attribute() as callee, arguments, keywords) if all(k.arg for k in keywords):
             positional = [_read(argument) for argument in arguments]
-            return _called(ast.unparse(callee), positional, {str(key.arg): _read(key.value) for key in keywords})
+            return _call_if_allowed(
+                ast.unparse(callee), positional, {str(key.arg): _read(key.value) for key in keywords}
+            )
         case ast.Constant(None | int() | float() | str() as literal):
             return literal
         case ast.UnaryOp(ast.USub() | ast.UAdd(), ast.Constant(int() | float())):
@@ -205,8 +213,8 @@ def _read(node: ast.expr) -> Any:
     raise ValueError(f"oracle may hold only estimators and literals, got {ast.unparse(node):.80}")
 
 
-def _called(name: str, arguments: list[Any], keywords: dict[str, Any]) -> Any:
-    """Make a call of a text, if it is allowed. Nothing else in this module runs what a text names."""
+def _call_if_allowed(name: str, arguments: list[Any], keywords: dict[str, Any]) -> Any:
+    """Run a call from a text, if the call is allowed. Nothing else in this module runs what a text names."""
     if name in _allowed.DISTRIBUTIONS:
         name = f"scipy.stats.{name}"
     target = _allowed.named(name)

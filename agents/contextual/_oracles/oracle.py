@@ -2,11 +2,11 @@
 
 The agent keeps every observation. A model is a seeded clone of the estimator, fitted to its first n rows, where n
 advances whenever the model's rows have grown by the share ``refit``. So models are a function of plain arrays, and are
-fitted only when they are asked: a saved policy holds the rows, and no pickle.
+fitted only on demand: a saved policy holds the rows, and no pickle.
 
 A classifier takes the values of the reward as its classes, and predicts their mean under ``predict_proba``, if it has
-that. While a model's rewards are all equal, or too few for the estimator, it predicts their mean with one more reward,
-the largest so far. So an arm is not given up for its first zeros.
+that method. While a model's rewards are all equal, or too few for the estimator, the model predicts their mean with one
+more reward, the largest so far. So an arm is not given up for its first zeros.
 """
 
 from __future__ import annotations
@@ -30,18 +30,18 @@ from bandits.protocol import FloatArray, IntArray, Problem
 from ..._estimates import average
 from ..._policy import Tie
 from ...stochastic._rewards import NoiseLevel
-from .._linear import LinearPolicy, features_of_arms, models_of
-from .estimators import estimator_of, text_of
+from .._linear import LinearPolicy, as_arm_features, resolve_models
+from .estimators import build_estimator, format_estimator
 
 __all__ = ["REFIT", "Oracle", "OraclePolicy", "refuse_with_oracle"]
 
 REFIT = 0.1
-_ENOUGH = 1000  # rows: an estimator that fails on so many does not fail for want of more
+_ENOUGH_ROWS = 1000  # rows: an estimator that fails on this many does not fail for lack of data
 _MOST_CLASSES = 20
 
 
 class Model:
-    """A clone of an estimator that is fitted to features (n, d) and rewards (n,); it is called with features (k, d).
+    """A clone of an estimator, fitted to features (n, d) and rewards (n,). Call it with features (k, d) to predict.
 
     Attributes:
         usable: False if the rewards are all equal, or too few.
@@ -59,23 +59,26 @@ class Model:
         self.usable = False
         if len(self._values) < 2:
             return
+
         error = self._fit(x, reward)
         if error is None:
             self.usable = True
             return
+
         # A fit on many copies of the rows tells an estimator that wants more data from one that can never be fitted.
-        times = max(20, _ENOUGH // len(x))
+        times = max(20, _ENOUGH_ROWS // len(x))
         if self._fit(np.tile(x, (times, 1)), np.tile(reward, times)) is not None:
             raise BadParameter(f"oracle {text:.100} cannot be fitted: {in_one_line(error)}") from error
 
     def _fit(self, x: FloatArray, reward: FloatArray) -> Exception | None:
-        """Fit a new clone and try it; return what it raised."""
+        """Fit a new clone and try one prediction; return the exception, or None on success."""
         from sklearn.base import is_classifier
 
         try:
-            estimator = estimator_of(self._text)
+            estimator = build_estimator(self._text)
         except ValueError as error:  # a file can hold a text that no declaration has checked
             raise BadParameter(str(error)) from error
+
         seed_estimator(estimator, self._seed)
         self._estimator = estimator
         self._classifies = is_classifier(estimator)
@@ -84,6 +87,7 @@ class Model:
                 f"oracle {self._text:.100} is a classifier, but rewards have more than {_MOST_CLASSES} values: use a "
                 "regressor"
             )
+
         target = self._values.searchsorted(reward) if self._classifies else reward
         try:
             # most warnings are about the few rows of early rounds
@@ -105,11 +109,13 @@ class Model:
         return np.asarray(self._values[np.ravel(self._estimator.predict(x))])
 
 
-_alive: WeakValueDictionary[Any, Model] = WeakValueDictionary()  # by their data: a policy asks copies of its agent
+_fitted_models: WeakValueDictionary[Any, Model] = (
+    WeakValueDictionary()
+)  # keyed by data, so copies of an agent share fits
 
 
 class _Models:
-    """Cache of the latest fit of each model. Being callable, it is not taken for a part of the agent's state."""
+    """Cache of the latest fit of each model. The cache is callable, so it does not count as the agent's state."""
 
     def __init__(self) -> None:
         self._last: dict[tuple[int, int, int], tuple[int, Model]] = {}
@@ -118,13 +124,14 @@ class _Models:
         """Return replicate j of model m in lane b, fitted to as many rows as the schedule says."""
         n = int(oracle.fitted[m, b])
         if (j, m, b) not in self._last or self._last[j, m, b][0] != n:
-            own = np.flatnonzero(oracle.model[: oracle.pulls[:, b].sum(), b] == m)[:n]
-            rows = own.repeat(oracle.times[own, j, b])
+            model_rows = np.flatnonzero(oracle.model[: oracle.pulls[:, b].sum(), b] == m)[:n]
+            rows = model_rows.repeat(oracle.times[model_rows, j, b])
             x = np.ascontiguousarray(oracle.features[rows, :, b])
             reward = oracle.reward[rows, b]
+
             seed = int(oracle.seed[b]) + 7919 * (j + oracle.times.shape[1] * m)
             key = oracle.text, seed, hashlib.sha256(x.tobytes() + reward.tobytes()).digest()
-            _alive[key] = model = _alive.get(key) or Model(oracle.text, seed, x, reward)
+            _fitted_models[key] = model = _fitted_models.get(key) or Model(oracle.text, seed, x, reward)
             self._last[j, m, b] = n, model
         return self._last[j, m, b][1]
 
@@ -133,10 +140,10 @@ class Oracle:
     """J bootstrap replicates of M models in each of B lanes.
 
     Attributes:
-        text: The estimator, as `text_of` writes it.
+        text: The estimator, as `format_estimator` writes it.
         features, reward, model: The observations in order, and the model of each: (N, d, B), (N, B), (N, B). N grows.
         times: How often each observation counts in each replicate, (N, J, B).
-        pulls, fitted: Number of observations of each model, and of those that it is fitted to, (M, B).
+        pulls, fitted: Number of observations of each model, and number used in the model's fit, (M, B).
         low, high: The least and the largest reward, (B,).
         seed: Seed of each lane's clones, (B,).
     """
@@ -147,30 +154,37 @@ class Oracle:
         self.text = text
         self._growth = 1.0 + refit
         self._models = _Models()
+
         self.features = np.zeros((1, d, size))
         self.reward = np.zeros((1, size))
         self.model = np.zeros((1, size), np.int64)
         self.times = np.zeros((1, replicates, size), np.uint8)
+
         self.pulls = zeros((n_models, size), np.int64)
         self.fitted = zeros((n_models, size), np.int64)
         self.low = np.full(size, np.inf)
         self.high = np.full(size, -np.inf)
         self.seed = (streams.agent.uniforms(0, 1)[0] * 2**31).astype(np.int64)
 
-    def add(self, action: IntArray, x: FloatArray, reward: FloatArray, seen: FloatArray, times: Any = 1) -> None:
+    def add(
+        self, action: IntArray, x: FloatArray, reward: FloatArray, seen: FloatArray, times: IntArray | int = 1
+    ) -> None:
         """Keep one observation of each lane where ``seen`` is not 0: x is (d, B), times (J, B), the rest (B,)."""
         lanes = np.flatnonzero(seen)
         row = self.pulls.sum(axis=0)[lanes]
         model = action[lanes] if len(self.pulls) > 1 else 0 * lanes
+
         if (row >= len(self.reward)).any():
-            self.features = _doubled(self.features)
-            self.reward = _doubled(self.reward)
-            self.model = _doubled(self.model)
-            self.times = _doubled(self.times)
+            self.features = _double_rows(self.features)
+            self.reward = _double_rows(self.reward)
+            self.model = _double_rows(self.model)
+            self.times = _double_rows(self.times)
+
         self.features[row, :, lanes] = x[:, lanes].T
         self.reward[row, lanes] = reward[lanes]
         self.model[row, lanes] = model
         self.times[row, :, lanes] = np.broadcast_to(times, self.times.shape[1:])[:, lanes].T
+
         self.low[lanes] = np.minimum(self.low, reward)[lanes]
         self.high[lanes] = np.maximum(self.high, reward)[lanes]
         self.pulls[model, lanes] += 1
@@ -193,9 +207,10 @@ class Oracle:
     def _predict(
         self, x: FloatArray, out: FloatArray, replicate: IntArray | None, unusable: Callable[[Model, int], float]
     ) -> None:
-        """`predict`, with ``unusable(model, lane)`` for the arms of a model that is not usable."""
+        """Write predictions as `predict` does, with ``unusable(model, lane)`` for the arms of an unusable model."""
         if not np.isfinite(x).all():
             raise FloatingPointError("a feature is NaN or infinite: remove or impute it")
+
         with reproducibly(0):  # each model sets its own seed
             for b in range(out.shape[1]):
                 rows = np.ascontiguousarray(x[:, :, b].T)
@@ -209,7 +224,7 @@ class Oracle:
                         out[arms, b] = unusable(model, b)
 
 
-def _doubled(table: NDArray[Any]) -> NDArray[Any]:
+def _double_rows(table: NDArray[Any]) -> NDArray[Any]:
     """Return a table with room for as many rows again."""
     return np.concatenate([table, np.zeros_like(table)])
 
@@ -231,7 +246,7 @@ class OraclePolicy(LinearPolicy):
         refit: Refit a model of the oracle when its data have grown by this share; 0 for after every reward.
 
     Attributes:
-        oracle: The models, if an estimator was given; ``models`` has none then.
+        oracle: The models, if an estimator was given; ``models`` is then empty.
     """
 
     later_parameters = ("oracle", "refit")
@@ -254,16 +269,17 @@ class OraclePolicy(LinearPolicy):
         refuse_with_oracle(oracle, ridge=ridge)
         if oracle is None and refit != REFIT:
             raise ValueError(f"refit={refit} applies only to an oracle: pass oracle=, or leave it out")
+
         regressions = 0 if oracle else copies
         super().__init__(problem, streams, noise, regressions, ridge=ridge, disjoint=disjoint, tie=tie)
         if oracle is not None:
-            shape = copies, models_of(problem, disjoint)[1], self.context.n_features
+            shape = copies, resolve_models(problem, disjoint)[1], self.context.n_features
             self.oracle = Oracle(oracle, refit, shape, streams)
 
     @staticmethod
     def resolve(given: Mapping[str, Any]) -> dict[str, Any]:
         """Replace an estimator by its text."""
-        return {**given} if given.get("oracle") is None else {**given, "oracle": text_of(given["oracle"])}
+        return {**given} if given.get("oracle") is None else {**given, "oracle": format_estimator(given["oracle"])}
 
     def score(self, t: int, x: FloatArray, out: FloatArray) -> None:
         if self.oracle is None:
@@ -281,4 +297,4 @@ class OraclePolicy(LinearPolicy):
         """Return the mean reward of every arm by the oracle or the regression, (K, B)."""
         if self.oracle is None:
             return super().estimate_rewards(context)
-        return self.oracle.estimate(features_of_arms(context), self.n_arms)
+        return self.oracle.estimate(as_arm_features(context), self.n_arms)

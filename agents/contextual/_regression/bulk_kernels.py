@@ -1,4 +1,4 @@
-"""Kernels for one matrix and many vectors, with the bits that `_packed` and `_wide` give for each vector.
+"""Kernels for one matrix and many vectors, with the bits that `packed` and `wide` give for each vector.
 
 Vectors are worked through in tiles that stay in the cache, and sums stay in registers. So each entry of the matrix is
 read once for a whole tile.
@@ -13,7 +13,7 @@ from bandits.numerics.vectors import load, store
 from bandits.protocol import FloatArray, IntArray
 
 TILE = 32  # vectors: four registers of eight. The number N of vectors is a multiple of it
-ROWS = 32  # that are added to a gram in one pass
+ROWS = 32  # rows that are added to a gram in one pass
 
 
 @kernel
@@ -23,11 +23,13 @@ def write_squares(inverse: FloatArray, x: FloatArray, out: FloatArray) -> None:
     tile = np.empty(d * TILE)
     totals = np.empty(TILE)
     zero = load(np.zeros(8), 0)
+
     for first in range(0, size, TILE):
         for a in range(len(out)):
             for i in range(d if a < n_vectors else 0):
                 for b in range(TILE):
                     tile[unsigned(i * TILE + b)] = x[i, a, unsigned(first + b)]
+
             matrix = inverse[a if len(inverse) > 1 else 0]
             p = 0
             totals.fill(0.0)
@@ -41,9 +43,12 @@ def write_squares(inverse: FloatArray, x: FloatArray, out: FloatArray) -> None:
                     r2 = r2 + entry * load(tile, at + 16)
                     r3 = r3 + entry * load(tile, at + 24)
                 for k, row in enumerate((r0, r1, r2, r3)):
-                    own = load(tile, i * TILE + 8 * k)
-                    store(totals, 8 * k, load(totals, 8 * k) + own * (2.0 * row + matrix[unsigned(p + i)] * own))
+                    feature = load(tile, i * TILE + 8 * k)
+                    store(
+                        totals, 8 * k, load(totals, 8 * k) + feature * (2.0 * row + matrix[unsigned(p + i)] * feature)
+                    )
                 p += i + 1
+
             for b in range(TILE):
                 out[a, unsigned(first + b)] = totals[b] if totals[b] > 0.0 else 0.0
 
@@ -69,9 +74,10 @@ def write_draws(
     tile = np.empty(d * TILE)
     source = noise.reshape(-1)
     target = out.reshape(-1)
+
     for m in range(n_models):
         for first in range(0, size, TILE):
-            own = entries[m]
+            factor = entries[m]
             p = 0
             for i in range(d - 1, -1, -1):
                 at = (m * d + i) * size + first
@@ -80,16 +86,18 @@ def write_draws(
                 r1 = mean + load(v, first + 8) * load(source, at + 8)
                 r2 = mean + load(v, first + 16) * load(source, at + 16)
                 r3 = mean + load(v, first + 24) * load(source, at + 24)
+
                 for q in range(p, p + d - 1 - i):
-                    entry = own[unsigned(q)]
+                    entry = factor[unsigned(q)]
                     at = rows[unsigned(q)] * TILE
                     r0 = r0 - entry * load(tile, at)
                     r1 = r1 - entry * load(tile, at + 8)
                     r2 = r2 - entry * load(tile, at + 16)
                     r3 = r3 - entry * load(tile, at + 24)
+
                 p += d - i
                 for k, rest in enumerate((r0, r1, r2, r3)):
-                    solved = rest / own[p - 1] if divide else rest * (1.0 / own[p - 1])
+                    solved = rest / factor[p - 1] if divide else rest * (1.0 / factor[p - 1])
                     store(tile, i * TILE + 8 * k, solved)
                     store(target, (i * n_models + m) * size + first + 8 * k, solved)
 
@@ -108,6 +116,7 @@ def add_rows(gram: FloatArray, moment: FloatArray, x: FloatArray, reward: FloatA
         square[d * width + i] = moment[i]
         for j in range(i + 1):
             square[unsigned(i * width + j)] = gram[unsigned(i * (i + 1) // 2 + j)]
+
     for first in range(0, rows.size, ROWS):
         n = min(ROWS, rows.size - first)
         for r in range(n):
@@ -115,6 +124,7 @@ def add_rows(gram: FloatArray, moment: FloatArray, x: FloatArray, reward: FloatA
             tile[r * width + d] = reward[row]
             for i in range(d):
                 tile[unsigned(r * width + i)] = x[row, i]
+
         for i in range(0, d + 1, 2):
             for j in range(0, i + 2, 16):
                 p = i * width + j
@@ -136,6 +146,7 @@ def add_rows(gram: FloatArray, moment: FloatArray, x: FloatArray, reward: FloatA
                 store(square, p + 8, s1)
                 store(square, q, s2)
                 store(square, q + 8, s3)
+
     for i in range(d):
         moment[i] = square[d * width + i]
         for j in range(i + 1):

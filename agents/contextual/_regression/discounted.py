@@ -22,12 +22,12 @@ from ..._requirements import known_horizon
 from .packed import solve, solve_lower, write_squares
 from .ridge import Ridge, cholesky
 
-__all__ = ["DiscountedRidge", "discount_for"]
+__all__ = ["DiscountedRidge", "choose_discount"]
 
 
 @kernel
-def discounts(latest: IntArray, t: int, gamma: float, weight: FloatArray) -> FloatArray:
-    """Gamma for each round since the latest observation, and 1 where there is none now: all (B,)."""
+def compute_discounts(latest: IntArray, t: int, gamma: float, weight: FloatArray) -> FloatArray:
+    """Return ``gamma^(t - latest)`` and advance ``latest``; lanes of weight 0 get 1 instead. All arrays are (B,)."""
     factor = np.ones(latest.size)
     for b in range(latest.size):
         if weight[b] > 0.0:
@@ -39,7 +39,7 @@ def discounts(latest: IntArray, t: int, gamma: float, weight: FloatArray) -> Flo
 
 @kernel
 def fade(packed: FloatArray, d: int, ridge: float, factor: FloatArray) -> None:
-    """Multiply a matrix (n, B) by factor (B,), but for its ridge."""
+    """Multiply a matrix (n, B) by factor (B,), except for the ridge on the diagonal."""
     p = 0
     for i in range(d):
         for j in range(i + 1):
@@ -56,14 +56,14 @@ def add(
     model: IntArray, x: FloatArray, reward: FloatArray, weight: FloatArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Add ``x x'`` to both matrices (M, n, B) of each lane's model, and ``r x`` to its moment (d, M, B)."""
-    own = 1 if gram.shape[0] > 1 else 0
+    model_stride = 1 if gram.shape[0] > 1 else 0
     p = 0
     for i in range(x.shape[0]):
         for b in range(reward.size):
-            moment[i, unsigned(own * model[b]), b] += weight[b] * reward[b] * x[i, b]
+            moment[i, unsigned(model_stride * model[b]), b] += weight[b] * reward[b] * x[i, b]
         for j in range(i + 1):
             for b in range(reward.size):
-                m = unsigned(own * model[b])
+                m = unsigned(model_stride * model[b])
                 square = weight[b] * x[i, b] * x[j, b]
                 gram[m, p, b] += square
                 second[m, p, b] += square
@@ -72,26 +72,26 @@ def add(
 
 @kernel
 def write_spreads(lower: FloatArray, second: FloatArray, x: FloatArray, out: FloatArray) -> None:
-    """``x' spread x`` of every arm (K, B), as ``u' second u`` with ``u = gram^-1 x``.
+    """Write ``x' spread x`` of every arm (K, B), as ``u' second u`` with ``u = gram^-1 x``.
 
     x is (d, K, B) or (d, 1, B), lower and second (M, n, B) with one model for all arms or one for each.
     """
-    own_x = 1 if x.shape[1] > 1 else 0
-    own_model = 1 if lower.shape[0] > 1 else 0
+    x_stride = 1 if x.shape[1] > 1 else 0
+    model_stride = 1 if lower.shape[0] > 1 else 0
     for a in range(out.shape[0]):
-        m = a * own_model
-        u = solve(lower[m], x[:, a * own_x])
+        m = a * model_stride
+        u = solve(lower[m], x[:, a * x_stride])
         write_squares(second[m : m + 1], u.reshape((u.shape[0], 1, u.shape[1])), out[a : a + 1])
 
 
 @kernel
 def write_inverse_squares(lower: FloatArray, x: FloatArray, out: FloatArray) -> None:
-    """``x' gram^-1 x`` of every arm (K, B), from the factors of the grams."""
-    own_x = 1 if x.shape[1] > 1 else 0
-    own_model = 1 if lower.shape[0] > 1 else 0
+    """Write ``x' gram^-1 x`` of every arm (K, B), from the factors of the grams."""
+    x_stride = 1 if x.shape[1] > 1 else 0
+    model_stride = 1 if lower.shape[0] > 1 else 0
     for a in range(out.shape[0]):
-        u = x[:, a * own_x].copy()
-        solve_lower(lower[a * own_model], u)
+        u = x[:, a * x_stride].copy()
+        solve_lower(lower[a * model_stride], u)
         for b in range(out.shape[1]):
             out[a, b] = 0.0
         for i in range(x.shape[0]):
@@ -100,8 +100,8 @@ def write_inverse_squares(lower: FloatArray, x: FloatArray, out: FloatArray) -> 
 
 
 @kernel
-def lower_product(lower: FloatArray, x: FloatArray) -> FloatArray:
-    """Product (d, B) of a lower triangular matrix (n, B) and a vector (d, B)."""
+def multiply_lower(lower: FloatArray, x: FloatArray) -> FloatArray:
+    """Return the product (d, B) of a lower triangular matrix (n, B) and a vector (d, B)."""
     out = np.zeros(x.shape)
     p = 0
     for i in range(x.shape[0]):
@@ -130,16 +130,17 @@ class DiscountedRidge(Ridge):
 
     @staticmethod
     def is_wide(n_features: int) -> bool:
-        """Never: only its factorisations, which take most of the time, run along the features."""
+        """Return False: only the factorisations, which take most of the time, run along the features."""
         return False
 
     def learn(self, t: int, model: IntArray, x: FloatArray, reward: FloatArray, weight: FloatArray) -> None:
-        """Forget a little, and absorb one observation in the model of each lane whose weight is 1 and not 0."""
-        factor = discounts(self.latest, t, self.gamma, weight)
+        """Discount past observations, and absorb a new observation, in each lane whose weight is not 0."""
+        factor = compute_discounts(self.latest, t, self.gamma, weight)
         self.moment *= factor
         for gram, second in zip(self.gram, self.second, strict=True):
             fade(gram, self.d, self.ridge, factor)
             fade(second, self.d, self.ridge, factor * factor)
+
         add(self.gram, self.second, self.moment, model, x, reward, weight)
         for m, gram in enumerate(self.gram):
             cholesky(gram, self.d, self.ridge, self.lower[m])
@@ -150,7 +151,7 @@ class DiscountedRidge(Ridge):
         write_inverse_squares(self.lower, x, out)
 
     def spreads(self, x: FloatArray, out: FloatArray) -> None:
-        """Write ``x' spread x``, in the same way."""
+        """Write ``x' spread x`` for every arm, with the shapes of `squares`."""
         write_spreads(self.lower, self.second, x, out)
 
     def sample(self, t: int, v: float | FloatArray, stream: Stream) -> FloatArray:
@@ -160,15 +161,16 @@ class DiscountedRidge(Ridge):
         normals = stream.normals(t, self.dimension).reshape(len(self.gram), self.d, -1)
         for m, z in enumerate(normals):
             cholesky(self.second[m], self.d, self.ridge, factor)
-            out[:, m] += v * solve(self.lower[m], lower_product(factor, z))
+            out[:, m] += v * solve(self.lower[m], multiply_lower(factor, z))
         return out
 
 
-def discount_for(problem: Problem, dimension: int, variation: float, gamma: float | None) -> float:
-    """``1 - (variation / (d T))^(2 / 3)``, unless gamma is given."""
+def choose_discount(problem: Problem, dimension: int, variation: float, gamma: float | None) -> float:
+    """Return gamma if it is given, else ``1 - (variation / (d T))^(2 / 3)``."""
     if gamma is not None:
         checks.within("gamma", gamma, "(0, 1]", "1 means no discounting", optional=True)
         return gamma
+
     checks.positive("variation", variation, "for a stationary problem, use linucb")
     horizon = known_horizon(problem, "to choose the discount", "pass gamma=")
     gamma = 1.0 - power(variation / (dimension * horizon), 2.0 / 3.0)

@@ -32,11 +32,11 @@ __all__ = [
 
 @kernel
 def take(table: FloatArray, index: IntArray, out: FloatArray) -> None:
-    """Copy each lane's column: table is (n, K, B), or (n, 1, B) where one goes with every index, and out (n, B)."""
-    own = 1 if table.shape[1] > 1 else 0
+    """Copy each lane's column: table is (n, K, B), or (n, 1, B) if all indices share a column, and out (n, B)."""
+    stride = 1 if table.shape[1] > 1 else 0
     for i in range(table.shape[0]):
         for b in range(index.size):
-            out[i, b] = table[i, unsigned(own * index[b]), b]
+            out[i, b] = table[i, unsigned(stride * index[b]), b]
 
 
 @kernel
@@ -64,7 +64,7 @@ def add_observation(
 
 @kernel
 def product(packed: FloatArray, x: FloatArray) -> FloatArray:
-    """Product (d, B) of a symmetric matrix (n, B) and a vector (d, B)."""
+    """Return the product (d, B) of a symmetric matrix (n, B) and a vector (d, B)."""
     out = np.zeros(x.shape)
     p = 0
     for i in range(x.shape[0]):
@@ -95,11 +95,13 @@ def sherman_morrison(
         for b in range(reward.size):
             gain[b] += x[i, b] * u[i, b]
             residual[b] -= x[i, b] * theta[i, b]
+
     for b in range(reward.size):
         square = weight[b] * (gain[b] if gain[b] > 0.0 else 0.0)
         gain[b] = weight[b] / (1.0 + square)
         residual[b] *= gain[b]
         log_det[b] += log1p(square)
+
     p = 0
     for i in range(x.shape[0]):
         for b in range(reward.size):
@@ -126,9 +128,11 @@ def cholesky(gram: FloatArray, d: int, ridge: float, lower: FloatArray) -> None:
             for k in range(j):
                 for b in range(size):
                     lower[row + j, b] -= lower[row + k, b] * lower[column + k, b]
+
         for b in range(size):
             pivot = lower[column + j, b]
             lower[column + j, b] = np.sqrt(pivot if pivot > ridge else ridge)
+
         for i in range(j + 1, d):
             row = i * (i + 1) // 2
             for b in range(size):
@@ -162,7 +166,7 @@ def solve_upper(lower: FloatArray, right: FloatArray) -> None:
 
 @kernel
 def solve(lower: FloatArray, right: FloatArray) -> FloatArray:
-    """The solution (d, B) of ``lower lower' y = right``."""
+    """Return the solution (d, B) of ``lower lower' y = right``."""
     y = right.copy()
     solve_lower(lower, y)
     solve_upper(lower, y)
@@ -186,7 +190,7 @@ def draw(lower: FloatArray, moment: FloatArray, noise: FloatArray, out: FloatArr
 
 @kernel
 def invert_factor(lower: FloatArray, d: int, inverse: FloatArray) -> None:
-    """Inverse of ``lower lower'`` into inverse (n, B); lower is overwritten by its own inverse."""
+    """Write the inverse of ``lower lower'`` into inverse (n, B); lower is overwritten by its own inverse."""
     for j in range(d):
         diagonal = j * (j + 1) // 2 + j
         for b in range(lower.shape[1]):
@@ -200,6 +204,7 @@ def invert_factor(lower: FloatArray, d: int, inverse: FloatArray) -> None:
                     lower[row + j, b] += lower[row + k, b] * lower[k * (k + 1) // 2 + j, b]
             for b in range(lower.shape[1]):
                 lower[row + j, b] /= -lower[row + i, b]
+
     for i in range(d):
         for j in range(i + 1):
             p = i * (i + 1) // 2 + j
@@ -213,7 +218,7 @@ def invert_factor(lower: FloatArray, d: int, inverse: FloatArray) -> None:
 
 @kernel
 def log_determinant(lower: FloatArray, d: int, ridge: float, out: FloatArray) -> None:
-    """``log det(lower lower') - d log(ridge)`` of one model: out is (B,)."""
+    """Write ``log det(lower lower') - d log(ridge)`` of one model: out is (B,)."""
     for b in range(out.size):
         out[b] = -d * log(ridge)
     for i in range(d):
@@ -223,16 +228,17 @@ def log_determinant(lower: FloatArray, d: int, ridge: float, out: FloatArray) ->
 
 @kernel
 def write_squares(inverse: FloatArray, x: FloatArray, out: FloatArray) -> None:
-    """Squared widths ``x' inverse x`` of every arm (K, B), at least 0.
+    """Write the squared widths ``x' inverse x`` of every arm (K, B), at least 0.
 
     x is (d, K, B) or (d, 1, B), and inverse (M, n, B) with one model for all arms or one for each.
     """
-    own_x = 1 if x.shape[1] > 1 else 0
-    own_model = 1 if inverse.shape[0] > 1 else 0
+    x_stride = 1 if x.shape[1] > 1 else 0
+    model_stride = 1 if inverse.shape[0] > 1 else 0
     row = np.empty(out.shape[1])
+
     for a in range(out.shape[0]):
-        k = a * own_x
-        m = a * own_model
+        k = a * x_stride
+        m = a * model_stride
         p = 0
         for b in range(row.size):
             out[a, b] = 0.0
@@ -246,13 +252,14 @@ def write_squares(inverse: FloatArray, x: FloatArray, out: FloatArray) -> None:
             for b in range(row.size):
                 out[a, b] += x[i, k, b] * (2.0 * row[b] + inverse[m, p, b] * x[i, k, b])
             p += 1
+
         for b in range(row.size):
             out[a, b] = out[a, b] if out[a, b] > 0.0 else 0.0
 
 
 @inline
 def _square(inverse: FloatArray, first: int, x: FloatArray, size: int, zero: FloatArray) -> FloatArray:
-    """``x' inverse x`` in eight lanes. Both are flattened: inverse from (n, size) at ``first`` on, x from (d, 8)."""
+    """Return ``x' inverse x`` in eight lanes, for a flattened inverse (n, size) from ``first`` on and x (d, 8)."""
     total = zero
     p = first
     for i in range(0, x.size, 8):
@@ -267,23 +274,25 @@ def _square(inverse: FloatArray, first: int, x: FloatArray, size: int, zero: Flo
 
 @kernel
 def write_squares_of_few(inverse: FloatArray, x: FloatArray, out: FloatArray) -> None:
-    """A faster `write_squares` for a small batch: the same sums, with those of eight lanes in a register."""
+    """Do `write_squares` faster for a small batch: the same sums, with eight lanes in one register."""
     d, n_vectors, size = x.shape
     model_size = inverse[0].size if len(inverse) > 1 else 0
     entries = inverse.ravel()
     if size < 8:  # the last vector would reach beyond the array
         entries = np.concatenate((entries, np.zeros(8)))
-    own = np.zeros(8 * d)
+
+    features = np.zeros(8 * d)
     totals = np.zeros(8)
     zero = load(totals, 0)
     width = min(size, 8)
+
     for block in range(0, size, 8):
         b = min(block, size - width)  # the last block overlaps the one before it
         for a in range(len(out)):
             if a < n_vectors:
                 for i in range(d):
                     for r in range(width):
-                        own[unsigned(8 * i + r)] = x[i, a, unsigned(b + r)]
-            store(totals, 0, _square(entries, a * model_size + b, own, size, zero))
+                        features[unsigned(8 * i + r)] = x[i, a, unsigned(b + r)]
+            store(totals, 0, _square(entries, a * model_size + b, features, size, zero))
             for r in range(width):
                 out[a, unsigned(b + r)] = totals[r] if totals[r] > 0.0 else 0.0

@@ -1,11 +1,11 @@
-"""Linear algebra on one packed matrix, vectorised along its features: the building blocks of `_wide`.
+"""Linear algebra on one packed matrix, vectorised along its features: the building blocks of `wide`.
 
-A matrix is a lower triangle, row by row, as in `_packed`, and is worked through in *panels* of eight rows. The panel of
+A matrix is a lower triangle, row by row, as in `packed`, and is worked through in *panels* of eight rows. The panel of
 rows i to i + 7 consists of 8 x 8 blocks and, from column i on, a triangular *corner*. A sum along a row must keep its
 order, so blocks are transposed, and eight rows are summed side by side. Vectors are padded to a multiple of 8, and
 ``block`` (64,) is scratch.
 
-Every function but `solve_upper` and `rotate_in` rounds exactly as its counterpart in `_packed` does.
+Every function but `solve_upper` and `rotate_in` rounds exactly as its counterpart in `packed` does.
 """
 
 from __future__ import annotations
@@ -36,8 +36,8 @@ def start(i: int) -> int:
 
 
 @inline
-def starts_of(i: int, d: int) -> Starts:
-    """Return the offsets of the rows of a panel; the last of the d rows stands in for those beyond it."""
+def locate_panel_rows(i: int, d: int) -> Starts:
+    """Return the offsets of the rows of a panel; the last of the d rows stands in for rows beyond the matrix."""
     last = d - 1
     return (
         start(i), start(min(i + 1, last)), start(min(i + 2, last)), start(min(i + 3, last)),
@@ -47,15 +47,16 @@ def starts_of(i: int, d: int) -> Starts:
 
 @lean_kernel
 def add_outer(matrix: FloatArray, d: int, weight: float, x: FloatArray) -> None:
-    """``matrix += weight x x'``, for d >= 8."""
+    """Compute ``matrix += weight x x'``, for d >= 8."""
     p = 0
     for i in range(8):
         for j in range(i + 1):
             matrix[unsigned(p + j)] += weight * x[i] * x[j]
         p += i + 1
+
     for i in range(8, d):
         factor = weight * x[i]
-        end = load(matrix, p + i - 7) + factor * load(x, i - 7)  # it overlaps the vector before it, with equal numbers
+        end = load(matrix, p + i - 7) + factor * load(x, i - 7)  # overlaps the previous vector, with equal numbers
         for j in range(0, i - 7, 8):
             store(matrix, p + j, load(matrix, p + j) + factor * load(x, j))
         store(matrix, p + i - 7, end)
@@ -64,8 +65,8 @@ def add_outer(matrix: FloatArray, d: int, weight: float, x: FloatArray) -> None:
 
 @lean_kernel
 def add_row_products(matrix: FloatArray, d: int, i: int, x: FloatArray, out: FloatArray, block: FloatArray) -> None:
-    """``out[i : i + 8] += blocks x``."""
-    starts, total = starts_of(i, d), load(out, i)
+    """Compute ``out[i : i + 8] += blocks x``."""
+    starts, total = locate_panel_rows(i, d), load(out, i)
     for j in range(0, i, 8):
         prefetch(matrix, start(i + 8) + 8 * j)
         read_block(matrix, starts, j, block)
@@ -75,8 +76,8 @@ def add_row_products(matrix: FloatArray, d: int, i: int, x: FloatArray, out: Flo
 
 
 @inline
-def corner_sum(matrix: FloatArray, i: int, r: int, x: FloatArray, total: float) -> float:
-    """Continue the product of row i + r and x through the corner, up to the diagonal and without it."""
+def add_corner_sum(matrix: FloatArray, i: int, r: int, x: FloatArray, total: float) -> float:
+    """Continue the product of row i + r and x through the corner, up to but excluding the diagonal."""
     p = start(i + r) + i
     for k in range(r):
         total += matrix[unsigned(p + k)] * x[unsigned(i + k)]
@@ -85,8 +86,8 @@ def corner_sum(matrix: FloatArray, i: int, r: int, x: FloatArray, total: float) 
 
 @lean_kernel
 def add_rows(matrix: FloatArray, d: int, i: int, weights: FloatArray, out: FloatArray, width: int) -> None:
-    """``out[:width] += panel' weights[i : i + 8]``; it may go on to a multiple of 8. Weights beyond d are 0."""
-    starts = starts_of(i, d)
+    """Compute ``out[:width] += panel' weights[i : i + 8]``, possibly up to a multiple of 8. Weights beyond d are 0."""
+    starts = locate_panel_rows(i, d)
     ahead = start(i + 8 if width > i else i - 8)
     for j in range(0, min(i, width), 8):
         prefetch(matrix, ahead + 8 * j)
@@ -94,6 +95,7 @@ def add_rows(matrix: FloatArray, d: int, i: int, weights: FloatArray, out: Float
         for r in range(8):
             total = total + weights[unsigned(i + r)] * load(matrix, starts[r] + j)
         store(out, j, total)
+
     for row in range(i, min(i + 8, d) if width > i else i):
         for j in range(i, row + 1):
             out[unsigned(j)] += weights[unsigned(row)] * matrix[unsigned(start(row) + j)]
@@ -101,17 +103,17 @@ def add_rows(matrix: FloatArray, d: int, i: int, weights: FloatArray, out: Float
 
 @lean_kernel
 def product(matrix: FloatArray, d: int, x: FloatArray, out: FloatArray, block: FloatArray) -> None:
-    """``out += matrix x`` for a symmetric matrix."""
+    """Compute ``out += matrix x`` for a symmetric matrix."""
     for i in range(0, d, 8):
         add_row_products(matrix, d, i, x, out, block)
         for r in range(min(8, d - i)):
-            out[i + r] = corner_sum(matrix, i, r, x, out[i + r])
+            out[i + r] = add_corner_sum(matrix, i, r, x, out[i + r])
         add_rows(matrix, d, i, x, out, d)
 
 
 @lean_kernel
 def square(matrix: FloatArray, d: int, x: FloatArray, sums: FloatArray, block: FloatArray) -> float:
-    """``x' matrix x`` for a symmetric matrix; sums is a vector of scratch."""
+    """Return ``x' matrix x`` for a symmetric matrix; sums is a vector of scratch."""
     total = 0.0
     for i in range(0, d, 8):
         for r in range(8):
@@ -121,18 +123,19 @@ def square(matrix: FloatArray, d: int, x: FloatArray, sums: FloatArray, block: F
             if i + r < d:
                 k = unsigned(i + r)
                 diagonal = matrix[unsigned(start(i + r) + i + r)]
-                total += x[k] * (2.0 * corner_sum(matrix, i, r, x, sums[k]) + diagonal * x[k])
+                total += x[k] * (2.0 * add_corner_sum(matrix, i, r, x, sums[k]) + diagonal * x[k])
     return total
 
 
 @lean_kernel
 def write_eight_squares(matrix: FloatArray, d: int, x: FloatArray, out: FloatArray, block: FloatArray) -> None:
-    """`square` of eight vectors side by side, four rows at a time: x is (d, 8), flattened, and out (8,)."""
+    """Write the quadratic forms of eight vectors, four rows at a time: x is (d, 8), flattened, and out (8,)."""
     for r in range(8):
         out[r] = 0.0
     zero = total = load(out, 0)
+
     for i in range(0, d, 4):
-        p = starts_of(i, d)
+        p = locate_panel_rows(i, d)
         first = zero
         second = zero
         third = zero
@@ -143,10 +146,12 @@ def write_eight_squares(matrix: FloatArray, d: int, x: FloatArray, out: FloatArr
             second = second + matrix[unsigned(p[1] + j)] * entries
             third = third + matrix[unsigned(p[2] + j)] * entries
             fourth = fourth + matrix[unsigned(p[3] + j)] * entries
+
         store(block, 0, first)
         store(block, 8, second)
         store(block, 16, third)
         store(block, 24, fourth)
+
         for r in range(4):
             if i + r < d:
                 row = load(block, 8 * r)
@@ -163,7 +168,7 @@ def solve_lower(lower: FloatArray, d: int, y: FloatArray, block: FloatArray) -> 
     for i in range(0, d, 8):
         add_row_products(lower, d, i, y, y, block)
         for r in range(min(8, d - i)):
-            y[i + r] = -corner_sum(lower, i, r, y, y[i + r]) / lower[unsigned(start(i + r + 1) - 1)]
+            y[i + r] = -add_corner_sum(lower, i, r, y, y[i + r]) / lower[unsigned(start(i + r + 1) - 1)]
 
 
 @lean_kernel
@@ -181,13 +186,13 @@ def solve_upper(lower: FloatArray, d: int, y: FloatArray) -> None:
 
 @lean_kernel
 def rotate_in(lower: FloatArray, d: int, x: FloatArray, cos: FloatArray, sin: FloatArray, block: FloatArray) -> None:
-    """Rank-one update of a Cholesky factor by Givens rotations: ``lower lower' += x x'``.
+    """Apply a rank-one update to a Cholesky factor by Givens rotations: ``lower lower' += x x'``.
 
     Rotation j turns column j and x so that ``x[j]`` becomes 0. This is backward stable, so the factor need never be
-    renewed. x is used up; cos and sin are scratch.
+    renewed. x is overwritten; cos and sin are scratch.
     """
     for i in range(0, d, 8):
-        starts, rest = starts_of(i, d), load(x, i)
+        starts, rest = locate_panel_rows(i, d), load(x, i)
         for j in range(0, i, 8):
             prefetch(lower, start(i + 8) + 8 * j)
             read_block(lower, starts, j, block)
@@ -199,6 +204,7 @@ def rotate_in(lower: FloatArray, d: int, x: FloatArray, cos: FloatArray, sin: Fl
                 rest = c * rest - s * column
             write_block(lower, starts, j, block)
         store(x, i, rest)
+
         for j in range(i, min(i + 8, d)):
             p = unsigned(start(j) + j)
             new = x[unsigned(j)]
@@ -223,12 +229,14 @@ def cholesky(gram: FloatArray, d: int, ridge: float, lower: FloatArray) -> None:
         for j in range(end):
             for row in range(max(i, j), end):
                 columns[unsigned(16 * j + row - i)] = gram[unsigned(start(row) + j)]
+
             p = start(j)
             first = load(columns, 16 * j)
             second = load(columns, 16 * j + 8)
             for k in range(j):
                 first = first - lower[unsigned(p + k)] * load(columns, 16 * k)
                 second = second - lower[unsigned(p + k)] * load(columns, 16 * k + 8)
+
             if j >= i:
                 store(columns, 16 * j, first)
                 store(columns, 16 * j + 8, second)
@@ -254,6 +262,7 @@ def invert_factor(lower: FloatArray, d: int, inverse: FloatArray) -> None:
         for j in range(row):
             lower[unsigned(p + j)] = total[j] / -lower[p + row]
         lower[p + row] = 1.0 / lower[p + row]
+
     for row in range(d):
         for k in range(d):
             weights[k] = lower[unsigned(start(k) + row)] if k >= row else 0.0

@@ -8,8 +8,8 @@ Rewards count as amounts if all three hold:
   ``(largest - mean) (mean - least)``, which only two-point laws attain. This excludes ratings, counts and bell-shaped
   noise. If some arm has paid little or nothing, a smaller share is enough, so that a sale may be of several units.
 
-All thresholds are shares of the range of the rewards, so units, a small fee or a little noise change nothing. They
-avoid simple fractions, at which rounding would decide for prices such as 5 and 25.
+All thresholds are shares of the range of the rewards, so units, a small fee or a little noise change nothing. The
+thresholds avoid simple fractions, at which rounding would decide for prices such as 5 and 25.
 """
 
 from __future__ import annotations
@@ -25,11 +25,14 @@ __all__ = ["CEILING", "add_payout", "allocate_payouts", "are_amounts", "set_ceil
 # The rows of the statistics of each arm's rewards. CEILING is the most that the arm is believed to pay.
 COUNT, SUM, SQUARES, LEAST, LARGEST, CEILING = range(6)
 
-_NEGLIGIBLE = 0.012  # of the range, above the lowest reward, as are the next three
+# Shares of the range of the rewards, above the lowest reward
+_NEGLIGIBLE = 0.012
 _FAR_SMALLER = 0.22  # below the step between two of five stars
 _LOW = 0.45  # leaves room for a fee that grows with the price
 _SMALLER = 0.87  # leaves room for clicks whose arms differ in cost
-_TWO_POINTS = 0.8  # of the largest possible variance, as is the next
+
+# Shares of the largest possible variance
+_TWO_POINTS = 0.8
 _SEVERAL_UNITS = 0.47  # sales of 1 to 3 units have about 0.6, and Poisson counts that reach 3 about 1/3
 
 
@@ -53,7 +56,7 @@ def add_payout(arm: int, reward: float, payouts: FloatArray, b: int) -> None:
 
 @kernel
 def are_amounts(payouts: FloatArray, lowest: float, span: float, b: int) -> bool:
-    """Whether the rewards of lane b, which range from ``lowest`` over ``span``, are either nothing or an amount."""
+    """Return whether lane b's rewards, which range from ``lowest`` over ``span``, are either nothing or an amount."""
     n_low = 0
     has_smaller = False
     has_far_smaller = False
@@ -81,7 +84,7 @@ def are_amounts(payouts: FloatArray, lowest: float, span: float, b: int) -> bool
 def set_ceilings(payouts: FloatArray, span: float, b: int) -> None:
     """Set the ceiling of each arm of lane b to its largest reward, unless the arm has paid nothing so far.
 
-    Nothing is the least reward of the arm that has paid most: with a fee, the lowest of all rewards is less than that.
+    "Nothing" means the least reward of the arm that has paid most. With a fee, the lowest of all rewards is lower.
     """
     highest = -np.inf
     nothing = 0.0

@@ -65,17 +65,19 @@ class Ridge:
         self.ridge = ridge
         self.d = n_features
         self._wide = self.is_wide(n_features)
+
         self.moment = zeros((n_features, n_models, size))
         self.theta = zeros((n_features, n_models, size))
         self.log_det = zeros((n_models, size))
         self.gram = self._identities(ridge)
         self.inverse = self._identities(1.0 / ridge)
+
         copied = self._tables if n_models > 1 and not self._wide else []
         self._taken = [empty((table.shape[0], size)) for table in copied]
 
     @staticmethod
     def is_wide(n_features: int) -> bool:
-        """Whether kernels run along the features, one lane after the other."""
+        """Return whether kernels run along the features, one lane after the other."""
         return n_features >= WIDE
 
     @property
@@ -84,7 +86,7 @@ class Ridge:
         return self.d * len(self.gram)
 
     def _identities(self, factor: float) -> FloatArray:
-        """A multiple of the identity for each model and lane, (M, n, B)."""
+        """Return a multiple of the identity for each model and lane, (M, n, B)."""
         n_models, size = self.log_det.shape
         n = self.d * (self.d + 1) // 2
         matrices = zeros((size, n_models, n)).transpose(1, 2, 0) if self._wide else zeros((n_models, n, size))
@@ -92,7 +94,7 @@ class Ridge:
         return matrices
 
     def _by_lane(self, name: str) -> FloatArray:
-        """The matrices of this name as a contiguous view (B, M, n)."""
+        """Return the matrices of this name as a contiguous view (B, M, n)."""
         matrices: FloatArray = getattr(self, name).transpose(2, 0, 1)
         if not matrices.flags.c_contiguous:  # pickling does not keep the order in memory
             matrices = matrices.copy()
@@ -101,7 +103,7 @@ class Ridge:
 
     @property
     def _tables(self) -> list[FloatArray]:
-        """State as (n, M, B), in the order in which `add` and `absorb` need it."""
+        """The state as arrays (n, M, B), in the order that `add` and `absorb` need."""
         return [self.gram.swapaxes(0, 1), self.moment, self.inverse.swapaxes(0, 1), self.theta, self.log_det[None]]
 
     def absorb(self, model: IntArray, x: FloatArray, reward: FloatArray, weight: FloatArray) -> None:
@@ -110,6 +112,7 @@ class Ridge:
             self._add(model, x, reward, weight)
             launch(_wide.sherman_morrison, self._by_lane("inverse"), self.theta, self.log_det, model, x, reward, weight)
             return
+
         gram, moment, inverse, theta, log_det = self._take(5, model)
         launch(_packed.add_observation, gram, moment, x, reward, weight)
         launch(_packed.sherman_morrison, inverse, theta, log_det[0], x, reward, weight)
@@ -126,6 +129,7 @@ class Ridge:
         if self._wide:
             launch(_wide.add_observation, self._by_lane("gram"), self.moment, model, x, reward, weight)
             return
+
         gram, moment = self._take(2, model)
         launch(_packed.add_observation, gram, moment, x, reward, weight)
         self._put(2, model)
@@ -136,7 +140,7 @@ class Ridge:
         self.refresh(t, weight)
 
     def _take(self, n_tables: int, model: IntArray) -> list[FloatArray]:
-        """State of each lane's model, the first ``n_tables``: a view where there is one model, else a copy."""
+        """Return the first ``n_tables`` arrays of each lane's model: views if there is one model, else copies."""
         if self.log_det.shape[0] == 1:
             return [table[:, 0] for table in self._tables[:n_tables]]
         for table, taken in zip(self._tables[:n_tables], self._taken, strict=False):
@@ -159,19 +163,20 @@ class Ridge:
     def recompute(self, m: int, lanes: IntArray) -> None:
         """Compute inverse, theta and log_det of model m from its gram and moment, in these lanes: O(d^3)."""
         groups = lanes[:, None] if self._wide else lanes[None]  # one lane at a time, or all at once
-        for some in groups:
-            gram = np.ascontiguousarray(self.gram[m][:, some])
-            log_det = np.empty(some.size)
+        for group in groups:
+            gram = np.ascontiguousarray(self.gram[m][:, group])
+            log_det = np.empty(group.size)
             lower, inverse = np.empty_like(gram), np.empty_like(gram)
             cholesky(gram, self.d, self.ridge, lower)
-            self.theta[:, m, some] = _packed.solve(lower, np.ascontiguousarray(self.moment[:, m, some]))
+
+            self.theta[:, m, group] = _packed.solve(lower, np.ascontiguousarray(self.moment[:, m, group]))
             _packed.log_determinant(lower, self.d, self.ridge, log_det)
             if self._wide:
                 _panels.invert_factor(lower[:, 0], self.d, inverse[:, 0])
             else:
                 _packed.invert_factor(lower, self.d, inverse)
-            self.inverse[m][:, some] = inverse
-            self.log_det[m, some] = log_det
+            self.inverse[m][:, group] = inverse
+            self.log_det[m, group] = log_det
 
     def squares(self, x: FloatArray, out: FloatArray) -> None:
         """Write ``x' inverse x`` for every arm: x is (d, K, B) or (d, 1, B), out (K, B)."""
@@ -199,6 +204,7 @@ class Posterior(Ridge):
         self.lower = self._identities(np.sqrt(ridge))
         self._sample = zeros(self.theta.shape)
         self._drawn = [0, 0]  # the round and the first replication that the sample is for
+
         if self._wide:  # lower^-1 moment, and the models that have changed since it was computed
             self._whitened = zeros(self.theta.shape)
             self._stale = np.ones((n_models, size), np.bool_)
@@ -206,7 +212,7 @@ class Posterior(Ridge):
             self._factor = empty(self.gram[0].shape)
 
     def add(self, model: IntArray, x: FloatArray, reward: FloatArray, weight: FloatArray) -> None:
-        """Like `absorb`, for an agent that only draws: inverse, theta and log_det are left behind."""
+        """Absorb an observation for an agent that only samples: inverse, theta and log_det are not updated."""
         self._add(model, x, reward, weight)
         self._update_factor(model, x, weight)
 
@@ -215,7 +221,7 @@ class Posterior(Ridge):
         self._update_factor(model, x, weight)
 
     def _update_factor(self, model: IntArray, x: FloatArray, weight: FloatArray) -> None:
-        """Let the factor follow the gram, to which ``weight x x'`` was just added; `_take` still has that."""
+        """Update the factor after ``weight x x'`` was added to the gram, of which ``_taken`` still has a copy."""
         self._drawn = [0, 0]
         if self._wide:
             launch(_wide.rotate, self._by_lane("lower"), self._stale, model, x, weight)
@@ -236,13 +242,13 @@ class Posterior(Ridge):
             self._stale[m, lanes] = True
 
     def sample(self, t: int, v: float | FloatArray, stream: Stream) -> FloatArray:
-        """Draw every model's parameter (d, M, B) for round t, or return it again to an agent that is asked again."""
-        now = [t, int(stream.key.first)]
-        if self._drawn != now:
+        """Draw every model's parameter (d, M, B) for round t. A repeated call returns the same sample."""
+        request = [t, int(stream.key.first)]
+        if self._drawn != request:
             noise = stream.normals(t, self.dimension)
             launch(_scale_lanes, v if isinstance(v, np.ndarray) else np.full(stream.size, v), noise)
             self.draw(noise, self._sample)
-            self._drawn = now
+            self._drawn = request
         return self._sample
 
     def draw(self, noise: FloatArray, out: FloatArray) -> None:
@@ -261,7 +267,7 @@ class FreshPosterior(Posterior):
 
     @staticmethod
     def is_wide(n_features: int) -> bool:
-        """Never: wide kernels would rotate each observation into the factor."""
+        """Return False: wide kernels would rotate each observation into the factor."""
         return False
 
 
@@ -271,6 +277,7 @@ def cholesky(gram: FloatArray, d: int, ridge: float, lower: FloatArray) -> None:
     if d < wide_from:
         launch(_packed.cholesky, gram, d, ridge, lower)
         return
+
     factor = np.empty(len(gram))
     for b in range(gram.shape[1]):
         _panels.cholesky(np.ascontiguousarray(gram[:, b]), d, ridge, factor)

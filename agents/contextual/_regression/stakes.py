@@ -1,12 +1,12 @@
 """Exploration where much is at stake, for rewards that are either nothing or an amount, such as sales at a price.
 
-There a high price fails in most contexts, and is best in the few where much can be earned. Optimism tries it where
-all arms earn little, since it is then close to the best, and these plays meet its quota of forced exploration. So its
-model stays flat, and it is never tried where it would pay. Two rules prevent this. With v the largest predicted mean of
-a context, and the running mean and standard deviation of v:
+In such problems a high price fails in most contexts, and is best in the few where much can be earned. Optimism tries
+the high price where all arms earn little, since it is then close to the best, and these plays meet its quota of forced
+exploration. So the price's model stays flat, and the price is never tried where it would pay. Two rules prevent this.
+With v the largest predicted mean of a context, and the running mean and standard deviation of v:
 
 - A context is *rich* if v exceeds the mean by a standard deviation. Of n rich contexts, each of K arms must get
-  ``sqrt(n / K)``: the drawn arm is played if it has fewer.
+  ``sqrt(n / K)`` plays: the drawn arm is played if it has fewer.
 - Widths are multiplied by ``(v - lowest) / (mean - lowest)``, within [1, 5], as the noise of an amount grows with it.
 
 Both rules skip an arm whose amount is known and at most v, since that arm cannot be the best. They apply only while
@@ -26,7 +26,6 @@ __all__ = [
     "FORMER_ROWS",
     "ROWS",
     "add_widths",
-    "applies",
     "count_stakes",
     "count_stakes_of_rows",
     "count_value",
@@ -34,9 +33,10 @@ __all__ = [
     "count_values_of_rows",
     "force_in_rich_contexts",
     "may_exceed",
+    "pays_amounts",
 ]
 
-# The rows of the statistics of each lane. Rewards and predictions count from the first reward.
+# The rows of the statistics of each lane. Rewards and predictions are relative to the first reward.
 # Only `count_exact_value` uses LOWEST_ARM, the first arm with the lowest reward, N_LOWEST, which counts such arms up
 # to 2, and IS_GRADED. The agents' versions of release 0.5.0 have no rows beyond FORMER_ROWS, and keep no payouts.
 LOWEST, HIGHEST, LOWEST_ARM, N_LOWEST, IS_GRADED, N_CONTEXTS, MEAN, VARIANCE, N_REWARDS, HAS_AMOUNTS = range(10)
@@ -47,8 +47,8 @@ _MOST_WIDENING = 5.0  # the mean of v can be close to the lowest reward
 
 
 @inline
-def applies(stakes: FloatArray, b: int) -> bool:
-    """Whether the rewards of lane b are either nothing or an amount."""
+def pays_amounts(stakes: FloatArray, b: int) -> bool:
+    """Return whether the rewards of lane b are either nothing or an amount."""
     if len(stakes) == FORMER_ROWS:
         return bool(stakes[N_LOWEST, b] >= 2.0 and stakes[IS_GRADED, b] != 0.0)
     return bool(stakes[HAS_AMOUNTS, b] != 0.0)
@@ -56,7 +56,7 @@ def applies(stakes: FloatArray, b: int) -> bool:
 
 @inline
 def may_exceed(best: float, payouts: FloatArray, arm: int, b: int) -> bool:
-    """Whether an arm of lane b may pay more than v."""
+    """Return whether an arm of lane b may pay more than v."""
     return bool(payouts[CEILING, arm, b] > best)
 
 
@@ -71,17 +71,18 @@ def largest(means: FloatArray, b: int) -> float:
 
 @inline
 def is_rich(best: float, stakes: FloatArray, b: int) -> bool:
-    """Whether a context with this v is rich."""
+    """Return whether a context with this v is rich."""
     return bool(best > stakes[MEAN, b] + np.sqrt(stakes[VARIANCE, b]))
 
 
 @inline
 def count_exact_value(arm: int, reward: float, stakes: FloatArray, b: int) -> None:
-    """Note a reward for the former test of amounts: three values, of which two arms have had exactly the lowest."""
+    """Record a reward for the former test of amounts: three values, of which two arms have had exactly the lowest."""
     lowest = stakes[LOWEST, b]
     highest = stakes[HIGHEST, b]
     if lowest < highest and reward not in (lowest, highest):
         stakes[IS_GRADED, b] = 1.0
+
     if reward < lowest or stakes[N_LOWEST, b] == 0.0:
         stakes[LOWEST, b] = reward
         stakes[LOWEST_ARM, b] = arm
@@ -93,7 +94,7 @@ def count_exact_value(arm: int, reward: float, stakes: FloatArray, b: int) -> No
 
 @inline
 def count_value(arm: int, reward: float, stakes: FloatArray, payouts: FloatArray, b: int) -> None:
-    """Note a reward of lane b. After every K rewards, decide in O(K) whether the rules apply, and to which arms."""
+    """Record a reward of lane b. After every K rewards, decide in O(K) whether the rules apply, and to which arms."""
     if len(stakes) == FORMER_ROWS:
         count_exact_value(arm, reward, stakes, b)
         return
@@ -115,11 +116,11 @@ def count_value(arm: int, reward: float, stakes: FloatArray, payouts: FloatArray
 def count_values(
     action: IntArray, reward: FloatArray, weight: FloatArray, stakes: FloatArray, payouts: FloatArray, active: BoolArray
 ) -> None:
-    """Note the rewards (B,) whose weight is not 0, and write in which lanes the rules apply."""
+    """Record the rewards (B,) whose weight is not 0, and write in which lanes the rules apply."""
     for b in range(weight.size):
         if weight[b] != 0.0:
             count_value(action[b], reward[b], stakes, payouts, b)
-            active[b] = applies(stakes, b)
+            active[b] = pays_amounts(stakes, b)
 
 
 @kernel
@@ -128,10 +129,11 @@ def count_stakes(
 ) -> None:
     """Learn from the predicted means (K, B) of a round. The i-th round has a weight in proportion to i."""
     for b in range(weight.size):
-        if weight[b] == 0.0 or not applies(stakes, b):
+        if weight[b] == 0.0 or not pays_amounts(stakes, b):
             continue
         best = largest(means, b)
         rich_pulls[action[b], b] += is_rich(best, stakes, b)
+
         stakes[N_CONTEXTS, b] += 1.0
         rate = 2.0 / (stakes[N_CONTEXTS, b] + 1.0)
         deviation = best - stakes[MEAN, b]
@@ -143,7 +145,7 @@ def count_stakes(
 def count_values_of_rows(
     action: IntArray, reward: FloatArray, stakes: FloatArray, payouts: FloatArray, active: BoolArray
 ) -> None:
-    """`count_values` of n rounds in the first lane."""
+    """Apply `count_values` to n rounds in the first lane."""
     one = np.ones(1)
     for i in range(reward.size):
         count_values(action[i : i + 1], reward[i : i + 1], one, stakes, payouts, active)
@@ -151,7 +153,7 @@ def count_values_of_rows(
 
 @kernel
 def count_stakes_of_rows(means: FloatArray, action: IntArray, stakes: FloatArray, rich_pulls: FloatArray) -> None:
-    """`count_stakes` of n rounds in the first lane: means is (n, K)."""
+    """Apply `count_stakes` to n rounds in the first lane: means is (n, K)."""
     one = np.ones(1)
     for i in range(action.size):
         count_stakes(means[i].reshape(-1, 1), action[i : i + 1], one, stakes, rich_pulls)
@@ -162,11 +164,11 @@ def add_widths(
     q: FloatArray, radius: FloatArray, stakes: FloatArray, payouts: FloatArray,
     scores: FloatArray, best: FloatArray, rich: BoolArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Add the widths of the leverages q to the means in ``scores``, (K, B). Write v and whether it is rich, (B,)."""
+    """Add the widths of the leverages q to the means in ``scores``, (K, B). Also write ``best`` and ``rich``, (B,)."""
     widened = radius.copy()
     for b in range(radius.size):
         rich[b] = False
-        if not applies(stakes, b) or stakes[N_CONTEXTS, b] == 0.0:
+        if not pays_amounts(stakes, b) or stakes[N_CONTEXTS, b] == 0.0:
             continue
         best[b] = largest(scores, b)
         rich[b] = is_rich(best[b], stakes, b)
@@ -184,14 +186,15 @@ def add_widths(
 def force_in_rich_contexts(
     drawn: IntArray, best: FloatArray, rich: BoolArray, rich_pulls: FloatArray, payouts: FloatArray, scores: FloatArray
 ) -> None:
-    """Let the drawn arm (B,) win a rich context, if the arm may exceed v and has been played in too few such."""
+    """Let the drawn arm (B,) win a rich context, if the arm may exceed v and has too few plays in rich contexts."""
     n_arms = len(scores)
     for b in range(drawn.size):
         if not rich[b] or not may_exceed(best[b], payouts, drawn[b], b):
             continue
+
         total = 0.0
         for a in range(n_arms):
             total += rich_pulls[a, b]
-        own = rich_pulls[drawn[b], b]
-        if own * own * n_arms < total and np.isfinite(scores[drawn[b], b]):
+        pulls = rich_pulls[drawn[b], b]
+        if pulls * pulls * n_arms < total and np.isfinite(scores[drawn[b], b]):
             scores[drawn[b], b] = HUGE

@@ -1,8 +1,8 @@
 """Online standardisation for ridge regression: a prior that follows the location and scale of features and rewards.
 
-Models see each feature as ``u = (x - origin) / unit``, followed by a constant 1, and each reward less the first one.
-The origin is the feature's first value, and the unit its first step away from it. Neither changes again, so the sums in
-the models stay valid, and are the same in any units. Standardisation is left to the prior, which minimises
+Models see each feature as ``u = (x - origin) / unit``, followed by a constant 1, and each reward minus the first
+reward. The origin is the feature's first value, and the unit its first step away from it. Neither changes again, so the
+sums in the models stay valid, and are the same in any units. Standardisation is left to the prior, which minimises
 
     sum of (r - u' theta)^2  +  lambda sum over i of (s[i] theta[i])^2  +  POOLING f^2 (mean' theta - centre)^2
 
@@ -40,12 +40,12 @@ RIDGE = 0.5
 POOLING = 20.0  # rewards
 FADING = 50.0  # rewards of a model, at which its pooling has a quarter of that weight
 FLAT = 1e-9  # the ridge of a model that has no prior yet
-_NO_STEP = 1e-100  # a smaller one, as of a probability that underflows, would make later squares overflow
+_NO_STEP = 1e-100  # a smaller step, as of a probability that underflows, would make later squares overflow
 _INDICATOR = 0.5  # the scale of a 0/1 column, and so of a feature that has not varied yet
 
 
 class Moments(NamedTuple):
-    """The arrays of `FeatureScales`, for kernels; the class describes them."""
+    """The arrays of `FeatureScales`, for kernels; see its attributes."""
 
     n_contexts: FloatArray
     n_varying: FloatArray
@@ -59,7 +59,7 @@ class Moments(NamedTuple):
 
 @kernel
 def encode(x: FloatArray, origin: FloatArray, unit: FloatArray, out: FloatArray) -> None:
-    """Write u into the first d rows of out: x is (d, K, B). A first step away from the origin is 1, as it will be."""
+    """Write u into the first d rows of out: x is (d, K, B). A feature's first step from its origin becomes 1."""
     for i in range(x.shape[0]):
         for k in range(x.shape[1]):
             for b in range(x.shape[2]):
@@ -73,11 +73,13 @@ def observe(x: FloatArray, weight: FloatArray, moments: Moments, grown: BoolArra
     for b in range(weight.size):
         moments.n_contexts[b] += weight[b]
         grown[b] = False
+
     for i in range(moments.origin.shape[0]):
         for b in range(weight.size):
             if weight[b] == 0.0:
                 x[i, b] = 0.0
                 continue
+
             if moments.n_contexts[b] == 1.0:
                 moments.origin[i, b] = x[i, b]
             step = x[i, b] - moments.origin[i, b]
@@ -85,6 +87,7 @@ def observe(x: FloatArray, weight: FloatArray, moments: Moments, grown: BoolArra
                 moments.unit[i, b] = step
                 moments.n_varying[b] += 1.0
             x[i, b] = 0.0 if abs(step) < _NO_STEP else step / moments.unit[i, b]
+
             deviation = x[i, b] - moments.mean[i, b]
             moments.mean[i, b] += deviation / moments.n_contexts[b]
             moments.squares[i, b] += deviation * deviation
@@ -94,7 +97,7 @@ def observe(x: FloatArray, weight: FloatArray, moments: Moments, grown: BoolArra
 
 @kernel
 def observe_rows(x: FloatArray, moments: Moments, grown: BoolArray) -> int:
-    """`observe` the rows of x (n, d + 1, 1) in the first lane, until a scale has grown; return their number."""
+    """Observe rows of x (n, d + 1, 1) in the first lane until a scale has grown; return the number observed."""
     one = np.ones(1)
     for row in range(len(x)):
         observe(x[row], one, moments, grown)
@@ -110,7 +113,7 @@ class FeatureScales:
         count, n_varying: Numbers of contexts, and of features that have varied, (B,).
         origin, unit: First value of each feature and first step from it, which is 0 until there is one, (d, B).
         mean, squares, deviations: Mean of u, and the sums of e^2 and of |e|, (d, B).
-        scale: s, as it was last settled, (d, B).
+        scale: s, as `settle` last computed it, (d, B).
     """
 
     def __init__(self, n_features: int, size: int) -> None:
@@ -133,7 +136,7 @@ class FeatureScales:
         launch(encode, x, self.origin, self.unit, out)
 
     def observe_rows(self, x: FloatArray) -> tuple[int, bool]:
-        """`observe` rows (n, d + 1) in the first lane until a scale has grown; return how many, and whether it has."""
+        """Observe rows (n, d + 1) in the first lane until a scale grows; return their number, and whether one grew."""
         n = observe_rows(x[..., None], Moments(*self.arrays()), self._grown)
         return n, bool(self._grown[0])
 
@@ -143,7 +146,8 @@ class FeatureScales:
         deviations = self.deviations[:, lanes]
         scale = np.divide(squares, deviations, out=np.full_like(squares, _INDICATOR), where=squares > 0.0)
         self.scale[:, lanes] = scale
-        length = _total(squares / (scale * scale)) / self.count[lanes]
+
+        length = _sum_in_order(squares / (scale * scale)) / self.count[lanes]
         penalty: FloatArray = RIDGE * np.maximum(length, 1.0) * scale * scale
         return penalty
 
@@ -167,10 +171,11 @@ class Prior:
 
     def renew(self, models: Ridge, scales: FeatureScales, lanes: IntArray, fade: FloatArray) -> None:
         """Replace the prior in L lanes, and solve their regressions again; ``fade`` is f, (M, L)."""
-        centre = fade * self._pooled(models)[lanes]
+        centre = fade * self._estimate_centre(models)[lanes]
         ones = np.ones(lanes.size)
         penalty = np.vstack([scales.settle(lanes), 0.0 * ones])
         mean = np.vstack([scales.mean[:, lanes], ones])
+
         rows, columns = np.tril_indices(models.d)
         for m in range(len(models.gram)):
             anchor = fade[m] * mean
@@ -182,21 +187,23 @@ class Prior:
             self.penalty[:, m, lanes] = penalty
             self.anchor[:, m, lanes] = anchor
             models.recompute(m, lanes)
+
         self.centre[:, lanes] = centre
         self.is_set[:, lanes] = True
 
-    def _pooled(self, models: Ridge) -> FloatArray:
-        """The centre (B,) under which the rewards so far are most likely, with the rest of the prior as it is."""
+    def _estimate_centre(self, models: Ridge) -> FloatArray:
+        """Return the maximum-likelihood centre (B,) of the rewards so far, with the rest of the prior fixed."""
         predicted = empty(self.centre.shape)
         variance = empty(self.centre.shape)
         inner_products(self.anchor, models.theta, predicted)
         models.squares(self.anchor, variance)
+
         share = np.where(self.is_set, POOLING * variance, 1.0)  # of the centre in the prediction
         fade = np.where(self.is_set, self.anchor[-1], 1.0)
-        return _total((predicted - share * self.centre) / fade) / np.maximum(_total(1.0 - share), FLAT)
+        return _sum_in_order((predicted - share * self.centre) / fade) / np.maximum(_sum_in_order(1.0 - share), FLAT)
 
 
-def _total(values: FloatArray) -> FloatArray:
+def _sum_in_order(values: FloatArray) -> FloatArray:
     """Sum over the first axis, in an order that does not depend on the shape."""
     total: FloatArray = np.add.accumulate(values)[-1]
     return total

@@ -1,6 +1,6 @@
 """Kernels for regressions on many features: one lane after the other, each vectorised along its features.
 
-`_packed` vectorises over lanes, which takes many lanes, and their matrices must fit the cache together. Here matrices
+`packed` vectorises over lanes, which takes many lanes, and their matrices must fit the cache together. Here matrices
 have the shape (B, M, n), so each is contiguous, and a lane touches only the model that it uses. All else has the lane
 as its last axis. A lane whose weight is 0 is passed over.
 """
@@ -23,14 +23,14 @@ def add_observation(
 ) -> None:
     """Add ``w x x'`` to the gram and ``w r x`` to the moment (d, M, B) of each lane's model: x is (d, B)."""
     d = len(x)
-    own = np.zeros(len(x))
+    features = np.zeros(len(x))
     for b in range(reward.size):
         if weight[b] != 0.0:
             m = unsigned(model[b] if gram.shape[1] > 1 else 0)
             for i in range(d):
-                own[i] = x[i, b]
+                features[i] = x[i, b]
                 moment[i, m, b] += weight[b] * reward[b] * x[i, b]
-            add_outer(gram[b, m], d, weight[b], own)
+            add_outer(gram[b, m], d, weight[b], features)
 
 
 @kernel
@@ -38,24 +38,26 @@ def sherman_morrison(
     inverse: FloatArray, theta: FloatArray, log_det: FloatArray,
     model: IntArray, x: FloatArray, reward: FloatArray, weight: FloatArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """`_packed.sherman_morrison` in each lane's model: theta is (d, M, B), log_det (M, B)."""
+    """Apply `packed.sherman_morrison` to each lane's model: theta is (d, M, B), log_det (M, B)."""
     d = len(x)
-    own = np.zeros(d + 8)
+    features = np.zeros(d + 8)
     u = np.zeros(d + 8)
     block = np.empty(64)
+
     for b in range(reward.size):
         if weight[b] != 0.0:
             m = unsigned(model[b] if inverse.shape[1] > 1 else 0)
             variance = 0.0
             residual = reward[b]
             for i in range(d):
-                own[i] = x[i, b]
+                features[i] = x[i, b]
                 u[i] = 0.0
-            product(inverse[b, m], d, own, u, block)
+            product(inverse[b, m], d, features, u, block)
             for i in range(d):
-                variance += own[i] * u[i]
-                residual -= own[i] * theta[i, m, b]
+                variance += features[i] * u[i]
+                residual -= features[i] * theta[i, m, b]
             variance = weight[b] * (variance if variance > 0.0 else 0.0)
+
             gain = weight[b] / (1.0 + variance)
             log_det[m, b] += log1p(variance)
             for i in range(d):
@@ -65,51 +67,54 @@ def sherman_morrison(
 
 @kernel
 def write_squares(inverse: FloatArray, x: FloatArray, out: FloatArray) -> None:
-    """Squared widths ``x' inverse x`` of every arm (K, B), at least 0: x is (d, K, B) or (d, 1, B)."""
+    """Write the squared widths ``x' inverse x`` of every arm (K, B), at least 0: x is (d, K, B) or (d, 1, B)."""
     d, n_vectors, size = x.shape
-    own = np.zeros(d)
+    features = np.zeros(d)
     sums = np.empty(d + 8)
     block = np.empty(64)
+
     for b in range(size):
         for a in range(len(out)):
             if a < n_vectors:
                 for i in range(d):
-                    own[i] = x[i, a, b]
-            total = square(inverse[b, a if inverse.shape[1] > 1 else 0], d, own, sums, block)
+                    features[i] = x[i, a, b]
+            total = square(inverse[b, a if inverse.shape[1] > 1 else 0], d, features, sums, block)
             out[a, b] = total if total > 0.0 else 0.0
 
 
 @kernel
 def write_shared_squares(inverse: FloatArray, x: FloatArray, out: FloatArray) -> None:
-    """A faster `write_squares` for several arms that share one model: x is (d, K, B)."""
+    """Do `write_squares` faster for several arms that share one model: x is (d, K, B)."""
     d, n_arms, size = x.shape
-    own = np.zeros(8 * d)
+    features = np.zeros(8 * d)
     totals = np.empty(8)
     block = np.empty(64)
+
     for b in range(size):
         for first in range(0, n_arms, 8):
             for i in range(d):
                 for r in range(8):
-                    own[unsigned(8 * i + r)] = x[i, unsigned(min(first + r, n_arms - 1)), b]
-            write_eight_squares(inverse[b, 0], d, own, totals, block)
+                    features[unsigned(8 * i + r)] = x[i, unsigned(min(first + r, n_arms - 1)), b]
+            write_eight_squares(inverse[b, 0], d, features, totals, block)
             for r in range(min(8, n_arms - first)):
                 out[first + r, b] = totals[r] if totals[r] > 0.0 else 0.0
 
 
 @kernel
 def rotate(lower: FloatArray, stale: BoolArray, model: IntArray, x: FloatArray, weight: FloatArray) -> None:
-    """``lower lower' += w x x'`` in each lane's model, which becomes ``stale`` (M, B) for `draw`."""
+    """Compute ``lower lower' += w x x'`` in each lane's model, which becomes ``stale`` (M, B) for `draw`."""
     d = len(x)
-    own = np.zeros(d + 8)
+    features = np.zeros(d + 8)
     cos = np.empty(d)
     sin = np.empty(d)
     block = np.empty(64)
+
     for b in range(weight.size):
         if weight[b] != 0.0:
-            for i in range(own.size):
-                own[i] = np.sqrt(weight[b]) * x[i, b] if i < d else 0.0
+            for i in range(features.size):
+                features[i] = np.sqrt(weight[b]) * x[i, b] if i < d else 0.0
             m = unsigned(model[b] if lower.shape[1] > 1 else 0)
-            rotate_in(lower[b, m], d, own, cos, sin, block)
+            rotate_in(lower[b, m], d, features, cos, sin, block)
             stale[m, b] = True
 
 
@@ -125,6 +130,7 @@ def draw(
     d, n_models, size = moment.shape
     y = np.empty(d + 8)
     block = np.empty(64)
+
     for b in range(size):
         for m in range(n_models):
             if stale[m, b]:
@@ -134,6 +140,7 @@ def draw(
                 for i in range(d):
                     whitened[i, m, b] = y[i]
                 stale[m, b] = False
+
             for i in range(y.size):
                 y[i] = -(whitened[i, m, b] + noise[unsigned(m * d + i), b]) if i < d else 0.0
             solve_upper(lower[b, m], d, y)

@@ -1,8 +1,8 @@
 """The non-linear experts of `stacked_ucb` in one lane: their latest rows, the ranks of features, and their refits.
 
 The experts see each feature as its mid-rank in [0, 1], interpolated between 33 quantiles, so neither units nor outliers
-matter. They learn from every reward at once, and are fitted afresh to the latest `MEMORY` rows whenever half as many
-have come as they were last fitted to, or the range of rewards has doubled. So memory is bounded, and so is the mean
+matter. The experts learn from every reward at once. They are refitted to the latest `MEMORY` rows whenever the new rows
+number half the rows of the last fit, or the range of rewards has doubled. So memory is bounded, and so is the mean
 time of a round.
 """
 
@@ -28,7 +28,7 @@ _DRAWS = 2**20  # pairs of random numbers that one expert may use in a fit
 
 
 class Lane(NamedTuple):
-    """`Experts` for kernels. Python passes the fields of this and of its parts as plain tuples, which is faster."""
+    """The state of `Experts`, for kernels. For speed, Python passes the fields and their parts as plain tuples."""
 
     span: float
     next_fit: int
@@ -46,7 +46,7 @@ class Lane(NamedTuple):
 
 @kernel
 def write_ranks(x: FloatArray, knots: FloatArray, levels: FloatArray, out: FloatArray) -> None:
-    """Interpolate the ``levels`` (d, Q) of the quantiles ``knots`` (d, Q) at x (n, d); beyond them they stay level."""
+    """Interpolate the ``levels`` (d, Q) of the quantiles ``knots`` (d, Q) at x (n, d); extrapolate as constants."""
     last = knots.shape[1] - 1
     for i in range(len(x)):
         for f in range(len(knots)):
@@ -56,6 +56,7 @@ def write_ranks(x: FloatArray, knots: FloatArray, levels: FloatArray, out: Float
             if below == 0 or below > last:
                 out[i, f] = levels[f, min(below, last)]
                 continue
+
             left = unsigned(below - 1)
             right = unsigned(below)
             share = (x[i, f] - knots[f, left]) / (knots[f, right] - knots[f, left])
@@ -74,7 +75,7 @@ def predict(lane: Lane, x: FloatArray, out: FloatArray) -> None:
 
 @kernel
 def learn(lane: Lane, x: FloatArray, model: int, reward: float, predicted: FloatArray) -> None:
-    """Learn one reward at x (1, d), and write each expert's prediction for it from before, (3,)."""
+    """Learn one reward at x (1, d), and write each expert's prediction before the update, (3,)."""
     z = np.empty(x.shape)
     write_ranks(x, lane.knots, lane.levels, z)
     predicted[0] = condition(lane.process, z[0], model, reward)
@@ -84,7 +85,7 @@ def learn(lane: Lane, x: FloatArray, model: int, reward: float, predicted: Float
 
 @inline
 def remember(lane: Lane, count: int, x: FloatArray, model: int, reward: float, error: float) -> None:
-    """Keep the row of reward number ``count`` for later fits; in a ring that is full, in place of the oldest."""
+    """Store the row of reward number ``count`` for later fits. A full ring buffer overwrites its oldest row."""
     at = (count - 1) % lane.reward.size
     copy_vector(x, lane.x[at])
     lane.model[at] = model
@@ -94,7 +95,7 @@ def remember(lane: Lane, count: int, x: FloatArray, model: int, reward: float, e
 
 @inline
 def is_due(lane: Lane, count: int, span: float) -> bool:
-    """Whether it is time to fit, now that there are so many rewards, of this range."""
+    """Return whether a fit is due after ``count`` rewards whose range is ``span``."""
     return count >= FIRST_FIT and span > 0.0 and (count >= lane.next_fit or span > 2.0 * lane.span)
 
 
@@ -110,7 +111,7 @@ class Experts:
     """A sparse Gaussian process, a forest and a forest of rivals, in this order, for M models.
 
     Attributes:
-        x, model, reward, error: The latest rows, as a ring, each with the size of the stack's error on it. The arrays
+        x, model, reward, error: The latest rows, as a ring buffer, with the stack's absolute error on each. The arrays
             grow up to `MEMORY`.
         knots, levels: Quantiles of each feature and their mid-ranks, (d, Q).
         span: The range of rewards at the last fit; 0 before the first.
@@ -121,6 +122,7 @@ class Experts:
         self.process = SparseProcess(n_arms, n_models, n_features)
         self.forest = Forest(n_models, shrinkage=3.0, fewest=4, rivals=False)
         self.rivals = Forest(n_models, shrinkage=1.0, fewest=2, rivals=True)
+
         self.x = np.zeros((0, n_features))
         self.model = np.zeros(0, np.int64)
         self.reward = np.zeros(0)
@@ -142,7 +144,7 @@ class Experts:
         return z
 
     def fields(self) -> tuple[Any, ...]:
-        """Return those of a `Lane`, which hold until the next fit, or until the ring grows."""
+        """Return the fields of a `Lane`. They are valid until the next fit, or until the ring buffer grows."""
         experts = (self.process.fields(), self.forest.fields(), self.rivals.fields())
         ring = (self.x, self.model, self.reward, self.error)
         return self.span, self.next_fit, self._grows_at(), self.knots, self.levels, *experts, *ring
@@ -152,9 +154,10 @@ class Experts:
         return len(self.reward) if len(self.reward) < MEMORY else -1
 
     def make_room(self, count: int) -> None:
-        """Enlarge the ring, if it cannot `remember` another reward after so many."""
+        """Enlarge the ring buffer if it has no room for another reward after ``count`` rewards."""
         if not 0 <= self._grows_at() <= count:
             return
+
         more = min(max(count, 32), MEMORY - len(self.reward))
         self.x = np.concatenate([self.x, np.zeros((more, self.x.shape[1]))])
         self.model = np.concatenate([self.model, np.zeros(more, np.int64)])
@@ -166,8 +169,8 @@ class Experts:
 
         Args:
             count: The number of rewards so far.
-            span: Their range.
-            prior: The reward to expect of an arm that has none.
+            span: The range of the rewards.
+            prior: The reward to expect of an arm without rewards.
             shares: The stack's weights of the two forests.
             key: The key of the agent's stream. The number of rows takes the place of the round.
             lane: The lane in that stream.
@@ -177,15 +180,18 @@ class Experts:
         reward = self.reward[:n]
         self.span = span
         self.next_fit = count + n // 2
+
         self._fit_ranks(self.x[:n])
         z = self.ranks(self.x[:n])
+
         importance = np.zeros(z.shape[1])
         for i, forest in enumerate((self.forest, self.rivals)):
             gains = forest.fit(z, model, reward, prior, Draws(key, lane, count, i * _DRAWS))
             if gains.any():
                 importance += (shares[i] + 0.05) * (gains / gains.sum())
-        order = _landmarks_first(self.error[:n], Draws(key, lane, count, 2 * _DRAWS))
-        self.process.fit(z[order], model[order], reward[order], _metric(z, importance), self.forest.low)
+
+        order = _draw_landmark_order(self.error[:n], Draws(key, lane, count, 2 * _DRAWS))
+        self.process.fit(z[order], model[order], reward[order], _compute_metric(z, importance), self.forest.low)
 
     def _fit_ranks(self, x: FloatArray) -> None:
         n = len(x)
@@ -195,8 +201,8 @@ class Experts:
             levels[:] = (column.searchsorted(knots, "left") + column.searchsorted(knots, "right")) / (2 * n)
 
 
-def _landmarks_first(error: FloatArray, draws: Draws) -> IntArray:
-    """Return the rows in a random order that favours those where the stack was wrong: near the arms' borders."""
+def _draw_landmark_order(error: FloatArray, draws: Draws) -> IntArray:
+    """Return the rows in a random order that favours rows where the stack was wrong: near the arms' borders."""
     rates = np.full(len(error), 0.3)
     if error.any():
         rates += error / error.mean()
@@ -205,7 +211,7 @@ def _landmarks_first(error: FloatArray, draws: Draws) -> IntArray:
     return np.argsort(times, kind="stable")
 
 
-def _metric(z: FloatArray, importance: FloatArray) -> FloatArray:
+def _compute_metric(z: FloatArray, importance: FloatArray) -> FloatArray:
     """Return the factors (d,) on ranks for the process: their squares are half equal, half the importances.
 
     Two rows are at a mean squared distance of 4.
@@ -214,6 +220,7 @@ def _metric(z: FloatArray, importance: FloatArray) -> FloatArray:
     usual = variance.mean()
     if usual < 1e-12:  # no feature varies
         return np.ones(len(variance))
+
     squares = np.ones(len(variance))
     if importance.any():
         squares += importance / importance.mean() * usual / (variance + 0.1 * usual)

@@ -5,8 +5,8 @@ by the squared error summed over the models. Values shrink along the path from t
 
     value of a model in a node = (sum of its rewards there + shrinkage * its value in the parent) / (rows + shrinkage),
 
-so a model without rows in a leaf takes the value of the nearest node that has some. Between two fits, rewards move the
-values of the leaves, and the splits stay.
+so a model without rows in a leaf takes the value of the nearest node that has such rows. Between two fits, rewards move
+the values of the leaves, and the splits stay.
 
 A forest of *rivals* assumes that one arm is right in each context, as in classification: a reward above the mean also
 counts as ``low``, the mean of the other rewards, for all other models.
@@ -49,7 +49,7 @@ class Draws(NamedTuple):
 
 
 class Sample(NamedTuple):
-    """The n rows of a fit. Rewards count from ``low``, so a rival's imputed reward adds nothing to a sum."""
+    """The n rows of a fit. Rewards are relative to ``low``, so a rival's imputed reward adds nothing to a sum."""
 
     z: Grid
     model: IntArray
@@ -63,11 +63,11 @@ class Growth(NamedTuple):
     prior: float  # the value of the root's parent
     shrinkage: float
     fewest: int
-    n_cuts: int  # each split is the best of so many
+    n_cuts: int  # each split is the best of this many random cuts
 
 
 class Nodes(NamedTuple):
-    """The nodes of a tree that grows, as `Forest` describes them."""
+    """The nodes of a growing tree; see the attributes of `Forest`."""
 
     feature: IntArray
     cut: FloatArray
@@ -106,6 +106,7 @@ def find_ranges(z: Grid, rows: IntArray, low: Grid, high: Grid, varying: IntArra
             value = z[unsigned(row), f]
             low[f] = min(low[f], value)
             high[f] = max(high[f], value)
+
     n_varying = 0
     for f in range(low.size):
         varying[unsigned(n_varying)] = f
@@ -125,15 +126,17 @@ def write_gains(
         for c in range(cuts.size):
             left[0, m, c] = 0.0
             left[1, m, c] = 0.0
+
     for row in rows:
         i = unsigned(row)
-        own_group = unsigned(group[i])
-        own_model = unsigned(model[i])
-        own_reward = reward[i]
+        row_group = unsigned(group[i])
+        row_model = unsigned(model[i])
+        row_reward = reward[i]
         for c in range(cuts.size):
             is_left = np.float64(z[i, unsigned(features[c])] <= cuts[c])
-            left[0, own_group, c] += is_left
-            left[1, own_model, c] += is_left * own_reward
+            left[0, row_group, c] += is_left
+            left[1, row_model, c] += is_left * row_reward
+
     for c in range(cuts.size):
         gains[c] = 0.0
     for m in range(n_models):
@@ -168,6 +171,7 @@ def grow(sample: Sample, growth: Growth, draws: Draws, tree: Nodes, importance: 
     feature, cut, link, value, weight = tree
     n, d = z.shape
     most_nodes, n_models = value.shape
+
     order = np.arange(n)
     nodes = np.empty((most_nodes, 3), np.int64)  # a node's rows are order[start:stop]; and its parent
     count = np.empty(n_models + 1)
@@ -179,6 +183,7 @@ def grow(sample: Sample, growth: Growth, draws: Draws, tree: Nodes, importance: 
     cuts = np.empty(n_cuts)
     gains = np.empty(n_cuts)
     left = np.empty((2, n_models + 1, n_cuts))
+
     nodes[0, 0] = 0
     nodes[0, 1] = n
     n_nodes = 1
@@ -201,9 +206,9 @@ def grow(sample: Sample, growth: Growth, draws: Draws, tree: Nodes, importance: 
             squares += reward[row] * reward[row]
         unsplit = 0.0
         for m in range(n_models):
-            above = value[nodes[node, 2], m] if node else prior
+            parent_value = value[nodes[node, 2], m] if node else prior
             weight[node, m] = count[m] + count[n_models] + shrinkage
-            value[node, m] = (total[m] + shrinkage * above) / weight[node, m]
+            value[node, m] = (total[m] + shrinkage * parent_value) / weight[node, m]
             unsplit += explained(total[m], count[m] + count[n_models])
         feature[node] = _LEAF
         cut[node] = 0.0
@@ -242,7 +247,7 @@ def grow(sample: Sample, growth: Growth, draws: Draws, tree: Nodes, importance: 
 
 
 @inline
-def leaf_of(feature: IntArray, cut: FloatArray, link: IntArray, node: int, z: FloatArray) -> int:
+def find_leaf(feature: IntArray, cut: FloatArray, link: IntArray, node: int, z: FloatArray) -> int:
     """Return the number of the leaf below a node that z falls into."""
     while feature[unsigned(node)] != _LEAF:
         at = unsigned(node)
@@ -259,7 +264,7 @@ def predict_by_forest(fields: tuple[Any, ...], z: FloatArray, out: FloatArray) -
         out[a] = 0.0
     for v in range(len(z)):
         for root in roots:
-            leaf = leaf_of(feature, cut, link, root, z[v])
+            leaf = find_leaf(feature, cut, link, root, z[v])
             for m in range(n_models):
                 out[unsigned(v * n_models + m)] += value[leaf, m]
     for a in range(out.size):
@@ -268,11 +273,11 @@ def predict_by_forest(fields: tuple[Any, ...], z: FloatArray, out: FloatArray) -
 
 @lean_kernel
 def add_to_leaves(fields: tuple[Any, ...], z: FloatArray, model: int, reward: float) -> float:
-    """Add one reward to the leaves of z (d,) in the `Trees`; return the mean value that they had."""
+    """Add one reward to the leaves of z (d,) in the `Trees`; return the leaves' mean value before the update."""
     roots, feature, cut, link, value, weight, bar, low = Trees(*fields)
     predicted = 0.0
     for root in roots:
-        leaf = leaf_of(feature, cut, link, root, z)
+        leaf = find_leaf(feature, cut, link, root, z)
         predicted += value[leaf, model]
         for m in range(value.shape[1]):
             if m == model or reward > bar:
@@ -282,7 +287,7 @@ def add_to_leaves(fields: tuple[Any, ...], z: FloatArray, model: int, reward: fl
     return predicted / roots.size
 
 
-def _on_grid(z: FloatArray) -> Grid:
+def _quantise_features(z: FloatArray) -> Grid:
     """Return z (n, d) in whole steps, padded to a multiple of 8 features: `find_ranges` is vectorised then."""
     n, d = z.shape
     steps = np.zeros((n, (d + 7) & ~7), np.int32)
@@ -302,8 +307,8 @@ class Forest:
     Attributes:
         roots: The first node of each tree.
         feature, cut: A node sends z to its second child if ``z[feature] > cut``.
-        link: How many nodes further on the first child is, and the second follows it; of a leaf, its number.
-        value, weight: Of each leaf and model, (leaves, M).
+        link: The offset from a node to its first child, which the second child follows. For a leaf, the leaf's number.
+        value, weight: The predicted reward and its weight in rows, for each leaf and model, (leaves, M).
         mean, low: At the last fit, the mean reward, and the mean of the rewards that did not exceed it.
     """
 
@@ -311,6 +316,7 @@ class Forest:
         self._shrinkage = shrinkage
         self._fewest = fewest
         self._rivals = rivals
+
         self.roots = np.zeros(0, np.int64)
         self.feature = np.zeros(0, np.int64)
         self.cut = np.zeros(0)
@@ -326,22 +332,26 @@ class Forest:
         n_models = self.value.shape[1]
         self.mean = float(max(reward.mean(), reward.min()))  # the mean of equal numbers can round to less
         self.low = float(reward[reward <= self.mean].mean())
+
         group = np.where(self._rivals & (reward > self.mean), n_models, model)
-        sample = Sample(z=_on_grid(z), model=model, group=group, reward=reward - self.low)
+        sample = Sample(z=_quantise_features(z), model=model, group=group, reward=reward - self.low)
         n_cuts = min(max(d // 2, 4), _MOST_CUTS)
         growth = Growth(prior=float(prior - self.low), shrinkage=self._shrinkage, fewest=self._fewest, n_cuts=n_cuts)
+
         room = min(2 * n, MOST_NODES)
         feature, link = np.empty((2, room), np.int64)
         cut = np.empty(room)
         value, weight = np.empty((2, room, n_models))
         nodes = Nodes(feature=feature, cut=cut, link=link, value=value, weight=weight)
+
         importance = np.zeros(d)
         trees = []
         for tree in range(TREES):
-            own = draws._replace(first=draws.first + tree * MOST_NODES * _MOST_CUTS)
-            size = grow(sample, growth, own, nodes, importance)
+            tree_draws = draws._replace(first=draws.first + tree * MOST_NODES * _MOST_CUTS)
+            size = grow(sample, growth, tree_draws, nodes, importance)
             leaves = np.flatnonzero(feature[:size] == _LEAF)
             trees.append((feature[:size].copy(), cut[:size].copy(), link[:size].copy(), value[leaves], weight[leaves]))
+
         self.roots = np.cumsum([0, *(len(tree[0]) for tree in trees[:-1])])
         self.feature, self.cut, self.link, self.value, self.weight = map(np.concatenate, zip(*trees, strict=True))
         self.link[self.feature == _LEAF] = np.arange(len(self.value))
@@ -350,6 +360,6 @@ class Forest:
         return importance
 
     def fields(self) -> tuple[Any, ...]:
-        """Return those of `Trees`, which hold until the next fit."""
+        """Return the fields of `Trees`, which are valid until the next fit."""
         bar = self.mean if self._rivals else math.inf
         return self.roots, self.feature, self.cut, self.link, self.value, self.weight, bar, self.low

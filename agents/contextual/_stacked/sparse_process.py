@@ -33,7 +33,7 @@ __all__ = ["LANDMARKS", "Process", "SparseProcess", "add_deviations", "condition
 LANDMARKS = 128  # of each model; a multiple of 8
 _NOVEL = 1e-4  # least variance outside the span for a new landmark: closer ones would make L singular
 _NOISES = (0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 3.0, 10.0, 30.0, 100.0)  # variances, as multiples of the signal's
-_USUAL_NOISE = 0.3  # the first one, and the median of a log-normal prior
+_USUAL_NOISE = 0.3  # the initial noise, and the median of a log-normal prior
 
 
 class Process(NamedTuple):
@@ -52,16 +52,27 @@ class Process(NamedTuple):
     noise: float
 
 
+class _Fit(NamedTuple):
+    """The hyperparameters that fit best for one noise variance."""
+
+    loss: float  # -2 log posterior of the noise
+    noise: float
+    signal: float
+    level: float
+    factors: FloatArray  # the Cholesky factor of each model's ``gram + noise I``
+
+
 @lean_kernel
 def write_similarities(landmarks: FloatArray, size: int, metric: FloatArray, z: FloatArray, k: FloatArray) -> None:
     """Write the kernel between z (d,) and the first ``size`` landmarks (d, capacity) into k, and 0 beyond them."""
     for j in range(k.size):
         k[j] = 0.0
     for f in range(z.size):
-        own = z[f] * metric[f]
+        coordinate = z[f] * metric[f]
         for j in range(size):
-            step = landmarks[f, j] - own
+            step = landmarks[f, j] - coordinate
             k[j] += step * step
+
     for j in range(size):
         distance = np.sqrt(k[j])
         k[j] = (1.0 + distance) * exp(-distance)
@@ -90,6 +101,7 @@ def embed(
     outside = whiten(lower, size, phi, block)
     if size == phi.size or outside <= _NOVEL:
         return size
+
     phi[size] = np.sqrt(outside)
     for j in range(size + 1):
         lower[start(size) + j] = phi[j]
@@ -100,7 +112,7 @@ def embed(
 
 @kernel
 def embed_all(landmarks: FloatArray, lower: FloatArray, metric: FloatArray, z: FloatArray, phi: FloatArray) -> int:
-    """`embed` the rows of z (n, d) one after the other, beginning without landmarks; return their number."""
+    """Apply `embed` to each row of z (n, d), beginning without landmarks; return the number of landmarks."""
     block = np.empty(64)
     size = 0
     for i in range(len(z)):
@@ -118,20 +130,23 @@ def write_dual(lower: FloatArray, size: int, mean: FloatArray, dual: FloatArray)
 
 @kernel
 def condition(fields: tuple[Any, ...], z: FloatArray, m: int, reward: float) -> float:
-    """Condition model m of a `Process` on a reward at z (d,); return the mean that it predicted before."""
+    """Condition model m of a `Process` on a reward at z (d,); return the mean predicted before the update."""
     landmarks, lower, sizes, covariance, mean, dual, metric, _, level, _, noise = Process(*fields)
     target = reward - level
     block = np.empty(64)
     phi = np.empty(mean.shape[1])
     gain = np.zeros(mean.shape[1])
+
     sizes[m] = embed(landmarks[m], lower[m], sizes[m], metric, z, phi, block)
     padded = (sizes[m] + 7) & ~7
     product(covariance[m], padded, phi, gain, block)
+
     predicted = 0.0
     variance = noise
     for j in range(sizes[m]):
         predicted += mean[m, j] * phi[j]
         variance += gain[j] * phi[j]
+
     for j in range(sizes[m]):
         mean[m, j] += (target - predicted) / variance * gain[j]
     add_outer(covariance[m], padded, -1.0 / variance, gain)
@@ -154,15 +169,16 @@ def predict_by_process(fields: tuple[Any, ...], z: FloatArray, out: FloatArray) 
 
 @kernel
 def add_deviations(fields: tuple[Any, ...], times: float, scores: FloatArray) -> None:
-    """Add so many standard deviations at the latest prediction of a `Process` to the scores (K,) that could win.
+    """Add ``times`` standard deviations of a `Process`'s latest prediction to the scores (K,) that could win.
 
     A deviation is at most the signal. So arms are visited from the largest score down, until the rest cannot catch up.
-    Their k is used up.
+    The similarities k of the visited arms are overwritten.
     """
     _, lower, sizes, covariance, _, _, _, k, _, signal, _ = Process(*fields)
     factor = times * signal
     block = np.empty(64)
     sums = np.empty(k.shape[1])
+
     waiting = scores.copy()
     best = -HUGE
     for visited in range(scores.size):
@@ -173,12 +189,14 @@ def add_deviations(fields: tuple[Any, ...], times: float, scores: FloatArray) ->
         if waiting[a] + factor <= best:
             return
         waiting[a] = -HUGE
+
         if visited == 0:
             rivals = 0
             for other in range(scores.size):
                 rivals += waiting[other] + factor >= scores[a]
             if rivals == 0:  # the leader wins whatever the deviations are
                 return
+
         m = a % len(sizes)
         outside = whiten(lower[m], sizes[m], k[a], block)
         inside = square(covariance[m], sizes[m], k[a], sums, block)
@@ -198,9 +216,11 @@ def evidence(gram: FloatArray, size: int, moments: FloatArray, noise: float, low
     for j in range(size):
         matrix[start(j) + j] += noise
     cholesky(matrix, size, noise, lower)
+
     solved = moments.copy()
     solve_lower(lower, size, solved[0], block)
     solve_lower(lower, size, solved[1], block)
+
     terms = np.zeros(4)
     for j in range(size):
         pivot = lower[start(j) + j]
@@ -231,7 +251,7 @@ class SparseProcess:
         self._forget(n_models, 0)
 
     def _forget(self, n_models: int, capacity: int) -> None:
-        """Return to the prior, with room for so many landmarks."""
+        """Return to the prior, with room for ``capacity`` landmarks."""
         diagonal = np.cumsum(np.arange(1, capacity + 1)) - 1
         self.landmarks = np.zeros((n_models, len(self.metric), capacity))
         self.sizes = np.zeros(n_models, np.int64)
@@ -244,11 +264,12 @@ class SparseProcess:
     def fit(self, z: FloatArray, model: IntArray, reward: FloatArray, metric: FloatArray, low: float) -> None:
         """Learn n rows afresh. Each model's first rows become its landmarks.
 
-        The level is halfway between its estimate and ``low``: arms are mostly seen where they pay, so far from its
-        rows an arm earns less than they suggest.
+        The level is halfway between its estimate and ``low``. Arms are mostly played where they pay, so far from its
+        rows an arm earns less than the rows suggest.
         """
         self.metric = metric
         self._forget(len(self.sizes), LANDMARKS)
+
         grams = np.zeros(self.lower.shape)
         moments = np.zeros((len(self.sizes), 2, LANDMARKS))  # phi' reward and phi' 1
         seen = np.unique(model)
@@ -259,9 +280,9 @@ class SparseProcess:
             add_rows(grams[m], moments[m, 0, :size], phi, reward[rows], np.arange(len(rows)))
             moments[m, 1] = phi.sum(axis=0)
 
-        at = _NOISES.index(self.noise)  # a fit moves it by one step at most
-        fits = [self._likelihood(grams, moments, reward, noise) for noise in _NOISES[max(at - 1, 0) : at + 2]]
-        _, self.noise, signal, level, factors = min(fits, key=lambda fit: fit[0])
+        at = _NOISES.index(self.noise)  # a fit moves the noise by one step at most
+        fits = [self._fit_hyperparameters(grams, moments, reward, noise) for noise in _NOISES[max(at - 1, 0) : at + 2]]
+        _, self.noise, signal, level, factors = min(fits, key=lambda fit: fit.loss)
         # No variable deviates by more than half its range. The likelihood explains a jump in the mean by a far larger
         # signal, and the share of it that lies outside the span would be explored for ever.
         self.signal = min(signal, 0.5 * float(np.ptp(reward)))
@@ -277,24 +298,24 @@ class SparseProcess:
             inverse *= self.noise
             write_dual(self.lower[m], size, self.mean[m], self.dual[m])
 
-    def _likelihood(
-        self, grams: FloatArray, moments: FloatArray, reward: FloatArray, noise: float
-    ) -> tuple[float, float, float, float, FloatArray]:
-        """Return -2 log posterior of a noise, this noise, the best signal and level for it, and the factors of A."""
+    def _fit_hyperparameters(self, grams: FloatArray, moments: FloatArray, reward: FloatArray, noise: float) -> _Fit:
+        """Return the most likely signal and level for a given noise, with the loss of that fit."""
         n = len(reward)
         factors = np.empty(grams.shape)
         terms = np.zeros(4)
         for m in np.flatnonzero(self.sizes):
             terms += evidence(grams[m], self.sizes[m], moments[m], noise, factors[m])
+
         # By Woodbury's identity: r' C^-1 r, r' C^-1 1 and 1' C^-1 1, for C = phi phi' + noise I.
         squares, cross, ones = (np.array([(reward * reward).sum(), reward.sum(), n]) - terms[:3]) / noise
         level = cross / ones
         variance = max(squares - level * cross, 0.0) / n
-        surprise = log(noise / _USUAL_NOISE)
-        loss = n * log(max(variance * noise, 1e-300)) + terms[3] + 0.5 * surprise * surprise
-        return loss, noise, float(np.sqrt(variance)), float(level), factors
+
+        log_ratio = log(noise / _USUAL_NOISE)
+        loss = n * log(max(variance * noise, 1e-300)) + terms[3] + 0.5 * log_ratio * log_ratio
+        return _Fit(loss, noise, float(np.sqrt(variance)), float(level), factors)
 
     def fields(self) -> tuple[Any, ...]:
-        """Return those of a `Process`, which hold until the next fit."""
+        """Return the fields of a `Process`, which are valid until the next fit."""
         posterior = (self.landmarks, self.lower, self.sizes, self.covariance, self.mean, self.dual)
         return *posterior, self.metric, self._k, self.level, self.signal, self.noise

@@ -1,6 +1,6 @@
 """Online stacked regression: the convex mixture of P experts with the least recent squared error.
 
-Each expert predicts a reward before it learns it. After n such rewards, with e the vector of the experts' errors,
+Each expert predicts a reward before learning from it. After n such rewards, with e the vector of the experts' errors,
 
     products += 2 / (n + 1) * (e e' - products)
 
@@ -39,8 +39,8 @@ def restack(errors: FloatArray, count: float, products: FloatArray, weights: Flo
     """Learn from the experts' errors on one reward of lane b, and move its weights towards the best mixture.
 
     Args:
-        errors: Each expert's prediction less the reward, (P,).
-        count: n, the number of rewards that the lane's experts have predicted, with this one.
+        errors: Each expert's prediction minus the reward, (P,).
+        count: n, the number of rewards that the lane's experts have predicted, including this reward.
         products: Mean products of the errors, (P, P, B); at first 0.
         weights: The mixture, (P, B); at first 1 / P.
         b: The lane.
@@ -50,6 +50,7 @@ def restack(errors: FloatArray, count: float, products: FloatArray, weights: Flo
     for i in range(n_experts):
         for j in range(n_experts):
             products[i, j, b] += rate * (errors[i] * errors[j] - products[i, j, b])
+
     penalty = 2.0 / count * mean_squared_error(products, weights, b)
     for i in range(n_experts):
         for j in range(i):
