@@ -38,8 +38,8 @@ class Adversary:
         stream: Network stream of the batch.
         learners: The malicious learners, shape (L,).
         attack: The kind of lie.
-        means: The means of each one's bandit, shape (L, K, 1), or (L, K, B) if replications differ.
-        extremes: The least and the largest reward that they pretend to get, shape (2, 1) or (2, B).
+        means: The means of each malicious learner's bandit, shape (L, K, 1), or (L, K, B) if replications differ.
+        extremes: The least and the largest reward that these learners pretend to get, shape (2, 1) or (2, B).
 
     Attributes:
         learners, attack: As given.
@@ -57,6 +57,7 @@ class Adversary:
         """Choose the arms to lie about, anew whenever the means change. The arguments are the constructor's."""
         attack = self.attack
         self._low, self._high = extremes
+
         best = means == means.max(axis=1, keepdims=True)
         rank = np.argsort(np.argsort(means, axis=1, kind="stable"), axis=1)  # 0 for the worst arm
         self._targets: BoolArray  # arms that always seem to pay `_false_reward`, in the shape of the means
@@ -73,12 +74,12 @@ class Adversary:
 
     def falsify_rewards(self, action: IntArray, reward: FloatArray) -> None:
         """Overwrite the rewards of the malicious learners; the arrays are those of all learners, (N, B)."""
-        true = reward[self.learners]
+        true_reward = reward[self.learners]
         if self.attack == "invert":
-            reward[self.learners] = self._low + self._high - true
+            reward[self.learners] = self._low + self._high - true_reward
         else:
             targeted = np.take_along_axis(self._targets, action[self.learners, None], axis=1)[:, 0]
-            reward[self.learners] = np.where(targeted, self._false_reward, true)
+            reward[self.learners] = np.where(targeted, self._false_reward, true_reward)
 
     def false_offers(self, t: int, offers: IntArray) -> IntArray:
         """Return the arms (N, B) that learners recommend, with a bad one for each malicious learner that replies."""

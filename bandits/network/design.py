@@ -18,7 +18,7 @@ class Design:
     Attributes:
         n_bandits: Number of bandits M.
         most_peers: As given.
-        rank: Rank of each learner among those of its bandit, from 0, shape (N,).
+        rank: Rank of each learner among the learners of its bandit, from 0, shape (N,).
         group_size: Number of learners with the same bandit, including the learner itself, shape (N,).
     """
 
@@ -26,7 +26,7 @@ class Design:
         self.most_peers = most_peers
         self.n_bandits = int(bandit.max()) + 1
         self._by_bandit = np.argsort(bandit, kind="stable")  # the learners, sorted by bandit and then by rank
-        self._first = np.searchsorted(bandit[self._by_bandit], bandit)  # where each one's bandit begins there
+        self._first = np.searchsorted(bandit[self._by_bandit], bandit)  # start of each learner's bandit in that order
         self.rank = np.argsort(self._by_bandit) - self._first
         self.group_size = np.bincount(bandit)[bandit].astype(np.int64)
 

@@ -11,12 +11,12 @@ from ..numerics.arrays import BoolArray, FloatArray, IntArray
 
 
 class Edges(NamedTuple):
-    """The E positive entries of an N x N matrix, sorted by row and then by column. Memory follows E, not N^2.
+    """The E positive entries of an N x N matrix, sorted by row and then by column. Memory is O(E), not O(N^2).
 
     Attributes:
         start: The edges of row i are ``start[i]`` up to ``start[i + 1]``, shape (N + 1,).
         partner: The column of each edge, shape (E,).
-        weight: Its entry, shape (E,).
+        weight: The matrix entry of each edge, shape (E,).
     """
 
     start: IntArray
@@ -41,7 +41,7 @@ class Edges(NamedTuple):
     def look_up(self, asker: IntArray, partner: IntArray) -> FloatArray:
         """Return the entries at these rows and columns; 0 where there is no edge."""
         n = self.n_learners
-        codes = np.append(self.asker * n + self.partner, n * n)  # the last one ends every search
+        codes = np.append(self.asker * n + self.partner, n * n)  # the last code is a sentinel
         wanted = asker * n + partner
         position = np.searchsorted(codes, wanted)
         return np.where(codes[position] == wanted, np.append(self.weight, 0.0)[position], 0.0)
@@ -63,7 +63,7 @@ class Edges(NamedTuple):
         return csr_array((self.weight, self.partner, self.start), shape=(self.n_learners, self.n_learners))
 
 
-def edges_of_pairs(n_learners: int, asker: IntArray, partner: IntArray, weight: FloatArray | None = None) -> Edges:
+def pairs_to_edges(n_learners: int, asker: IntArray, partner: IntArray, weight: FloatArray | None = None) -> Edges:
     """Sort pairs of learners into edges, by default of weight 1. Of repeated pairs, the first counts."""
     codes = asker.astype(np.int64) * n_learners + partner
     weight = np.ones(codes.size) if weight is None else weight
@@ -74,21 +74,21 @@ def edges_of_pairs(n_learners: int, asker: IntArray, partner: IntArray, weight: 
     return Edges(start, codes % n_learners, np.ascontiguousarray(weight, dtype=np.float64))
 
 
-def edges_of_matrix(matrix: NDArray[Any] | Edges) -> Edges:
+def matrix_to_edges(matrix: NDArray[Any] | Edges) -> Edges:
     """Return the positive entries of a matrix (N, N); edges stay as they are."""
     if isinstance(matrix, Edges):
         return matrix
     asker, partner = np.nonzero(matrix > 0)
-    return edges_of_pairs(len(matrix), asker, partner, matrix[asker, partner])
+    return pairs_to_edges(len(matrix), asker, partner, matrix[asker, partner])
 
 
 def complete_edges(n_learners: int) -> Edges:
     """Return the gossip matrix in which every learner asks all others equally often."""
-    edges = edges_of_matrix(~np.eye(n_learners, dtype=np.bool_))
+    edges = matrix_to_edges(~np.eye(n_learners, dtype=np.bool_))
     return edges._replace(weight=edges.weight / max(1, n_learners - 1))
 
 
 def edges_to_peers(members: IntArray) -> Edges:
     """Return an edge from each learner to the other members of its group, (N, r), which is filled up with -1."""
     asker, rank = np.nonzero((members >= 0) & (members != np.arange(len(members))[:, None]))
-    return edges_of_pairs(len(members), asker, members[asker, rank])
+    return pairs_to_edges(len(members), asker, members[asker, rank])

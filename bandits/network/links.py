@@ -29,11 +29,12 @@ class Faults(NamedTuple):
     """The faults that the messages of one round meet.
 
     Attributes:
-        part_now: The part of the network that each learner is in when a message is sent, (N,); -1 if it is away.
+        part_now: The part of the network that each learner is in when a message is sent, (N,); -1 for an absent
+            learner.
         part_on_arrival: The same after the delay.
         loss: Probability that a message is lost.
         budget: Largest number of messages to a learner.
-        hops: Number of messages that one counts as: 2 if a server relays it.
+        hops: Number of messages counted for each message sent: 2 if a server relays messages.
         active: Whether each of the links in question is active, (E, B); empty if all are.
     """
 
@@ -50,7 +51,7 @@ class Questions(NamedTuple):
 
     Attributes:
         first_slot: Slots ``first_slot + i`` and ``first_slot + N + i`` of the uniforms belong to learner i.
-        partners: Whom each learner may ask, with the `running_sums` of the odds as weights.
+        partners: Whom each learner may ask, with the `accumulate_weights` of the odds as weights.
         asking: Whether each learner asks, (N, B).
         offers: The arm that each learner replies with, (N, B); -1 for no reply.
         members: Each learner's group, (N, r), to which replies are handed over; r may be 0.
@@ -66,7 +67,7 @@ class Questions(NamedTuple):
 
 
 @kernel
-def running_sums(edges: Edges) -> Edges:
+def accumulate_weights(edges: Edges) -> Edges:
     """Replace the weights of each row by their running sum."""
     sums = edges.weight.copy()
     for i in range(edges.start.size - 1):
@@ -77,7 +78,7 @@ def running_sums(edges: Edges) -> Edges:
 
 @inline
 def draw_partner(partners: Edges, asker: int, uniform: float) -> int:
-    """The partner at which the running sum of the odds passes the uniform's share; -1 if there is none."""
+    """Draw a partner by inverting the running sum of the odds at ``uniform``; return -1 if there is no partner."""
     low, high = partners.start[asker], partners.start[asker + 1] - 1
     if high < low:
         return -1
@@ -93,7 +94,7 @@ def draw_partner(partners: Edges, asker: int, uniform: float) -> int:
 
 @inline
 def draw_active_partner(partners: Edges, active: BoolArray, asker: int, uniform: float) -> int:
-    """Like `draw_partner`, among the links that are ``active``, (E,)."""
+    """Draw a partner as `draw_partner` does, but only among the ``active`` links, (E,)."""
     first, end = partners.start[asker], partners.start[asker + 1]
     total = 0.0
     for e in range(first, end):
@@ -117,13 +118,13 @@ def _get_odds(partners: Edges, first: int, e: int) -> float:
 
 @inline
 def is_up(part: IntArray, i: int, j: int) -> bool:
-    """Whether messages pass between two learners."""
+    """Return whether messages pass between two learners."""
     return bool(part[i] >= 0 and part[i] == part[j])
 
 
 @inline
-def receiver_of(asker: int, partner: int, arm: int, group: IntArray) -> int:
-    """The learner that gets a reply: the asker, or if it comes from outside its ``group`` (r,), a member of that."""
+def find_receiver(asker: int, partner: int, arm: int, group: IntArray) -> int:
+    """Return the receiver of a reply: the asker if the partner is in ``group`` (r,), else the member for that arm."""
     size = 0
     for member in group:
         if member == partner:
@@ -139,22 +140,24 @@ def exchange(key: Key, t: int, questions: Questions, faults: Faults, messages: I
     """Serve every learner that asks: draw its partner, count the reply, lose it or deliver it.
 
     Args:
-        key: Of the network stream.
+        key: Key of the network stream.
         t: Round.
         questions: Who asks whom, and the replies.
         faults: The faults of this round.
         messages: Count of messages to each learner, (N, B); it is updated.
 
     Returns:
-        Sender, receiver and arm as in `Messages`, and the partner that replied, even if in vain: (4, N, B).
+        Sender, receiver and arm as in `Messages`, and the partner that replied, even if the reply was lost: (4, N, B).
     """
     offers = questions.offers
     n_learners, size = offers.shape
     replies = np.full((4, n_learners, size), -1)
+
     for i in range(n_learners):
         for b in range(size):
             if not questions.asking[i, b]:
                 continue
+
             slot = questions.first_slot + i
             uniform = uniform_at(key, b, t, slot)
             if faults.active.size:
@@ -163,12 +166,14 @@ def exchange(key: Key, t: int, questions: Questions, faults: Faults, messages: I
                 partner = draw_partner(questions.partners, i, uniform)
             if partner < 0 or not is_up(faults.part_now, i, partner) or offers[partner, b] < 0:
                 continue
-            receiver = receiver_of(i, partner, offers[partner, b], questions.members[i])
+
+            receiver = find_receiver(i, partner, offers[partner, b], questions.members[i])
             payer = i if questions.charge_asker else receiver
             if messages[payer, b] + faults.hops > faults.budget or not is_up(faults.part_now, payer, partner):
                 continue
             messages[payer, b] += faults.hops
             replies[3, i, b] = partner
+
             if faults.loss > 0.0 and uniform_at(key, b, t, slot + n_learners) < faults.loss:
                 continue
             if is_up(faults.part_now, receiver, partner) and is_up(faults.part_on_arrival, receiver, partner):
@@ -192,18 +197,19 @@ def transmit(
     """Count a message on each link, and return whether it arrives, (E, B).
 
     Args:
-        key: Of the network stream.
+        key: Key of the network stream.
         t: Round.
         pairs: Receiver and sender of each link, (E, 2).
         sizes: Bits of each message, (E, B); -1 where there is none.
-        both_ways: Each of the two sends one, and both arrive or neither does.
+        both_ways: Whether both ends of a link send a message. Then both messages arrive, or neither does.
         faults: The faults of this round.
         messages: Count of messages to each learner, (N, B); it is updated.
-        bits: Their size, likewise.
+        bits: Total size of these messages, (N, B); it is updated.
     """
     n_learners, size = messages.shape
     arrives = np.zeros((pairs.shape[0], size), dtype=np.bool_)
     room = faults.budget - faults.hops
+
     for e in range(pairs.shape[0]):
         i, j = pairs[e, 0], pairs[e, 1]
         if not is_up(faults.part_now, i, j):
@@ -211,6 +217,7 @@ def transmit(
         for b in range(size):
             if sizes[e, b] < 0 or messages[i, b] > room or (both_ways and messages[j, b] > room):
                 continue
+
             messages[i, b] += faults.hops
             bits[i, b] += faults.hops * sizes[e, b]
             if both_ways:
@@ -222,10 +229,10 @@ def transmit(
 
 
 def bits_of(values: NDArray[Any]) -> int:
-    """Size of an array in bits: each number has the width of its type, and a boolean 1.
+    """Return the size of an array in bits: a number has the width of its type, and a boolean has 1 bit.
 
     Raises:
-        ValueError: It holds something else.
+        ValueError: The array holds neither real numbers nor booleans.
     """
     if values.dtype.kind not in "biuf":
         raise ValueError(f"values must be real numbers or booleans, got {values.dtype}")
@@ -262,7 +269,7 @@ class Links:
         self._splits = [tuple(spell) for spell in splits]
 
     def ask(self, t: int, questions: Questions, bits: int) -> IntArray:
-        """Carry replies of so many ``bits`` each: see `exchange`."""
+        """Run `exchange` under the faults of round t, and count ``bits`` for each reply."""
         faults = self.find_faults(t)
         if self.schedule is not None and questions.first_slot == 0:  # peers talk outside the graph
             partners = questions.partners
@@ -281,7 +288,7 @@ class Links:
         return transmit(self._key, t, pairs, sizes, both_ways, self.find_faults(t), self.messages, self.bits)
 
     def row_bits(self, values: NDArray[Any]) -> int:
-        """Size in bits of one learner's part of ``values`` (N, ..., B), in one replication.
+        """Return the size in bits of one learner's part of ``values`` (N, ..., B), in one replication.
 
         Raises:
             ValueError: The array has another shape, or holds no numbers.

@@ -39,8 +39,8 @@ class Arrays:
 
     Attributes:
         sender: The neighbour, shape (N, D, B); -1 if no message arrives.
-        values: Its array, shape (N, D, ..., B); zeros if no message arrives.
-        sent: The round in which it was sent.
+        values: The neighbour's array, shape (N, D, ..., B); zeros if no message arrives.
+        sent: The round in which the messages were sent.
     """
 
     sender: IntArray

@@ -18,13 +18,13 @@ import numpy as np
 from ..errors import UnsupportedProblem
 from ..numerics.arrays import BoolArray, FloatArray, IntArray
 from ..numerics.kernels import kernel
-from .edges import Edges, edges_of_matrix
+from .edges import Edges, matrix_to_edges
 from .links import Links
 
-_DIGITS = 7  # of what comes from LAPACK, whose last digits differ between machines
+_DIGITS = 7  # decimals kept of LAPACK's results, whose last digits differ between machines
 
 
-def metropolis(links: Edges, has_own_weight: BoolArray) -> Edges:
+def compute_metropolis_weights(links: Edges, has_own_weight: BoolArray) -> Edges:
     """Return the Metropolis weights on some links of a gossip matrix, whose diagonal is positive where marked, (N,).
 
     A learner with d neighbours, unless it has a weight of its own, keeps ``1 / (d + 1)`` and offers the rest in
@@ -38,6 +38,7 @@ def metropolis(links: Edges, has_own_weight: BoolArray) -> Edges:
     degree = np.diff(links.start)[asker]
     factor = degree / (degree + 1) / links.row_sums()[asker]
     offers = links._replace(weight=np.where(has_own_weight[asker], links.weight, links.weight * factor))
+
     returned = offers.look_up(links.partner, asker)
     for i, j in zip(asker[returned == 0], links.partner[returned == 0], strict=True):
         raise UnsupportedProblem(
@@ -49,7 +50,7 @@ def metropolis(links: Edges, has_own_weight: BoolArray) -> Edges:
 
 @kernel
 def flows(weights: FloatArray, pairs: IntArray, arrives: BoolArray, values: FloatArray) -> FloatArray:
-    """``(W - I) values`` over the links (E, 2) with weights (E,) that work, (E, B); values are (N, n, B)."""
+    """Return ``(W - I) values`` for values (N, n, B), over the links (E, 2) with weights (E,) that work, (E, B)."""
     change = np.zeros_like(values)
     weight = np.empty(values.shape[2])
     flow = np.empty(values.shape[2])
@@ -69,7 +70,7 @@ def flows(weights: FloatArray, pairs: IntArray, arrives: BoolArray, values: Floa
 
 @kernel
 def compute_varying_flows(pairs: IntArray, arrives: BoolArray, values: FloatArray) -> FloatArray:
-    """Like `flows`, with the Metropolis weights of the links that work in each replication."""
+    """Return ``(W - I) values``, where W has the Metropolis weights of the links that work in each replication."""
     degree = np.zeros((values.shape[0], values.shape[2]))
     for e in range(pairs.shape[0]):
         for b in range(values.shape[2]):
@@ -93,23 +94,24 @@ class Mixer:
     """Average consensus on one array of every learner. `Network.mixer` makes one.
 
     Attributes:
-        size: Number of learners that each is connected with, including itself, shape (N,). Values tend to their mean
-            over these.
-        rounds: Rounds that one step takes: 1 and the delay.
+        size: Number of learners in each learner's connected component, shape (N,). Values tend to their mean over
+            the component.
+        rounds: Rounds that one step takes: 1 plus the delay.
     """
 
     def __init__(self, links: Links, weights: FloatArray | Edges) -> None:
         from scipy.sparse.csgraph import connected_components
 
-        edges = edges_of_matrix(weights)
+        edges = matrix_to_edges(weights)
         self._edges = edges.select(edges.asker != edges.partner)
         self.rounds = links.delay + 1
         self._component = connected_components(self._edges.to_scipy(), directed=False)[1]
         self.size: IntArray = np.bincount(self._component)[self._component]
         self._links = links
-        once = edges.select(edges.asker < edges.partner)
-        self._pairs = np.stack([once.asker, once.partner], axis=1)
-        self._pair_weights = once.weight
+
+        undirected = edges.select(edges.asker < edges.partner)
+        self._pairs = np.stack([undirected.asker, undirected.partner], axis=1)
+        self._pair_weights = undirected.weight
         self._under_way: FloatArray | None = None
         self._arrives = np.zeros((len(self._pairs), links.messages.shape[1]), dtype=np.bool_)
         self._due = self._last = 0
@@ -117,7 +119,7 @@ class Mixer:
     def mix(self, t: int, values: FloatArray) -> FloatArray:
         """Return ``W values`` for float64 of shape (N, ..., B), as a new array; each link carries two messages.
 
-        With a delay, call it once in each round of a step. It returns the values unchanged until the step
+        With a delay, call this method once in each round of a step. It returns the values unchanged until the step
         ends; what a learner adds meanwhile is kept, and mixed in the next step.
         """
         if values.dtype != np.float64:
@@ -125,11 +127,13 @@ class Mixer:
         if self.rounds > 1 and t == self._last:
             raise ValueError(f"a mixer with a delay was called twice in round {t}: use one mixer for each array")
         self._last = t
+
         if self._under_way is None:
             self._links.row_bits(values)  # checks the shape
             table = np.ascontiguousarray(values).reshape(len(values), -1, values.shape[-1])
             self._under_way = self._begin_step(t, table).reshape(values.shape)
             self._due = t + self.rounds - 1
+
         if t < self._due:
             return values.copy()
         mixed = self._under_way
@@ -145,7 +149,7 @@ class Mixer:
         return flows(self._pair_weights, self._pairs, self._arrives, table)
 
     def exchanged(self) -> BoolArray:
-        """Whether any link of each learner worked in the step that began last, shape (N, B)."""
+        """Return whether any link of each learner worked in the step that began last, shape (N, B)."""
         works = np.zeros(self._links.messages.shape, dtype=np.bool_)
         link, lane = np.nonzero(self._arrives)
         works[self._pairs[link].T, lane] = True

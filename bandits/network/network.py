@@ -13,10 +13,10 @@ from ..errors import UnsupportedProblem
 from ..numerics.arrays import BoolArray, FloatArray, IntArray
 from ..numerics.streams import Stream
 from .adversary import Adversary
-from .edges import Edges, complete_edges, edges_of_matrix, edges_to_peers
-from .links import Links, Questions, running_sums
+from .edges import Edges, complete_edges, edges_to_peers, matrix_to_edges
+from .links import Links, Questions, accumulate_weights
 from .messages import Arrays, Messages
-from .mixing import Mixer, metropolis
+from .mixing import Mixer, compute_metropolis_weights
 from .schedule import ActiveLinks, LinkSchedule
 from .server import Server, ServerMixer
 
@@ -48,8 +48,8 @@ class Network:
         bits: Size of these messages in bits, and of the learner's requests for arrays, shape (N, B).
         delay: As given.
         faults: Names of the faults in force, among "loss", "budget", "away", "splits" and "active_links".
-        reliable: Whether every message arrives, if late: there is none of these faults.
-        silent: Whether no message ever arrives, for the loss is 1 or the budget 0.
+        reliable: Whether every message arrives, perhaps late: there is none of these faults.
+        silent: Whether no message ever arrives, because the loss is 1 or the budget 0.
         complete: Whether all learners are each other's neighbours.
         forgers: The malicious learners that relay their own statistics in the name of others, shape (L,).
     """
@@ -74,7 +74,7 @@ class Network:
             self.n_learners = gossip
             self.complete = True
         else:
-            self.gossip = edges_of_matrix(gossip)
+            self.gossip = matrix_to_edges(gossip)
             self.n_learners = self.gossip.n_learners
             self.complete = self.neighbours.partner.size == self.n_learners * (self.n_learners - 1)
 
@@ -105,7 +105,7 @@ class Network:
 
     @cached_property
     def gossip(self) -> Edges:
-        """The gossip matrix. The constructor has set it, unless the graph is complete."""
+        """The gossip matrix. A complete graph is built here on demand; the constructor sets any other graph."""
         return complete_edges(self.n_learners)
 
     @cached_property
@@ -126,7 +126,7 @@ class Network:
 
     @cached_property
     def _partners(self) -> Edges:
-        return running_sums(self.gossip)
+        return accumulate_weights(self.gossip)
 
     # --- arms
 
@@ -155,21 +155,21 @@ class Network:
         partners = self._partners
         if among is not None:
             gossip = self.gossip
-            partners = running_sums(gossip.select(among[gossip.asker] == among[gossip.partner]))
+            partners = accumulate_weights(gossip.select(among[gossip.asker] == among[gossip.partner]))
         members = self._nobody if hand_over is None else hand_over
         asking = self._everyone if asking is None else asking
         self._ask(t, Questions(0, partners, asking, offers, members, charge_asker))
 
     def pull_peer(self, t: int, offers: IntArray, members: IntArray) -> None:
         """Let every learner ask a random peer, outside the graph. ``members`` is like ``hand_over`` in `pull`."""
-        peers = running_sums(edges_to_peers(members))
+        peers = accumulate_weights(edges_to_peers(members))
         self._ask(t, Questions(2 * self.n_learners, peers, self._everyone, offers, self._nobody))
 
     def pull_all_peers(self, t: int, offers: IntArray, members: IntArray, topic: str = "") -> None:
         """Let every learner ask each of its peers. The replies of each rank arrive together, with this ``topic``."""
         n = self.n_learners
         for rank in range(members.shape[1]):
-            peer = running_sums(edges_to_peers(members[:, rank, None]))
+            peer = accumulate_weights(edges_to_peers(members[:, rank, None]))
             self._ask(t, Questions((4 + n + 2 * rank) * n, peer, self._everyone, offers, self._nobody), topic)
 
     def arrivals(self, t: int) -> list[Messages]:
@@ -191,30 +191,35 @@ class Network:
         any_arm = np.zeros_like(self.messages)
         questions = Questions(0, self._partners, self._everyone, any_arm, self._nobody)
         sender, _, _, partner = self._links.ask(t, questions, bits=0)
+
         reply_bits: IntArray | int
         if callable(values):
             replies, reply_bits = values(partner)
             self._links.row_bits(replies)  # checks the shape
         else:
             reply_bits = self._links.row_bits(values)
-            replies = np.take_along_axis(values, _like(np.maximum(partner, 0), values), axis=0)
+            replies = np.take_along_axis(values, _expand_like(np.maximum(partner, 0), values), axis=0)
+
         self.bits += self._links.hops * (partner >= 0) * (request_bits + reply_bits)
-        replies = np.where(_like(sender >= 0, replies), replies, replies.dtype.type(0))
+        replies = np.where(_expand_like(sender >= 0, replies), replies, replies.dtype.type(0))
         self._arrays_under_way.setdefault(t + self.delay, []).append(Arrays(sender[:, None], replies[:, None], t))
 
     def send(self, t: int, values: NDArray[Any]) -> None:
-        """Let every learner send its row of ``values``, shape (N, ..., B), to all whose neighbour it is.
+        """Let every learner send its row of ``values``, shape (N, ..., B), to all learners that hear the sender.
 
         Each number costs the bits of its type: 64 for float64, 8 for int8, 1 for bool.
         """
         pairs = self.pairs
         position = np.arange(len(pairs)) - self.neighbours.start[pairs[:, 0]]  # among the receiver's neighbours
         arrives = self._links.carry(t, pairs, self._links.row_bits(values))
+
         n_learners, size = self.messages.shape
         sender = np.full((n_learners, position.max(initial=0) + 1, size), -1)
         sender[pairs[:, 0], position] = np.where(arrives, pairs[:, 1:], -1)
         copies = np.zeros((*sender.shape[:2], *values.shape[1:]), dtype=values.dtype)
-        copies[pairs[:, 0], position] = np.where(_like(arrives, values), values[pairs[:, 1]], values.dtype.type(0))
+        copies[pairs[:, 0], position] = np.where(
+            _expand_like(arrives, values), values[pairs[:, 1]], values.dtype.type(0)
+        )
         self._arrays_under_way.setdefault(t + self.delay, []).append(Arrays(sender, copies, t))
 
     def received(self, t: int) -> list[Arrays]:
@@ -238,7 +243,7 @@ class Network:
         if members is not None:
             links = links.select(edges_to_peers(members).look_up(links.asker, links.partner) > 0)
         learner = np.arange(self.n_learners)
-        return Mixer(self._links, metropolis(links, self.gossip.look_up(learner, learner) > 0))
+        return Mixer(self._links, compute_metropolis_weights(links, self.gossip.look_up(learner, learner) > 0))
 
     def connect_server(self) -> Server:
         """Return the links between the learners and a server. A complete network can host one, too.
@@ -253,15 +258,15 @@ class Network:
         return Server(self._links, self._stream)
 
     def route(self, t: int, sizes: IntArray) -> BoolArray:
-        """Count single messages between neighbours, and return whether each arrives. The caller keeps them meanwhile.
+        """Count messages between neighbours, and return whether each arrives. The caller stores the contents.
 
         Args:
             t: Round.
-            sizes: Bits of the message on each link of `pairs`, shape (E, B); -1 for none. Or of that from the column's
+            sizes: Bits of the message on each link of `pairs`, shape (E, B); -1 for none. Or bits from the column's
                 learner to the row's, shape (N, N, B).
 
         Returns:
-            Whether it arrives in round ``t + delay``, in the shape of ``sizes``.
+            Whether each message arrives in round ``t + delay``, in the shape of ``sizes``.
         """
         if sizes.ndim == 2:
             return self._links.carry(t, self.pairs, sizes)
@@ -286,16 +291,19 @@ class Network:
         shape = self.messages.shape  # compiled code does not check it
         if offers.shape != shape or offers.dtype != np.int64:
             raise ValueError(f"offers must be int64 of shape {shape}, got {offers.dtype} of shape {offers.shape}")
+
         if questions.asking.shape != shape or len(questions.members) != shape[0]:
             raise ValueError(
                 f"asking must have shape {shape}, and hand_over a row for each learner, got "
                 f"{questions.asking.shape} and {len(questions.members)} rows"
             )
-        if (largest := offers.max()) >= self._n_arms:
+        largest = offers.max()
+        if largest >= self._n_arms:
             raise ValueError(
                 f"offers must be arms 0..{self._n_arms - 1}, or -1 for no reply, got {largest}: for other numbers, use "
                 "network.send or network.pull_array"
             )
+
         if self._adversary is not None:
             questions = questions._replace(offers=self._adversary.false_offers(t, offers))
         sender, receiver, arm, _ = self._links.ask(t, questions, self.bits_per_message)
@@ -303,6 +311,6 @@ class Network:
         self._under_way.setdefault(t + self.delay, []).append(replies)
 
 
-def _like(flags: NDArray[Any], values: NDArray[Any]) -> NDArray[Any]:
+def _expand_like(flags: NDArray[Any], values: NDArray[Any]) -> NDArray[Any]:
     """View (n, B) as (n, 1, ..., 1, B), so that it broadcasts against ``values``."""
     return np.expand_dims(flags, tuple(range(1, values.ndim - 1)))

@@ -8,7 +8,7 @@ import numpy as np
 
 from ..numerics.arrays import BoolArray, FloatArray, IntArray
 from ..numerics.streams import Stream
-from .edges import edges_of_pairs
+from .edges import pairs_to_edges
 from .links import Links
 from .mixing import Mixer
 
@@ -34,7 +34,7 @@ class Server:
         return self._carry(t, sizes, self._uploads)
 
     def download(self, t: int, sizes: IntArray) -> BoolArray:
-        """Like `upload`, from the server to each learner."""
+        """Send messages from the server to the learners; the arguments and result are as in `upload`."""
         return self._carry(t, sizes, self._downloads)
 
     def _carry(self, t: int, sizes: IntArray, stream: Stream) -> BoolArray:
@@ -65,7 +65,7 @@ class ServerMixer(Mixer):
     """
 
     def __init__(self, links: Links, server: Server, leader: IntArray) -> None:
-        super().__init__(links, edges_of_pairs(leader.size, leader, np.arange(leader.size)))
+        super().__init__(links, pairs_to_edges(leader.size, leader, np.arange(leader.size)))
         self.rounds = 2 * server.delay + 1
         self._server = server
         self._takes_part = np.zeros(links.messages.shape, dtype=np.bool_)
@@ -87,7 +87,7 @@ class ServerMixer(Mixer):
         return change
 
     def exchanged(self) -> BoolArray:
-        """Whether each learner took part in the step that began last, shape (N, B)."""
+        """Return whether each learner took part in the step that began last, shape (N, B)."""
         return self._takes_part
 
     @cached_property

@@ -19,7 +19,7 @@ from bandits.protocol import FloatArray
 from ..stochastic import bernoulli, gaussian
 from ..stochastic._means import build_means
 
-__all__ = ["check_instance", "draw_means", "given_means", "named_means", "reference_means"]
+__all__ = ["build_named_means", "check_instance", "check_means", "draw_means", "reference_means"]
 
 _GOLDEN = 0.6180339887498949  # its multiples spread evenly over (0, 1)
 _N_BANDITS = 4  # by default
@@ -32,6 +32,7 @@ def check_instance(instance: str, means: object, prior: str | None, spread: floa
     used = [way for way, is_used in ways.items() if is_used]
     if len(used) > 1:
         raise ValueError(f"{used[0]} and {used[1]} both give the means: leave out one of them")
+
     if spread is None:
         return
     if instance != "similar":
@@ -41,10 +42,11 @@ def check_instance(instance: str, means: object, prior: str | None, spread: floa
         raise ValueError(f"spread must be at most 0.1, got {spread}: the mean of a Bernoulli arm lies in [0, 1]")
 
 
-def named_means(instance: str, n_bandits: int | None, n_arms: int | None, spread: float | None) -> FloatArray:
+def build_named_means(instance: str, n_bandits: int | None, n_arms: int | None, spread: float | None) -> FloatArray:
     """Return the means (M, K) of a named instance."""
     n_bandits = _N_BANDITS if n_bandits is None else n_bandits
     n_arms = _N_ARMS if n_arms is None else n_arms
+
     if instance == "similar":
         checks.at_least("n_bandits", n_bandits, 1)
         checks.at_least("n_arms", n_arms, 1)
@@ -55,7 +57,7 @@ def named_means(instance: str, n_bandits: int | None, n_arms: int | None, spread
 
 
 def reference_means(n_bandits: int, n_arms: int) -> FloatArray:
-    """The reference instance, shape (M, K)."""
+    """Return the reference instance, shape (M, K)."""
     m = np.arange(n_bandits)[:, None]
     k = np.arange(n_arms)[None, :]
     means: FloatArray = 0.8 * np.modf((k + 1) * _GOLDEN * (m + 1))[0]
@@ -66,7 +68,7 @@ def reference_means(n_bandits: int, n_arms: int) -> FloatArray:
 
 
 def _similar_means(n_bandits: int, n_arms: int, spread: float) -> FloatArray:
-    """The instance of similar bandits, shape (M, K)."""
+    """Return the instance of similar bandits, shape (M, K)."""
     m = np.arange(n_bandits)[:, None]
     k = np.arange(n_arms)[None, :]
     common = 0.1 + 0.8 * np.modf((k + 1) * _GOLDEN)[0]
@@ -75,7 +77,7 @@ def _similar_means(n_bandits: int, n_arms: int, spread: float) -> FloatArray:
     return means
 
 
-def given_means(
+def check_means(
     means: Sequence[Sequence[float]], n_bandits: int | None, n_arms: int | None, rewards: str
 ) -> FloatArray:
     """Check the user's means, and return them, (M, K)."""
@@ -94,8 +96,11 @@ def draw_means(streams: Streams, prior: str, n_bandits: int | None, n_arms: int 
     n_arms = _N_ARMS if n_arms is None else n_arms
     checks.at_least("n_bandits", n_bandits, 1)
     checks.at_least("n_arms", n_arms, 1)
+
     offered = gaussian.PRIORS if rewards == "gaussian" else bernoulli.PRIORS
-    priors = {name: each for name, each in offered.items() if name != "smooth"}  # the bounds need independent arms
+    priors = {
+        name: definition for name, definition in offered.items() if name != "smooth"
+    }  # the bounds need independent arms
     means = build_means(streams, priors, means=None, n_arms=n_bandits * n_arms, prior=prior)
     if rewards == "bernoulli" and ((means < 0) | (means > 1)).any():
         raise ValueError(f"prior '{prior}' draws means outside [0, 1]: use numbers in [0, 1], or rewards='gaussian'")

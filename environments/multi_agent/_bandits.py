@@ -10,7 +10,7 @@ __all__ = ["Bandits"]
 
 
 class Bandits(ABC):
-    """M bandits, played by N learners in B replications. They know nothing of the network.
+    """M bandits, played by N learners in B replications. The bandits know nothing of the network.
 
     Attributes:
         bandit: The bandit of each learner, (N,).

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
+from bandits.network.edges import Edges
 from bandits.registry import former_version
 
 from .collaborative import Collaborative
@@ -16,5 +19,11 @@ class CollaborativeV1(Collaborative):
 class CollaborativeV0(Collaborative):
     """Random graphs connect each bandit's learners, and a message under way arrives."""
 
-    _always_connects_bandits = True
-    _cuts_in_transit = False
+    def _build_gossip_matrix(
+        self, network: str | Sequence[Sequence[float]], edge_probability: float | None, seed: int, connect_bandits: bool
+    ) -> Edges | int:
+        connect_bandits = connect_bandits or network == "erdos_renyi"
+        return super()._build_gossip_matrix(network, edge_probability, seed, connect_bandits)
+
+    def _loses_messages_in_transit(self) -> bool:
+        return False

@@ -1,6 +1,6 @@
 """Build the gossip matrix from a named topology, a matrix, a file or a graph.
 
-A declaration holds a user's graph as its N x N gossip matrix. Of a large one, it holds the *entries*: three lists, with
+A declaration holds a user's graph as its N x N gossip matrix. A large graph is held as the *entries*: three lists, with
 the row, the column and the value of each positive entry.
 """
 
@@ -18,10 +18,10 @@ from bandits.io.graphs.graph import Graph, Nodes, numbered, of_matrix
 from bandits.io.graphs.names import by_name, given_names, keys_as_names, matched, values_in_order
 from bandits.io.graphs.read import is_edge_list, is_given_graph, load, read_graph
 from bandits.io.tables.matrices import Cells, names_file, read_matrix, square_matrix
-from bandits.network.edges import Edges, edges_of_matrix, edges_of_pairs
+from bandits.network.edges import Edges, matrix_to_edges, pairs_to_edges
 from bandits.protocol import BoolArray, FloatArray, IntArray
 
-from ._topologies import NETWORKS, named_network, random_network
+from ._topologies import NETWORKS, build_named_network, draw_random_network
 
 __all__ = ["gossip_matrix", "resolve"]
 
@@ -51,17 +51,19 @@ def gossip_matrix(
         raise ValueError(f"edge_probability={edge_probability} applies only to network='erdos_renyi': leave it out")
     if connect_bandits and network != "erdos_renyi":
         raise ValueError("connect_bandits=True applies only to network='erdos_renyi': leave it out")
+
     if not isinstance(network, str):
         if _holds_entries(network, bandit.size):
-            return _edges_of_entries(network, bandit.size)
-        return edges_of_matrix(_stochastic(network, bandit.size))
+            return _entries_to_edges(network, bandit.size)
+        return matrix_to_edges(_check_stochastic(network, bandit.size))
+
     if network == "erdos_renyi":
         probability = 0.3 if edge_probability is None else edge_probability
-        return random_network(bandit, probability, seed, connect_bandits)
+        return draw_random_network(bandit, probability, seed, connect_bandits)
     if network in ("complete", "server"):
         return bandit.size
     if network in NETWORKS:
-        return named_network(network, bandit)
+        return build_named_network(network, bandit)
     raise ValueError(
         f"network must be {', '.join(NETWORKS)}, an N x N gossip matrix, or the name of a file, such as network.csv, "
         f"got '{network}'"
@@ -76,44 +78,52 @@ def resolve(parameters: Mapping[str, Any], default_size: int | None = _LEARNERS)
     Raises:
         ValueError: A file holds no table of numbers, or the network is no graph on the learners.
     """
-    plain = dict(parameters)
+    resolved = dict(parameters)
     if names_file(parameters.get("means")):
-        plain["means"] = _means_in(parameters["means"])
+        resolved["means"] = _read_means(parameters["means"])
+
     n = parameters.get("n_learners")
     assignment = parameters.get("assignment")
     if n is None and isinstance(assignment, Sized):
         n = len(assignment)
     if n is not None and not _is_whole(n):
-        return plain  # the check of types refuses it
+        return resolved  # the type check will reject n_learners
+
     learners = Nodes("network", "learner", MAX_LEARNERS, None if n is None else int(n))
     names = given_names(parameters.get("learner_names"), learners)
-    keyed = by_name(assignment, "assignment")
-    if keyed is not None and not all(isinstance(bandit, Real) for bandit in keyed.values()):
+    assignment_by_name = by_name(assignment, "assignment")
+    if assignment_by_name is not None and not all(isinstance(bandit, Real) for bandit in assignment_by_name.values()):
         raise ValueError(f"assignment must be the number of a bandit for each learner, got {assignment!r:.60}")
+
     size = None
     if names is not None:
         size = len(names)
         learners = replace(learners, n=size)
+
     network = parameters.get("network")
     if isinstance(network, str):
         if network == "random_pair":
             raise ValueError("'random_pair' chooses among the links of a network: write active_links='random_pair'")
-        plain["network"] = network = _OTHER_NAMES.get(network, network)
+        resolved["network"] = network = _OTHER_NAMES.get(network, network)
     if is_given_graph(network, NETWORKS) and not _holds_entries(network, learners.n):
-        plain["network"], size, names = _read(network, learners, names, assignment)
-    if keyed is not None:
-        names = names or keys_as_names(keyed)
-        plain["assignment"] = values_in_order(keyed, names or numbered(len(keyed)), "assignment")
-        size = size or len(keyed)
-    plain.pop("learner_names", None)
+        resolved["network"], size, names = _read(network, learners, names, assignment)
+
+    if assignment_by_name is not None:
+        names = names or keys_as_names(assignment_by_name)
+        resolved["assignment"] = values_in_order(
+            assignment_by_name, names or numbered(len(assignment_by_name)), "assignment"
+        )
+        size = size or len(assignment_by_name)
+
+    resolved.pop("learner_names", None)
     if names is not None:
-        plain["learner_names"] = list(names)
+        resolved["learner_names"] = list(names)
     if size not in (None, default_size):  # stored declarations that rely on the default stay as they are
-        plain.setdefault("n_learners", size)
-    return plain
+        resolved.setdefault("n_learners", size)
+    return resolved
 
 
-def _means_in(file: Any) -> list[list[float | None]]:
+def _read_means(file: Any) -> list[list[float | None]]:
     rows = read_matrix(file, "means").rows
     for r, row in enumerate(rows, start=1):
         if None in row:
@@ -124,13 +134,13 @@ def _means_in(file: Any) -> list[list[float | None]]:
 def _read(
     network: Any, learners: Nodes, names: tuple[str, ...] | None, assignment: Any
 ) -> tuple[list[list[float]], int, tuple[str, ...] | None]:
-    """The gossip matrix of a network in any form, or its entries, and the number and names of its learners.
+    """Read a network in any form; return the gossip matrix or its entries, and the number and names of learners.
 
-    A gossip matrix that is given as such is checked later, by `_stochastic`.
+    A gossip matrix that is given as such is checked later, by `_check_stochastic`.
     """
-    found = load(network, learners)
-    if isinstance(found, Cells) and not is_edge_list(found, learners):
-        table = square_matrix(found)
+    content = load(network, learners)
+    if isinstance(content, Cells) and not is_edge_list(content, learners):
+        table = square_matrix(content)
         rows = [[entry or 0.0 for entry in row] for row in table.rows]
         if _holds_probabilities(rows, learners.n):
             if table.header is None or len(table.header) != len(rows):
@@ -138,49 +148,52 @@ def _read(
             graph = matched(
                 of_matrix(np.array(rows), learners, table.header), learners, names, "assignment", assignment
             )
-            return _weights_of(graph).to_dense().tolist(), graph.n, graph.names
-    graph = matched(read_graph(found, learners), learners, names, "assignment", assignment)
-    weights = _weights_of(graph)
+            return _collect_weights(graph).to_dense().tolist(), graph.n, graph.names
+
+    graph = matched(read_graph(content, learners), learners, names, "assignment", assignment)
+    weights = _collect_weights(graph)
     is_gossip = graph.form == "matrix" and _are_one_or_zero(weights.row_sums()).all()
     if not is_gossip:
         weights = weights.select(weights.asker != weights.partner)
+
     if graph.n > _MOST_IN_MATRIX and weights.partner.size > 3:  # else the entries would look like three edges
-        shares = _rows_in_proportion(weights).weight
+        shares = _normalise_edges(weights).weight
         return [weights.asker.tolist(), weights.partner.tolist(), shares.tolist()], graph.n, graph.names
-    matrix = weights.to_dense() if is_gossip else _in_proportion(weights.to_dense())
+    matrix = weights.to_dense() if is_gossip else _normalise_rows(weights.to_dense())
     return matrix.tolist(), graph.n, graph.names
 
 
 def _holds_entries(network: Any, n: int | None) -> bool:
-    """Whether a network is three long lists: no matrix and no edge list has this shape."""
+    """Return whether a network is given as entries: three long lists, a shape that no matrix or edge list has."""
     if n is None or n <= _MOST_IN_MATRIX or not isinstance(network, list | tuple) or len(network) != 3:
         return False
     return all(isinstance(row, list) and len(row) == len(network[0]) > 3 for row in network)
 
 
-def _edges_of_entries(entries: Sequence[Sequence[float]], n: int) -> Edges:
-    """Check the entries of a gossip matrix."""
+def _entries_to_edges(entries: Sequence[Sequence[float]], n: int) -> Edges:
+    """Check the entries of a gossip matrix, and convert the entries to edges."""
     table = np.array(entries, dtype=np.float64)
     if not np.isin(table[:2], np.arange(n)).all() or not (np.isfinite(table[2]) & (table[2] > 0)).all():
         raise ValueError(
             f"network has three rows, expected the askers and partners 0..{n - 1} of its edges, and positive weights"
         )
-    return _rows_in_proportion(edges_of_pairs(n, table[0].astype(np.int64), table[1].astype(np.int64), table[2]))
+    return _normalise_edges(pairs_to_edges(n, table[0].astype(np.int64), table[1].astype(np.int64), table[2]))
 
 
-def _rows_in_proportion(edges: Edges) -> Edges:
+def _normalise_edges(edges: Edges) -> Edges:
     """Divide the weights of each row by their sum."""
     return edges._replace(weight=edges.weight / edges.row_sums()[edges.asker])
 
 
 def _holds_probabilities(rows: list[list[float]], n: int | None) -> bool:
-    """Whether the rows are meant as a gossip matrix, rightly or wrongly, and not as edges or their weights.
+    """Return whether the rows are meant as a gossip matrix, valid or not, rather than as edges or edge weights.
 
     Weights are 0 and 1; or they have a zero diagonal, and are whole or symmetric. Other rows that do not sum to 1 are
     more probably a mistake.
     """
     if len({len(row) for row in rows}) != 1:
         return not all(len(row) in (2, 3) for row in rows)
+
     matrix = np.array(rows)
     height, width = matrix.shape
     whole = matrix == np.round(matrix)
@@ -193,11 +206,12 @@ def _holds_probabilities(rows: list[list[float]], n: int | None) -> bool:
         return False
     if height != width:
         return bool(width == 1)
-    weights = not matrix.diagonal().any() and (whole.all() or (matrix == matrix.T).all())
-    return not (weights or np.isin(matrix, (0, 1)).all())
+
+    are_weights = not matrix.diagonal().any() and (whole.all() or (matrix == matrix.T).all())
+    return not (are_weights or np.isin(matrix, (0, 1)).all())
 
 
-def _weights_of(graph: Graph) -> Edges:
+def _collect_weights(graph: Graph) -> Edges:
     """Return the weights with which the row's learner asks the column's.
 
     An edge of a directed graph points from the learner that asks to the one that is asked. Parallel edges add up, but
@@ -212,30 +226,33 @@ def _weights_of(graph: Graph) -> Edges:
                 "but an edge list is undirected. Pass a matrix or a networkx.DiGraph, or begin the file with the line "
                 "'# directed'."
             )
+
         if repeats:
             weights[i, j] = weight
         else:
             weights[i, j] += weight
         if not graph.directed:
             weights[j, i] = weights[i, j]
+
     asker, partner = np.array(list(weights), dtype=np.int64).reshape(-1, 2).T
-    edges = edges_of_pairs(graph.n, asker, partner, np.array(list(weights.values())))
+    edges = pairs_to_edges(graph.n, asker, partner, np.array(list(weights.values())))
     return edges.select(edges.weight != 0)
 
 
 def _are_one_or_zero(total: FloatArray) -> BoolArray:
     """Mark the sums of rows that are 1, as closely as float32 can, or 0."""
-    right: BoolArray = (np.abs(total - 1.0) <= 1e-6) | (total == 0.0)
-    return right
+    is_valid: BoolArray = (np.abs(total - 1.0) <= 1e-6) | (total == 0.0)
+    return is_valid
 
 
-def _stochastic(rows: Sequence[Sequence[float]], n: int) -> FloatArray:
-    """Check that there are n rows of n probabilities, or of zeros for a learner that asks nobody."""
+def _check_stochastic(rows: Sequence[Sequence[float]], n: int) -> FloatArray:
+    """Check for n rows of n probabilities, or of zeros for a learner that never asks; return the normalised matrix."""
     for i, row in enumerate(rows):
         if len(row) != n:
             raise ValueError(f"network[{i}] has {len(row)} entries, expected {n}: one for each learner")
     if len(rows) != n:
         raise ValueError(f"network has {len(rows)} rows, expected {n}: one for each learner")
+
     matrix = np.array(rows, dtype=np.float64)
     for i, j in np.argwhere(~(matrix >= 0) | np.isinf(matrix)):
         raise ValueError(f"network[{i}][{j}] = {matrix[i, j]:g} is not a probability: entries are at least 0")
@@ -244,10 +261,10 @@ def _stochastic(rows: Sequence[Sequence[float]], n: int) -> FloatArray:
             f"row {asker} of network sums to {matrix[asker].sum():.10g}, expected 1 (or all zeros if it never asks). "
             "If the entries are weights, divide each row by its sum."
         )
-    return _in_proportion(matrix)
+    return _normalise_rows(matrix)
 
 
-def _in_proportion(weights: FloatArray) -> FloatArray:
+def _normalise_rows(weights: FloatArray) -> FloatArray:
     """Divide each row by its sum; a row of zeros stays."""
     total = weights.sum(axis=1, keepdims=True)
     shares: FloatArray = np.divide(weights, total, out=np.zeros_like(weights), where=total > 0)

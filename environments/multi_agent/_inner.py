@@ -53,7 +53,7 @@ class InnerBandits(Bandits):
         """Return the array that agents get for one array (.., B) of each environment."""
 
     def read_problems(self) -> None:
-        """Set ``problem`` from the problems of the environments, anew after one of their methods has changed these."""
+        """Set ``problem`` from the environments' problems. Call this again whenever those problems change."""
         problems = [environment.problem for environment in self.environments]
         first = problems[0]
         changes: dict[str, Any] = {"n_items": None}
@@ -71,7 +71,7 @@ class InnerBandits(Bandits):
         self._validators = [RoundValidator(problem, self._streams.size, self._streams.first) for problem in problems]
 
     def _call_all(self, functions: Sequence[Any], t: int) -> NDArray[Any]:
-        """Combine the results of one function of the round for each environment."""
+        """Call each environment's function of the round t, and combine the results."""
         results = [np.atleast_1d(function(t)) for function in functions]
         return self._combine([np.broadcast_to(result, (*result.shape[:-1], self._streams.size)) for result in results])
 
@@ -100,7 +100,7 @@ class InnerBandits(Bandits):
         return np.stack([outcomes(t)[0] for outcomes in self._outcomes])[self._environment_of]
 
     def best_action(self, t: int) -> IntArray:
-        best = [each.best_action(t) for each in self.environments if supports(each, SupportsBestAction)]
+        best = [inner.best_action(t) for inner in self.environments if supports(inner, SupportsBestAction)]
         return np.stack(best)[self._environment_of]
 
     def mark_best_arms(self, t: int) -> BoolArray | None:
@@ -146,8 +146,8 @@ class SimultaneousLearners(InnerBandits):
         return None if self.problem.context is None else self._combine(contexts)
 
     def play_early(self, t: int, learners: IntArray, arm: IntArray) -> FloatArray:
-        for learner, own in zip(learners, arm, strict=True):
-            self._early[learner] = self._play(learner, t, self._validators[learner].action(own.copy()))
+        for learner, learner_arm in zip(learners, arm, strict=True):
+            self._early[learner] = self._play(learner, t, self._validators[learner].action(learner_arm.copy()))
         return np.stack([self._early[learner].reward for learner in learners])
 
     def step(self, t: int, action: IntArray) -> Feedback:
@@ -160,14 +160,14 @@ class SimultaneousLearners(InnerBandits):
         return self._add_observations(feedbacks, list(action))
 
     def collect_columns(self, t: int) -> dict[str, NDArray[Any]]:
-        logs = [each.log(t) for each in self.environments if supports(each, SupportsLogColumns)]
+        logs = [inner.log(t) for inner in self.environments if supports(inner, SupportsLogColumns)]
         return {name: self._combine([log[name] for log in logs]) for name in (logs[0] if logs else ())}
 
 
 class ArrivingLearners(InnerBandits):
     """One learner plays in each round, in the environment of its bandit. Contexts are that learner's: (.., B).
 
-    All M environments play every round, so that their time passes, but only that of the arriving learner counts.
+    All M environments play every round, so that their time passes, but only the arriving learner's environment counts.
     """
 
     def __init__(

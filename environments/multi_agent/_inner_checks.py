@@ -1,4 +1,4 @@
-"""Checks that an environment can be a bandit of `multi_agent`: of its problem, and by short plays of spare copies."""
+"""Check that an environment can be a bandit of `multi_agent`, from its problem and by short plays of spare copies."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def check_inner(spec: Spec, environment: Environment) -> None:
         reason = reason or "does not support the replay of a log"
     if supports(environment, SupportsMortalArms):
         reason = reason or "does not support arms that are replaced"
-    if method(innermost, "watch") not in (None, Scored.watch):  # that of a table is for best-arm identification
+    if method(innermost, "watch") not in (None, Scored.watch):  # Scored.watch only serves best-arm identification
         reason = reason or "does not support an environment that reads the agent's state"
     if reason:
         raise ValueError(f"the layer {reason}: use an environment with one learner, one arm and one reward a round")
@@ -50,26 +50,26 @@ def check_alike(environments: Sequence[Environment]) -> None:
     if others and supports(first, SupportsDrawnGraphs) and first.draws_graphs():
         raise ValueError("each bandit would draw its own feedback graph: use one fixed graph, or n_bandits=1")
 
-    expected = _list_facts(first.problem) if others else {}
+    expected = _list_shared_properties(first.problem) if others else {}
     for bandit, other in enumerate(others, start=1):
-        for name, value in _list_facts(other.problem).items():
+        for name, value in _list_shared_properties(other.problem).items():
             if value != expected.get(name):
                 raise ValueError(f"bandits 0 and {bandit} differ in {name}, which all learners share: make them equal")
 
 
-def _list_facts(problem: Problem) -> dict[str, str]:
+def _list_shared_properties(problem: Problem) -> dict[str, str]:
     """Return the parts of a problem that must be the same for all bandits, as texts that can be compared."""
     names = ("n_arms", "reward_range", "noise_sd", "family", "family_parameter", "arm_values", "arm_groups", "prices")
-    facts = {name: getattr(problem, name) for name in names}
-    facts["the kind of problem"] = sorted(feature.name for feature in problem.features)
+    properties = {name: getattr(problem, name) for name in names}
+    properties["the kind of problem"] = sorted(feature.name for feature in problem.features)
     if problem.context is not None:
-        facts["n_features"] = problem.context.n_features
+        properties["n_features"] = problem.context.n_features
     if (graph := problem.feedback_graph) is not None:
-        facts["the feedback graph"] = (graph.start, graph.seen, graph.sd, problem.edge_probability)
-    facts |= {f"info['{name}']": value for name, value in (problem.info or {}).items() if not callable(value)}
+        properties["the feedback graph"] = (graph.start, graph.seen, graph.sd, problem.edge_probability)
+    properties |= {f"info['{name}']": value for name, value in (problem.info or {}).items() if not callable(value)}
 
     with np.printoptions(threshold=2**62, floatmode="unique"):
-        return {name: str(value) for name, value in facts.items()}
+        return {name: str(value) for name, value in properties.items()}
 
 
 class _Sample(NamedTuple):
@@ -80,7 +80,7 @@ class _Sample(NamedTuple):
 
 
 def _play_spare(spec: Spec, streams: Streams, early_shift: int = 0) -> _Sample:
-    """Play one arm in each lane of a new environment; in the first half of the rounds, another one by this shift."""
+    """Play one arm in each lane of a new environment, shifted by ``early_shift`` in the first half of the rounds."""
     environment = spec.build(streams)
     rounds = min(_ROUNDS, Traits.of(environment).most_rounds or _ROUNDS)
     if supports(environment, SupportsBegin):
@@ -104,10 +104,10 @@ def _make_streams(seed: int, bandit: int, learner: int) -> Streams:
 
 
 def check_noise_is_own(spec: Spec, problem: Problem, seed: int) -> list[str]:
-    """Check that two learners of a user's bandit have the same means, and other noise. Return warnings.
+    """Check that two learners of a user's bandit have the same means, and different noise. Return warnings.
 
     Raises:
-        BadParameter: They get the same random rewards.
+        BadParameter: Both learners get the same random rewards.
     """
     one, other = (_play_spare(spec, _make_streams(seed, 0, learner)) for learner in (0, 1))
     changes = np.diff(one.reward, axis=0)
@@ -141,7 +141,7 @@ def _draws_instance_from_own_streams(spec: Spec, seed: int) -> bool:
 
 
 def check_plays_change_nothing(spec: Spec, seed: int) -> None:
-    """Refuse an environment whose means depend on earlier plays, where it would also get those of other bandits."""
+    """Refuse an environment whose means depend on earlier plays, because it would also get other bandits' plays."""
     one, other = (_play_spare(spec, _make_streams(seed, 0, 0), shift) for shift in (0, 1))
     same_gaps = np.array_equal(one.regret[-1], other.regret[-1])
     if not same_gaps and not np.array_equal(one.reward[-1], other.reward[-1]):

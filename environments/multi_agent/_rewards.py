@@ -8,7 +8,7 @@ from bandits.numerics.kernels import lean_kernel, unsigned
 from bandits.numerics.philox import Key, normal_pair, uniform_pair
 from bandits.protocol import FloatArray, IntArray
 
-__all__ = ["Instance", "Outcome", "draw_noise", "pay", "play_round"]
+__all__ = ["Instance", "Outcome", "draw_noise", "pay_learners", "play_round"]
 
 
 class Instance(NamedTuple):
@@ -37,9 +37,10 @@ class Outcome(NamedTuple):
 
 @lean_kernel
 def draw_noise(key: Key, t: int, gaussian: bool, out: FloatArray) -> None:
-    """One number per learner and replication, (N, B): standard normal or uniform, keyed by (round, learner).
+    """Draw one number per learner and replication, (N, B): standard normal or uniform, keyed by (round, learner).
 
-    They are those of `Stream.normals` and `uniforms`, whose checks would take a tenth of a round of few replications.
+    The numbers equal those of `Stream.normals` and `uniforms`, whose checks would take a tenth of the time of a round
+    with few replications.
     """
     n_learners, size = out.shape
     for j in range((n_learners + 1) // 2):
@@ -57,16 +58,16 @@ def draw_noise(key: Key, t: int, gaussian: bool, out: FloatArray) -> None:
 
 
 @lean_kernel
-def pay(
+def pay_learners(
     instance: Instance, learners: IntArray, noise: FloatArray, arm: IntArray, reward: FloatArray, regret: FloatArray
 ) -> None:
-    """Reward and regret of the arms of some learners (G,), all (G, B), from the noise of all learners, (N, B)."""
+    """Fill in reward and regret for the arms of some learners (G,), all (G, B), from all learners' noise, (N, B)."""
     sd = instance.sd
     stride = 0 if instance.means.shape[2] == 1 else 1  # 0 if all replications share their means
     for g in range(learners.size):
         i = learners[g]
         m = unsigned(instance.bandit[i])
-        for b in range(arm.shape[1]):  # the look-up is a loop of its own: else none is vectorised
+        for b in range(arm.shape[1]):  # a separate loop for the look-up, so that the next loop is vectorised
             lane = unsigned(b * stride)
             mean = instance.means[m, unsigned(arm[g, b]), lane]
             reward[g, b] = mean
@@ -91,9 +92,9 @@ def play_round(
     reward: FloatArray,
     regret: FloatArray,
 ) -> None:
-    """Draw the noise of round t, and `pay` all learners.
+    """Draw the noise of round t, and `pay_learners` all learners.
 
-    It takes the fields of an `Instance` and an `Outcome` one by one: numba is slow to find the type of a named tuple.
+    The fields of `Instance` and `Outcome` are passed one by one: numba is slow to find the type of a named tuple.
     """
     draw_noise(key, t, sd >= 0.0, noise)
-    pay(Instance(means, best_mean, bandit, sd), everyone, noise, action, reward, regret)
+    pay_learners(Instance(means, best_mean, bandit, sd), everyone, noise, action, reward, regret)

@@ -7,18 +7,18 @@ best arm: others do not go on recommending it.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 
 from bandits.interfaces import SupportsStickyArms, supports
 from bandits.network import Network
-from bandits.network.edges import Edges, edges_of_matrix, edges_of_pairs
+from bandits.network.edges import Edges, matrix_to_edges, pairs_to_edges
 from bandits.protocol import Abilities, BoolArray, FloatArray, IntArray
 
-from ._topologies import reached
+from ._topologies import mark_reached
 
-__all__ = ["Unreached", "spreading_warnings", "unreached"]
+__all__ = ["Unreached", "find_unreached", "list_spreading_warnings"]
 
 _LIKELY = 0.05  # probability of a miss from which random sticky sets cannot be relied on
 _MOST_NAMED = 24  # learners of one bandit in a warning
@@ -32,32 +32,35 @@ class Unreached(NamedTuple):
     cause: str
 
 
-def unreached(agent: Any, network: Network, bandit: IntArray, wanted: BoolArray) -> list[Unreached]:
+def find_unreached(agent: object, network: Network, bandit: IntArray, wanted: BoolArray) -> list[Unreached]:
     """Find the learners that no best arm reaches; there are none if the agent has no sticky sets.
 
     Args:
         agent: The agent.
-        network: Its network.
+        network: The agent's network.
         bandit: The bandit of each learner, (N,).
         wanted: Whether a learner goes on recommending an arm once it knows it, (N, K).
     """
     if not supports(agent, SupportsStickyArms):
         return []
-    edges = _edges_of(agent, network, bandit)
+
+    edges = _collect_gossip_edges(agent, network, bandit)
     share = getattr(agent, "sticky_share", None)
     served = ~wanted.any(axis=1)  # malicious learners need nothing
     has_source = np.zeros_like(served)
+
     for arm in np.flatnonzero(wanted.any(axis=0)):
-        keen = wanted[:, arm]
-        paths = edges.select(keen[edges.asker] & keen[edges.partner])
+        wants_arm = wanted[:, arm]
+        paths = edges.select(wants_arm[edges.asker] & wants_arm[edges.partner])
         if isinstance(share, np.ndarray):
-            served |= _likely_served(paths, keen, share)
-            has_source |= keen
+            served |= _mark_likely_served(paths, wants_arm, share)
+            has_source |= wants_arm
         else:
-            sources = keen & agent.keeps(np.full_like(bandit, arm)).all(axis=1)
-            served |= keen & reached(paths, sources)
-            has_source |= keen & sources.any()
-    found = []
+            sources = wants_arm & agent.keeps(np.full_like(bandit, arm)).all(axis=1)
+            served |= wants_arm & mark_reached(paths, sources)
+            has_source |= wants_arm & sources.any()
+
+    groups = []
     for m in np.unique(bandit[~served]):
         missed = np.flatnonzero(~served & (bandit == m))
         if not has_source[missed[0]]:
@@ -66,11 +69,13 @@ def unreached(agent: Any, network: Network, bandit: IntArray, wanted: BoolArray)
             cause = "no message arrives"
         else:
             cause = "no path of gossip"
-        found.append(Unreached(int(m), missed, cause))
-    return found
+        groups.append(Unreached(int(m), missed, cause))
+    return groups
 
 
-def spreading_warnings(agent: Any, network: Network, missed: Sequence[Unreached], names: Sequence[str]) -> list[str]:
+def list_spreading_warnings(
+    agent: object, network: Network, missed: Sequence[Unreached], names: Sequence[str]
+) -> list[str]:
     """Warn of the learners that are ``missed``, by their ``names``, or else of a budget that may end too soon."""
     if missed:
         parts = [f"bandit {m}: learners {_list_names(group, names)} ({cause})" for m, group, cause in missed]
@@ -85,15 +90,16 @@ def _list_names(learners: IntArray, names: Sequence[str]) -> str:
     return listed if learners.size <= _MOST_NAMED else f"{listed} and {learners.size - _MOST_NAMED:,} more"
 
 
-def _edges_of(agent: Any, network: Network, bandit: IntArray) -> Edges:
-    """Return an edge from each learner to those from which it ever gets an arm."""
+def _collect_gossip_edges(agent: object, network: Network, bandit: IntArray) -> Edges:
+    """Return an edge from each learner to every learner that can send it an arm."""
     edges = network.neighbours
     contacts = getattr(agent, "contacts", None)
     if isinstance(contacts, np.ndarray) and contacts.shape == (bandit.size, bandit.size):
-        contacts = edges_of_matrix(contacts != 0)
+        contacts = matrix_to_edges(contacts != 0)
     if isinstance(contacts, Edges):
         asker = np.append(edges.asker, contacts.asker)
-        edges = edges_of_pairs(bandit.size, asker, np.append(edges.partner, contacts.partner))
+        edges = pairs_to_edges(bandit.size, asker, np.append(edges.partner, contacts.partner))
+
     if Abilities.of(agent).knows_bandits:
         edges = edges.select(bandit[edges.asker] == bandit[edges.partner])
     if network.silent:
@@ -101,15 +107,16 @@ def _edges_of(agent: Any, network: Network, bandit: IntArray) -> Edges:
     return edges
 
 
-def _likely_served(paths: Edges, keen: BoolArray, share: FloatArray) -> BoolArray:
-    """Mark the ``keen`` learners (N,) that an arm is likely to reach, if each keeps it with probability ``share``.
+def _mark_likely_served(paths: Edges, wants_arm: BoolArray, share: FloatArray) -> BoolArray:
+    """Mark the learners (N,) that an arm is likely to reach, if it is sticky for each with probability ``share``.
 
-    Those that are connected with all others count as served: the agent itself states the risk that no learner keeps it.
+    A component with all learners that want the arm counts as served: the agent itself warns of the risk that no learner
+    keeps the arm.
     """
     from scipy.sparse.csgraph import connected_components
 
     n_components, component = connected_components(paths.to_scipy(), connection="strong")
     miss = np.ones(n_components)  # probability that no learner of the component keeps the arm
     np.multiply.at(miss, component, 1.0 - share)
-    has_all = np.bincount(component) == keen.sum()
-    return reached(paths, keen & (has_all | (miss <= _LIKELY))[component])
+    has_all = np.bincount(component) == wants_arm.sum()
+    return mark_reached(paths, wants_arm & (has_all | (miss <= _LIKELY))[component])

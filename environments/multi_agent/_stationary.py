@@ -11,7 +11,7 @@ from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from ..stochastic.bernoulli import bernoulli_lai_robbins
 from ..stochastic.gaussian import gaussian_lai_robbins
 from ._bandits import Bandits
-from ._rewards import Instance, Outcome, draw_noise, pay, play_round
+from ._rewards import Instance, Outcome, draw_noise, pay_learners, play_round
 
 __all__ = ["StationaryBandits"]
 
@@ -62,7 +62,7 @@ class StationaryBandits(Bandits):
             self._round_of_noise = t
 
         reward = np.empty(arm.shape)
-        pay(self._instance, learners, self._outcome.noise, arm, reward, np.empty(arm.shape))
+        pay_learners(self._instance, learners, self._outcome.noise, arm, reward, np.empty(arm.shape))
         return reward
 
     def get_means(self, t: int) -> FloatArray:

@@ -16,12 +16,12 @@ from bandits.network.adversary import Adversary, Attack
 from bandits.network.edges import Edges
 from bandits.network.schedule import ActiveLinks
 from bandits.numerics.streams import Streams
-from bandits.protocol import Abilities, BoolArray, Bound, Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import Abilities, Agent, BoolArray, Bound, Feedback, FloatArray, IntArray, Problem
 
 from .._base import BaseEnvironment
 from ._bandits import Bandits
 from ._gossip_matrix import gossip_matrix
-from ._spreading import Unreached, spreading_warnings, unreached
+from ._spreading import Unreached, find_unreached, list_spreading_warnings
 from ._stationary import StationaryBandits
 
 __all__ = ["Team", "assign_learners"]
@@ -53,8 +53,9 @@ class Team(BaseEnvironment):
             and the others.
         learner_names: Name of each learner, in order. Default: the names of the network's nodes.
         malicious: The learners that recommend bad arms and report false statistics. Their regret does not count.
-        attack: Their lie: "hide_best" (the best arm never pays), "invert" (high rewards are low), "praise_worst" (the
-            five worst arms always pay), or "forge" ("hide_best", also in the name of others whose records they relay).
+        attack: The lie of malicious learners: "hide_best" (the best arm never pays), "invert" (high rewards are low),
+            "praise_worst" (the five worst arms always pay), or "forge"
+            ("hide_best", also in the name of others whose records they relay).
 
     Attributes:
         bandit: The bandit of each learner, (N,).
@@ -62,7 +63,6 @@ class Team(BaseEnvironment):
     """
 
     naming_parameters = ("learner_names",)
-    _cuts_in_transit = True
 
     def __init__(
         self,
@@ -101,7 +101,7 @@ class Team(BaseEnvironment):
 
         self.network = Network(
             streams.network,
-            gossip_matrix(network, self.bandit, edge_probability, streams.seed, connect_bandits),
+            self._build_gossip_matrix(network, edge_probability, streams.seed, connect_bandits),
             bandits.problem.n_arms,
             delay=message_delay,
             loss=loss,
@@ -109,7 +109,7 @@ class Team(BaseEnvironment):
             away=away,
             splits=splits,
             adversary=self._adversary,
-            cuts_in_transit=self._cuts_in_transit,
+            cuts_in_transit=self._loses_messages_in_transit(),
             relayed=network == "server",
             active_links=active_links,
         )
@@ -123,11 +123,20 @@ class Team(BaseEnvironment):
         self._in_turn = False  # whether any learner has played in this round yet
         self._watched: SupportsActiveArms | None = None
 
+    def _build_gossip_matrix(
+        self, network: str | Sequence[Sequence[float]], edge_probability: float | None, seed: int, connect_bandits: bool
+    ) -> Edges | int:
+        return gossip_matrix(network, self.bandit, edge_probability, seed, connect_bandits)
+
+    def _loses_messages_in_transit(self) -> bool:
+        """Return whether a delayed message is lost if its link is down in the round of arrival."""
+        return True
+
     def _describe_problem(self) -> Problem:
         return self._bandits.problem.replace(n_learners=self.bandit.size, network=self.network, design=self._design)
 
     def _build_adversary(self, streams: Streams, attack: Attack) -> Adversary:
-        means = np.zeros((self.bandit.size, self._bandits.problem.n_arms, 1))  # until a round shows them
+        means = np.zeros((self.bandit.size, self._bandits.problem.n_arms, 1))  # a placeholder until round 1
         if isinstance(self._bandits, StationaryBandits):
             means = self._bandits.get_means(1)
 
@@ -144,7 +153,7 @@ class Team(BaseEnvironment):
 
     @cached_property
     def gossip(self) -> FloatArray:
-        """The gossip matrix, shape (N, N). Playing does not need it in this form."""
+        """The gossip matrix as a dense array, shape (N, N). The simulation uses only the sparse form."""
         return self.network.gossip.to_dense()
 
     # --- a round
@@ -175,7 +184,7 @@ class Team(BaseEnvironment):
         """Play the arms (G, B) of some learners (G,) before the others, and return their rewards, which `step` repeats.
 
         Raises:
-            ValueError: One of them has played in this round.
+            ValueError: One of the learners has already played in this round.
         """
         if self._has_played[learners].any():
             raise ValueError(
@@ -186,21 +195,21 @@ class Team(BaseEnvironment):
         return self._bandits.play_early(t, learners, arm)
 
     def best_action(self, t: int) -> IntArray:
-        """The best arm of each learner: int64 (N, B)."""
+        """Return the best arm of each learner: int64 (N, B)."""
         return self._bandits.best_action(t)
 
     # --- the log
 
-    def watch(self, agent: Any) -> None:
-        """Log from now on which learners hold their bandit's best arm, if the agent says so."""
+    def watch(self, agent: Agent) -> None:
+        """Log from now on which learners hold their bandit's best arm, if the agent reports its active sets."""
         if supports(agent, SupportsActiveArms):
             self._watched = agent
         self._false_rewards = not Abilities.of(agent).shares_outside_network  # no fault affects such a reference
 
     def log(self, t: int) -> dict[str, Any]:
-        """Each learner's messages and bits so far, and whether it holds its bandit's best arm, each (N, B).
+        """Return each learner's messages and bits so far, and whether the learner holds a best arm, each (N, B).
 
-        ``worst_regret`` has the regret of the honest learner that has most, and 0 for all others, so that its sum over
+        ``worst_regret`` has the regret of the worst honest learner, and 0 for all other learners, so that its sum over
         learners is their maximum.
         """
         regret = self._total_regret
@@ -208,14 +217,15 @@ class Team(BaseEnvironment):
         columns: dict[str, Any] = {"messages": self.network.messages, "bits": self.network.bits}
         columns["worst_regret"] = regret * is_worst
 
-        if self._watched is not None and (is_best := self._bandits.mark_best_arms(t)) is not None:
+        is_best = None if self._watched is None else self._bandits.mark_best_arms(t)
+        if self._watched is not None and is_best is not None:
             holders = np.zeros(regret.shape, dtype=np.bool_)
             for arm in np.flatnonzero(is_best.any(axis=(0, 2))):
                 holders |= is_best[:, arm] & self._watched.holds(np.full_like(self.bandit, arm))
             columns["holders"] = holders.astype(np.int64)
         return columns
 
-    def remarks(self, agent: Any) -> list[str]:
+    def remarks(self, agent: Agent) -> list[str]:
         """Warn of learners that a bandit's best arm cannot reach, and pass on the agent's own warnings."""
         remarks = getattr(agent, "remarks", None)
         lines = list(remarks) if isinstance(remarks, list | tuple) else []
@@ -223,32 +233,32 @@ class Team(BaseEnvironment):
         missed = self._find_unreached(agent)
         is_fixed = isinstance(self._bandits, StationaryBandits) and not self._bandits.is_drawn
         where = "in the first replication, " if missed and not is_fixed else ""
-        return lines + [where + line for line in spreading_warnings(agent, self.network, missed, self._names)]
+        return lines + [where + line for line in list_spreading_warnings(agent, self.network, missed, self._names)]
 
-    def _find_unreached(self, agent: Any) -> list[Unreached]:
+    def _find_unreached(self, agent: object) -> list[Unreached]:
         is_best = self._bandits.mark_best_arms(1)
         if is_best is None:
             return []
-        return unreached(agent, self.network, self.bandit, is_best[:, :, 0] & self.honest[:, None])
+        return find_unreached(agent, self.network, self.bandit, is_best[:, :, 0] & self.honest[:, None])
 
     # --- bounds
 
     def bound(self) -> Bound | None:
-        """Lower bound on the group regret of any policy, even one that pools all rewards and knows who shares a bandit.
+        """Return a lower bound on any policy's group regret, even with pooled rewards and known bandits.
 
-        It is the sum of the bandits' own bounds, such as that of Lai and Robbins: the learners of a bandit together act
-        as one policy.
+        The bound is the sum of the bandits' own bounds, such as that of Lai and Robbins: the learners of a bandit
+        together act as one policy.
         """
         constants = self._bandits.compute_bound(np.unique(self.bandit[self.honest]))
         return None if constants is None else Bound("lower bound, full cooperation", constants)
 
     def bound_constants(self, count: int) -> FloatArray | None:
-        """The constant of `bound` in each of the first lanes, (count,); None unless the instance is drawn."""
+        """Return the constant of `bound` in the first ``count`` lanes, (count,); None unless the instance is drawn."""
         bound = self.bound()
         return bound.constants[0, :count] if bound is not None and bound.constants.ndim == 2 else None
 
     def more_bounds(self) -> tuple[Bound, ...]:
-        """Lower bound on the group regret of policies that use a message only as a recommendation of an arm.
+        """Return a lower bound on the group regret of policies that use messages only to recommend arms.
 
         Each learner must then distinguish the best arms of all bandits by itself, which costs ``sum over learners i and
         the bandits' best arms l of gap / kl(means[m(i)][l], best mean of m(i))``, times log T. With groups of r
@@ -261,8 +271,12 @@ class Team(BaseEnvironment):
             return ()
         return (Bound("lower bound, context unaware", self._bandits.compute_unaware_bound(self.honest)),)
 
-    def upper_bound_of(self, agent: Any) -> float | None:
-        """An agent's guarantee on group regret per ln T; None without one, with a prior, or if best arms are stuck."""
+    def upper_bound_of(self, agent: Agent) -> float | None:
+        """Return an agent's guarantee on group regret per ln T.
+
+        The result is None if the agent has no guarantee, if means are drawn from a prior, or if best arms may not
+        spread.
+        """
         messages_may_end = self.network.silent or {"budget", "active_links"} & set(self.network.faults)
         if messages_may_end or self._adversary is not None or not supports(agent, SupportsUpperBound):
             return None
@@ -274,7 +288,7 @@ class Team(BaseEnvironment):
 
 
 def _describe_network(gossip: Edges) -> str:
-    """The line in which a run says which network it plays."""
+    """Return the line in which a run says which network it plays."""
     described = describe_edges(gossip.n_learners, gossip.asker, gossip.partner)
     if (gossip.look_up(gossip.partner, gossip.asker) > 0).all():
         return f"Network: {described}."
@@ -282,11 +296,12 @@ def _describe_network(gossip: Edges) -> str:
 
 
 def assign_learners(assignment: Sequence[int] | None, n_learners: int, n_bandits: int) -> IntArray:
-    """The bandit of each learner (N,), checked."""
+    """Check the assignment, and return the bandit of each learner, (N,)."""
     if n_learners < n_bandits:
         raise ValueError(f"n_learners is {n_learners} for {n_bandits} bandits: every bandit needs a learner")
     if assignment is None:
         return np.arange(n_learners, dtype=np.int64) % n_bandits
+
     if len(assignment) != n_learners:
         raise ValueError(f"assignment has {len(assignment)} entries, expected {n_learners}: one for each learner")
     for i, m in enumerate(assignment):
@@ -298,7 +313,7 @@ def assign_learners(assignment: Sequence[int] | None, n_learners: int, n_bandits
 
 
 def _mark_honest(malicious: Sequence[int], attack: Attack, n_learners: int) -> BoolArray:
-    """Mark the learners that are not malicious, (N,), checked."""
+    """Check the list of malicious learners, and mark the honest learners, (N,)."""
     if attack != "hide_best" and not malicious:
         raise ValueError(f"attack='{attack}' needs malicious learners: name them, such as malicious=[0]")
     for learner in malicious:
@@ -311,11 +326,11 @@ def _mark_honest(malicious: Sequence[int], attack: Attack, n_learners: int) -> B
 
 
 def _check_periods(n_learners: int, away: Sequence[Sequence[int]], splits: Sequence[Sequence[int]]) -> None:
-    for spell in away:
-        if len(spell) != 3 or not (0 <= spell[0] < n_learners and 1 <= spell[1] <= spell[2]):
-            raise ValueError(f"each entry of away must be [learner, first round, last round], got {list(spell)}")
-    for spell in splits:
-        if len(spell) != 3 or not (1 <= spell[0] <= spell[1] and 1 <= spell[2] < n_learners):
+    for period in away:
+        if len(period) != 3 or not (0 <= period[0] < n_learners and 1 <= period[1] <= period[2]):
+            raise ValueError(f"each entry of away must be [learner, first round, last round], got {list(period)}")
+    for period in splits:
+        if len(period) != 3 or not (1 <= period[0] <= period[1] and 1 <= period[2] < n_learners):
             raise ValueError(
-                f"each entry of splits must be [first round, last round, n] with 1 <= n < N, got {list(spell)}"
+                f"each entry of splits must be [first round, last round, n] with 1 <= n < N, got {list(period)}"
             )

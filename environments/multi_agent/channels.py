@@ -43,7 +43,7 @@ class Channels(BaseEnvironment):
         prior: Draw the means of each replication, as in `bernoulli`.
     """
 
-    regret_is_gap = False  # only the sum over players is
+    regret_is_gap = False  # only the sum of regrets over players is a gap
     examples = (
         {"n_players": 2, "means": [0.9, 0.8, 0.7]},
         {"n_players": 3, "n_arms": 5, "prior": "uniform:0.1,0.9"},
@@ -68,21 +68,21 @@ class Channels(BaseEnvironment):
 
     def step(self, t: int, action: IntArray) -> Feedback:
         """Play the arms (N, B) of all players; ``observations`` is 1 where a player has collided."""
-        met = (action[:, None] == action).sum(axis=1) > 1
-        mean = np.where(met, 0.0, np.take_along_axis(self.means, action, axis=0))
+        collided = (action[:, None] == action).sum(axis=1) > 1
+        mean = np.where(collided, 0.0, np.take_along_axis(self.means, action, axis=0))
         paid = uniforms_of_places(self._noise, t, self._draws) < mean
-        self.collisions += met
-        return Feedback(paid.astype(np.float64), self._share - mean, met.astype(np.float64))
+        self.collisions += collided
+        return Feedback(paid.astype(np.float64), self._share - mean, collided.astype(np.float64))
 
     def best_action(self, t: int) -> IntArray:
-        """The N best arms, one for each player: int64 (N, B)."""
+        """Return the N best arms, one for each player: int64 (N, B)."""
         best = np.argsort(-self.means, axis=0, kind="stable")[: len(self.collisions)]
         return np.broadcast_to(best, self.collisions.shape).copy()
 
     def log(self, t: int) -> dict[str, FloatArray]:
-        """Column ``collisions``: the number of collisions of each player so far."""
+        """Return the column ``collisions``: the number of collisions of each player so far."""
         return {"collisions": self.collisions}
 
     def bound(self) -> Bound | None:
-        """Lower bound of a centralised policy that plays N arms and observes all rewards; None for drawn means."""
+        """Return the lower bound of a centralised policy that plays and observes N arms; None for drawn means."""
         return multiple_plays_bound(self.means, len(self.collisions))

@@ -6,14 +6,14 @@ rounds, even for two learners that play the same arm of the same bandit. Regret 
 learner's own bandit. The log sums it over learners (group regret), unless it is kept per learner.
 
 Messages go through `problem.network`: an arm from a partner that is drawn from the gossip matrix, or arrays from all
-neighbours. By gossip, a bandit's best arm reaches all its learners only under two conditions. One of them must always
-hold it (coverage). And they must be connected among themselves, because learners of other bandits do not keep
-recommending it.
+neighbours. By gossip, a bandit's best arm reaches all its learners only under two conditions. One learner must always
+hold the arm (coverage). And the learners must be connected among themselves, because learners of other bandits do not
+keep recommending the arm.
 
 Malicious learners get false rewards, which the log has, too, and send false messages: see `bandits.network.adversary`.
-Their regret counts as 0, so that group regret is that of the honest ones.
+Their regret counts as 0, so that group regret is that of the honest learners.
 
-With a ``prior``, each replication draws its own means, and has its own bounds. The network is one for all.
+With a ``prior``, each replication draws its own means, and has its own bounds. All replications share the network.
 
 References:
     [1] Chawla, Vial, Shakkottai and Srikant, "Collaborative Multi-Agent Heterogeneous Multi-Armed Bandits", ICML 2023.
@@ -34,7 +34,7 @@ from bandits.network.schedule import ActiveLinks
 from bandits.numerics.streams import Streams
 from bandits.registry import register_environment
 
-from ._bandit_means import check_instance, draw_means, given_means, named_means, reference_means
+from ._bandit_means import build_named_means, check_instance, check_means, draw_means, reference_means
 from ._gossip_matrix import resolve
 from ._stationary import StationaryBandits
 from ._team import Team, assign_learners
@@ -104,11 +104,10 @@ class Collaborative(Team):
     alternatives = ("sd", "sigma")
     parameter_aliases = (("sigma", "sd"),)
     resolve = staticmethod(resolve)
-    _always_connects_bandits = False
 
     @staticmethod
     def differs_between_versions(parameters: Mapping[str, Any]) -> bool:
-        """Whether it has a random graph that may be unconnected, or links that fail while messages are under way."""
+        """Return whether a random graph may be unconnected, or links can fail while messages are under way."""
         is_unconditioned = parameters["network"] == "erdos_renyi" and not parameters.get("connect_bandits")
         return is_unconditioned or bool(parameters["delay"] and (parameters["away"] or parameters["splits"]))
 
@@ -144,9 +143,9 @@ class Collaborative(Team):
         if prior is not None:
             self.means = draw_means(streams, prior, n_bandits, n_arms, rewards)
         elif means is not None:
-            self.means = given_means(means, n_bandits, n_arms, rewards)
+            self.means = check_means(means, n_bandits, n_arms, rewards)
         else:
-            self.means = named_means(instance, n_bandits, n_arms, spread)
+            self.means = build_named_means(instance, n_bandits, n_arms, spread)
         self.best = np.argmax(self.means, axis=1).astype(np.int64)
 
         bandit = assign_learners(assignment, n_learners, len(self.means))
@@ -157,7 +156,7 @@ class Collaborative(Team):
             StationaryBandits(streams, self.means, sd if rewards == "gaussian" else None, bandit),
             network=network,
             edge_probability=edge_probability,
-            connect_bandits=connect_bandits or (self._always_connects_bandits and network == "erdos_renyi"),
+            connect_bandits=connect_bandits,
             active_links=active_links,
             peers=peers,
             message_delay=delay,

@@ -1,11 +1,11 @@
 """Multi-agent bandits as a layer: N learners on a network play M instances of any single-learner environment.
 
 The learners of a bandit share its *instance*: all that the environment draws from ``streams.instance``, such as means,
-a parameter vector or a drift. Of a plain class, they share the constructor's draws. Contexts, noise and any state that
-plays change are each learner's own. Either all learners play in every round, or one arrives, as in federated and
-recommender systems.
+a parameter vector or a drift. With a plain class, the learners share the constructor's draws. Contexts, noise and any
+state that plays change are each learner's own. Either all learners play in every round, or one arrives, as in federated
+and recommender systems.
 
-On `bernoulli` and `gaussian` with given means, the layer has the bits of `collaborative`.
+On `bernoulli` and `gaussian` with given means, the layer gives bit for bit the results of `collaborative`.
 
 Provenance: regret against a mix of own and average means follows the code of [1].
 
@@ -40,7 +40,7 @@ from bandits.interfaces import (
 from bandits.network.adversary import Attack
 from bandits.network.schedule import ActiveLinks
 from bandits.numerics.streams import Streams
-from bandits.protocol import Bound, Environment, Feedback, FloatArray, IntArray, Traits
+from bandits.protocol import Agent, Bound, Environment, Feedback, FloatArray, IntArray, Traits
 from bandits.registry import register_environment
 from bandits.simulation.agent_log import unwrap
 from bandits.simulation.declarations import ignored_traits
@@ -181,12 +181,12 @@ class MultiAgent(Team):
             self._bandits.read_problems()
             self.problem = self._describe_problem()
 
-    def watch(self, agent: Any) -> None:
+    def watch(self, agent: Agent) -> None:
         super().watch(agent)
         if self._specs[0].inner_environment and supports(self._first, SupportsWatch):
             self._first.watch(unwrap(agent))  # an inner layer refuses agents there
 
-    def remarks(self, agent: Any) -> list[str]:
+    def remarks(self, agent: Agent) -> list[str]:
         lines = [*self._sharing_warnings, *super().remarks(agent)]
         if supports(self._first, SupportsRemarks):
             lines += self._first.remarks(unwrap(agent))
@@ -235,7 +235,8 @@ class MultiAgent(Team):
 
     def _pay_learners(self, t: int, action: IntArray) -> Feedback:
         feedback = self._bandits.step(t, action)
-        if (means := self._mixed_means) is not None:
+        means = self._mixed_means
+        if means is not None:
             gap = means.max(axis=1) - np.take_along_axis(means, action[:, None], axis=1)[:, 0]
             feedback.regret[:] = np.where(self.problem.mask_idle(t, action) < 0, 0.0, gap)
         return feedback
@@ -258,7 +259,7 @@ class MultiAgent(Team):
     def bound(self) -> Bound | None:
         return super().bound() if self._own_share == 1 else None
 
-    def upper_bound_of(self, agent: Any) -> float | None:
+    def upper_bound_of(self, agent: Agent) -> float | None:
         return super().upper_bound_of(agent) if self._own_share == 1 else None
 
 
@@ -324,29 +325,29 @@ def _check_means_are_known(of: Spec, first: Environment, own_share: float, malic
 def _build_bandits(
     streams: Streams, specs: Sequence[Spec], first: Environment, bandit: IntArray, arrival: Arrival
 ) -> Bandits:
-    """Construct the environments; ``first`` is that of bandit 0."""
-    of_bandit = [first] + [specs[m].build(LearnerStreams(streams, m, m)) for m in range(1, len(specs))]
-    check_alike(of_bandit)
+    """Construct the environments; ``first`` is the environment of bandit 0."""
+    by_bandit = [first] + [specs[m].build(LearnerStreams(streams, m, m)) for m in range(1, len(specs))]
+    check_alike(by_bandit)
     if arrival != "all":
-        return ArrivingLearners(streams, of_bandit, bandit, arrival)
-    if stationary := _build_stationary(streams, of_bandit, bandit):
+        return ArrivingLearners(streams, by_bandit, bandit, arrival)
+    if stationary := _build_stationary(streams, by_bandit, bandit):
         return stationary
 
-    of_learner = [
-        of_bandit[m] if learner == m else specs[m].build(LearnerStreams(streams, m, learner))
+    by_learner = [
+        by_bandit[m] if learner == m else specs[m].build(LearnerStreams(streams, m, learner))
         for learner, m in enumerate(bandit.tolist())
     ]
-    return SimultaneousLearners(streams, of_learner, bandit)
+    return SimultaneousLearners(streams, by_learner, bandit)
 
 
-def _build_stationary(streams: Streams, of_bandit: Sequence[Any], bandit: IntArray) -> StationaryBandits | None:
-    """Return the bandits of `collaborative`, which are faster and have more bounds; None unless these are such."""
-    first = of_bandit[0]
+def _build_stationary(streams: Streams, by_bandit: Sequence[Any], bandit: IntArray) -> StationaryBandits | None:
+    """Return the bandits of `collaborative`, which are faster and have more bounds; None if they do not apply."""
+    first = by_bandit[0]
     if type(first) not in (Bernoulli, Gaussian) or has_user_methods(type(first)):
         return None
-    if any(each.bound() is None for each in of_bandit) or (first.sd is not None and np.ptp(first.sd) > 0):
+    if any(inner.bound() is None for inner in by_bandit) or (first.sd is not None and np.ptp(first.sd) > 0):
         return None
 
-    means = np.stack(np.broadcast_arrays(*(each.means for each in of_bandit)))
+    means = np.stack(np.broadcast_arrays(*(inner.means for inner in by_bandit)))
     sd = None if first.sd is None else float(first.sd[0])
     return StationaryBandits(streams, means[:, :, 0] if means.shape[2] == 1 else means, sd, bandit)
