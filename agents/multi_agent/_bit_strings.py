@@ -1,8 +1,8 @@
 """Strings of bits: whole numbers in the Elias gamma code, and the pulls and sum of an arm.
 
-Each function returns the position after what it has written or read. A sum of Bernoulli rewards has as many bits as its
-pulls. A Gaussian one, in units of the rewards' standard deviation, is rounded to an eighth of its standard error, and
-written as a sign and its size plus 1.
+Each function returns the position after the bits that were written or read. A sum of Bernoulli rewards takes as many
+bits as the number of pulls. A Gaussian sum, in units of the rewards' standard deviation, is rounded to an eighth of its
+standard error, and written as a sign and the magnitude plus 1.
 """
 
 from __future__ import annotations
@@ -16,13 +16,13 @@ __all__ = ["Bytes", "gamma_length", "read", "read_gamma", "read_statistics", "wr
 
 Bytes = NDArray[np.uint8]
 
-_STEPS = 8.0  # of a Gaussian sum, in one standard error
+_STEPS = 8.0  # quantisation steps of a Gaussian sum per standard error
 _MOST_STEPS = 2.0**60  # so that a sum fits into an integer
 
 
 @inline
 def bit_length(x: int) -> int:
-    """Number of binary digits of x >= 0."""
+    """Return the number of binary digits of x >= 0."""
     length = 0
     while x >> length:
         length += 1
@@ -31,13 +31,13 @@ def bit_length(x: int) -> int:
 
 @inline
 def gamma_length(x: int) -> int:
-    """Bits of x >= 1 in the Elias gamma code."""
+    """Return the number of bits of x >= 1 in the Elias gamma code."""
     return 2 * bit_length(x) - 1
 
 
 @lean_kernel
 def write(message: Bytes, at: int, x: int, width: int) -> int:
-    """Write x in ``width`` bits, the highest first, into zeros. An empty message only measures."""
+    """Write x in ``width`` bits, the highest first, into a zeroed message. Pass an empty message to only count bits."""
     if message.size:
         for i in range(width):
             message[(at + i) >> 3] |= ((x >> (width - 1 - i)) & 1) << ((at + i) & 7)
@@ -71,15 +71,15 @@ def read_gamma(message: Bytes, at: int) -> tuple[int, int]:
 
 
 @inline
-def steps_of(pulls: float, total: float) -> int:
-    """A Gaussian sum as a whole number of steps."""
+def quantise_sum(pulls: float, total: float) -> int:
+    """Return a Gaussian sum as a whole number of steps."""
     steps = np.rint(_STEPS * total / np.sqrt(pulls))
     return int(min(max(steps, -_MOST_STEPS), _MOST_STEPS))
 
 
 @inline
-def sum_of(pulls: float, steps: int) -> float:
-    """The Gaussian sum that a number of steps stands for."""
+def dequantise_sum(pulls: float, steps: int) -> float:
+    """Return the Gaussian sum that a number of steps stands for."""
     return float(steps * np.sqrt(pulls) / _STEPS)
 
 
@@ -89,7 +89,7 @@ def write_statistics(message: Bytes, at: int, pulls: float, total: float, gaussi
     at = write_gamma(message, at, int(pulls))
     if not gaussian:
         return write(message, at, int(total), bit_length(int(pulls)))
-    steps = steps_of(pulls, total)
+    steps = quantise_sum(pulls, total)
     at = write(message, at, int(steps < 0), 1)
     return write_gamma(message, at, abs(steps) + 1)
 
@@ -104,4 +104,4 @@ def read_statistics(message: Bytes, at: int, gaussian: bool) -> tuple[float, flo
     negative, at = read(message, at, 1)
     size, at = read_gamma(message, at)
     steps = 1 - size if negative else size - 1
-    return float(pulls), sum_of(float(pulls), steps), at
+    return float(pulls), dequantise_sum(float(pulls), steps), at

@@ -1,17 +1,17 @@
-"""Clustering by Bayes factors: a learner finds those that share its bandit, and borrows their statistics.
+"""Clustering by Bayes factors: a learner finds the other learners of its bandit, and borrows their statistics.
 
 A *sample* here has the pulls and the sum of rewards of every arm, shape (2, K). With the evidence e_k of `_evidence`
 for arm k, the *similarity* of two samples is ``L(A, B) = sum over k of max(e_k(A, B), -4)``: no single arm can veto.
 From its own sample and the records of the H learners in its table, a learner does this, each time from scratch:
 
-1. Fit the share p of them that play its bandit, by five steps of EM. Let o be the log odds of p.
+1. Fit the share p of the H learners that play its bandit, by five steps of EM. Let o be the log odds of p.
 2. Begin with pool = own. In descending order of L(own, j), learner j joins the *cluster* and its pool if
    ``L(pool, j) + o > 0``. Let G be the number that join.
 3. Arm k is *contested* if ``e_k(j, pool - j) < -2 - ln G`` for some j of the cluster.
 4. The weight of the robust prior is ``d = robust_weight + logistic(-L(own, pool - own) - o) + 4 c^2``, at most 1, where
    c is the share of contested arms.
-5. Borrow nothing of a contested arm. Of the others, borrow at most ``4 (1 + own pulls)`` pulls from each member. Then
-   discount n borrowed pulls to ``n / (1 + n h)``, where h is the cluster's heterogeneity.
+5. Borrow nothing of a contested arm. Of each other arm, borrow at most ``4 (1 + own pulls)`` pulls from each member.
+   Then discount n borrowed pulls to ``n / (1 + n h)``, where h is the cluster's heterogeneity.
 6. The posterior odds of the informative prior against the robust one are ``exp(e_k(own, borrowed)) (1 - d) / d``.
 
 Every function but `borrow_all` sees the data of one learner only.
@@ -26,8 +26,8 @@ import numpy as np
 from bandits.numerics.kernels import exp, inline, kernel, lean_kernel, log
 from bandits.protocol import BoolArray, FloatArray, IntArray
 
-from ._evidence import Prior, evidence, fit_moments, prior_of
-from ._records import Table, Tables, table_of
+from ._evidence import Prior, build_prior, evidence, fit_moments
+from ._records import Table, Tables, get_table
 
 __all__ = ["MOST_ODDS", "Learner", "borrow_all"]
 
@@ -43,10 +43,10 @@ class Learner(NamedTuple):
     """The state of a learner, beside its table. For `borrow_all`, each array has the axes (B, N) before those here.
 
     Attributes:
-        own: Its sample, (2, K).
-        moments: Mean and variance of its empirical prior, (2,); they are updated.
-        borrowed: Output, zeros before: the borrowed sample, (2, K).
-        odds: Output, zeros before: the posterior odds of the informative prior, (K,).
+        own: The learner's sample, (2, K).
+        moments: Mean and variance of the empirical prior, (2,); updated in place.
+        borrowed: Output, which must start as zeros: the borrowed sample, (2, K).
+        odds: Output, which must start as zeros: the posterior odds of the informative prior, (K,).
     """
 
     own: FloatArray
@@ -57,13 +57,13 @@ class Learner(NamedTuple):
 
 @inline
 def logistic(x: float) -> float:
-    """The probability that has the log odds x."""
+    """Return the probability that has the log odds x."""
     return 1.0 / (1.0 + exp(-x))
 
 
 @lean_kernel
 def similarity(sample: FloatArray, pulls: FloatArray, sums: FloatArray, prior: Prior) -> float:
-    """L of a sample (2, K) and another one's pulls and sums, (K,)."""
+    """Return the similarity L between a sample (2, K) and the pulls and sums, (K,), of another sample."""
     total = 0.0
     for k in range(pulls.size):
         total += max(evidence(sample[0, k], sample[1, k], pulls[k], sums[k], prior), -_VETO)
@@ -71,8 +71,8 @@ def similarity(sample: FloatArray, pulls: FloatArray, sums: FloatArray, prior: P
 
 
 @lean_kernel
-def log_odds_of_sharing(similarities: FloatArray, heard: BoolArray, n_heard: int) -> float:
-    """Step 1: the prior log odds that a learner which was ``heard`` of, (S,), plays the same bandit."""
+def fit_sharing_log_odds(similarities: FloatArray, heard: BoolArray, n_heard: int) -> float:
+    """Fit the prior log odds that a learner marked in ``heard``, (S,), plays the same bandit (step 1)."""
     log_odds = -log(float(n_heard))
     for _ in range(_EM_STEPS):
         expected = 0.0
@@ -94,9 +94,9 @@ def grow_cluster(
     pool: FloatArray,
     members: IntArray,
 ) -> int:
-    """Step 2: list the cluster in ``members`` (S,), add its records (S, K) to the ``pool``, and return its size.
+    """List the cluster in ``members`` (S,), add their records (S, K) to ``pool``, and return their number (step 2).
 
-    The ``similarities`` (S,) are used up.
+    The ``similarities`` (S,) are overwritten.
     """
     size = 0
     while True:
@@ -119,7 +119,7 @@ def grow_cluster(
 def is_contested(
     pulls: FloatArray, sums: FloatArray, cluster: IntArray, pool: FloatArray, k: int, prior: Prior
 ) -> bool:
-    """Step 3: whether a member of the cluster contradicts the rest of the pool on arm k."""
+    """Return whether a member of the cluster contradicts the rest of the pool on arm k (step 3)."""
     threshold = -_CONTEST - log(float(cluster.size))
     for j in cluster:
         if evidence(pulls[j, k], sums[j, k], pool[0, k] - pulls[j, k], pool[1, k] - sums[j, k], prior) < threshold:
@@ -128,15 +128,19 @@ def is_contested(
 
 
 @lean_kernel
-def heterogeneity(own: FloatArray, pulls: FloatArray, sums: FloatArray, cluster: IntArray, gaussian: bool) -> float:
-    """Variance of the members' means over that of a reward: DerSimonian and Laird's, less two standard errors.
+def estimate_heterogeneity(
+    own: FloatArray, pulls: FloatArray, sums: FloatArray, cluster: IntArray, gaussian: bool
+) -> float:
+    """Estimate the variance of the members' means, divided by the variance of a reward.
 
-    It is measured on the learner's most played arm, among the members that have a quarter of its pulls of that arm.
+    The estimate is DerSimonian and Laird's, minus two standard errors. It uses the learner's most played arm, and the
+    members that have at least a quarter of the learner's pulls of that arm.
     """
     k = 0
     for arm in range(own.shape[1]):
         if own[0, arm] > own[0, k]:
             k = arm
+
     count, total = own[0, k], own[1, k]
     squared_counts = count * count
     weighted_squares = total * total / count
@@ -148,6 +152,7 @@ def heterogeneity(own: FloatArray, pulls: FloatArray, sums: FloatArray, cluster:
             squared_counts += pulls[j, k] * pulls[j, k]
             weighted_squares += sums[j, k] * sums[j, k] / pulls[j, k]
             freedom += 1.0
+
     noise = 1.0
     if not gaussian:
         mean = (total + 1.0) / (count + 2.0)
@@ -160,15 +165,19 @@ def heterogeneity(own: FloatArray, pulls: FloatArray, sums: FloatArray, cluster:
 
 
 @inline
-def borrowed_entry(
+def borrow_entry(
     own_pulls: float, pulls: FloatArray, sums: FloatArray, cluster: IntArray, k: int, spread: float, gaussian: bool
 ) -> tuple[float, float]:
-    """Step 5: the borrowed pulls and sum of arm k, for the heterogeneity ``spread``; Bernoulli ones are whole."""
+    """Return the borrowed pulls and sum of arm k for the heterogeneity ``spread`` (step 5).
+
+    Bernoulli sums are rounded to whole numbers.
+    """
     count = total = 0.0
     for j in cluster:
         share = min(1.0, _CAP * (1.0 + own_pulls) / max(pulls[j, k], 1.0))
         count += share * pulls[j, k]
         total += share * sums[j, k]
+
     if count == 0.0:
         return 0.0, 0.0
     discounted = np.rint(count / (1.0 + count * spread))
@@ -178,7 +187,7 @@ def borrowed_entry(
 
 @kernel
 def borrow(learner: Learner, table: Table, gaussian: bool, robust_weight: float) -> None:
-    """Find one learner's cluster, mark it in the table, whose marks are false before, and borrow from it."""
+    """Find one learner's cluster, and borrow from the members. ``table.in_cluster`` must start false, and is filled."""
     own, moments, borrowed, odds = learner
     pulls = table.pulls
     sums = table.sums
@@ -190,14 +199,16 @@ def borrow(learner: Learner, table: Table, gaussian: bool, robust_weight: float)
         n_heard += heard[j]
     if n_heard == 0:
         return
+
     fit_moments(pulls, sums, gaussian, moments)
-    prior = prior_of(moments[0], moments[1], gaussian)
+    prior = build_prior(moments[0], moments[1], gaussian)
 
     similarities = np.full(n_slots, -np.inf)
     for j in range(n_slots):
         if heard[j]:
             similarities[j] = similarity(own, pulls[j], sums[j], prior)
-    log_odds = log_odds_of_sharing(similarities, heard, n_heard)
+    log_odds = fit_sharing_log_odds(similarities, heard, n_heard)
+
     pool = own.copy()
     members = np.empty(n_slots, dtype=np.int64)
     cluster = members[: grow_cluster(pulls, sums, similarities, log_odds, prior, pool, members)]
@@ -206,15 +217,15 @@ def borrow(learner: Learner, table: Table, gaussian: bool, robust_weight: float)
     for j in cluster:
         table.in_cluster[j] = True
 
-    spread = heterogeneity(own, pulls, sums, cluster, gaussian)
+    spread = estimate_heterogeneity(own, pulls, sums, cluster, gaussian)
     contested = 0.0  # share of the arms
     for k in range(n_arms):
         if is_contested(pulls, sums, cluster, pool, k, prior):
             contested += 1.0 / n_arms
         else:
-            borrowed[0, k], borrowed[1, k] = borrowed_entry(own[0, k], pulls, sums, cluster, k, spread, gaussian)
+            borrowed[0, k], borrowed[1, k] = borrow_entry(own[0, k], pulls, sums, cluster, k, spread, gaussian)
 
-    for k in range(n_arms):  # from here on, the pool is that of the others
+    for k in range(n_arms):  # from here on, the pool excludes the learner's own sample
         pool[0, k] -= own[0, k]
         pool[1, k] -= own[1, k]
     wrong_cluster = logistic(-similarity(own, pool[0], pool[1], prior) - log_odds)
@@ -227,8 +238,8 @@ def borrow(learner: Learner, table: Table, gaussian: bool, robust_weight: float)
 
 @kernel
 def borrow_all(learners: Learner, tables: Tables, gaussian: bool, robust_weight: float) -> None:
-    """`borrow` for every learner of every replication."""
+    """Run `borrow` for every learner of every replication."""
     for b in range(learners.own.shape[0]):
         for i in range(learners.own.shape[1]):
             learner = Learner(learners.own[b, i], learners.moments[b, i], learners.borrowed[b, i], learners.odds[b, i])
-            borrow(learner, table_of(tables, b, i), gaussian, robust_weight)
+            borrow(learner, get_table(tables, b, i), gaussian, robust_weight)

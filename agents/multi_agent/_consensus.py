@@ -3,8 +3,8 @@
 A table of *statistics* has the shape (N, 2, K, B): for each learner, the pulls and the sum of rewards of every arm.
 Mixing keeps their sum over learners, so that a well-mixed count n of one of N learners stands for N n samples.
 
-A learner none of whose links works keeps its new rewards apart until one does, and counts each of them once. Otherwise
-it would count them N times, become overconfident, and lock on to a bad arm.
+A learner without a working link keeps new rewards apart until a link works again, and counts each such reward once.
+Otherwise the learner would count these rewards N times, become overconfident, and lock on to a bad arm.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ import numpy as np
 
 from bandits import checks
 from bandits.errors import UnsupportedProblem
-from bandits.network import Design
+from bandits.network import Design, Network
 from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
@@ -46,27 +46,28 @@ class Consensus(Family, ABC):
     Attributes:
         statistics: Pulls and sums of rewards, shape (N, 2, K, B).
         unshared: Pulls and rewards of each learner since it was last able to mix, shape (N, 2, K, B).
-        n: Number of learners that each one averages with, including itself, shape (N, 1, 1).
+        n: Number of learners that each learner averages with, including itself, shape (N, 1, 1).
         sd: Standard deviation of Gaussian rewards, or half the width of bounded ones.
         remarks: Warnings that are shown before the run.
     """
 
     plays_population = True
     takes_delayed_rewards = True
-    _keeps_unshared_apart = True
 
     def __init__(self, problem: Problem, streams: Streams, *, r: int | None = None) -> None:
         checks.at_least("r", r, 1, "it is the size of a peer group", optional=True)
         design = required(problem.design, "design")
-        members = _peers(design, r)
+        members = _find_peers(design, r)
         network = required(problem.network, "network")
         self.mixer = network.mixer(members)
         self.n = self.mixer.size[:, None, None].astype(np.float64)
+
         self.sd = reward_width(problem) / 2.0
         self.statistics = np.zeros((network.n_learners, 2, problem.n_arms, streams.size))
         self.unshared = np.zeros_like(self.statistics)
         self._inbox = problem.inbox if problem.inbox is not None and problem.inbox.is_delayed else None
-        self._may_be_cut_off = self._keeps_unshared_apart and not network.reliable
+        self._may_be_cut_off = self._expects_outages(network)
+
         peers = design.group_size if members is None else (members >= 0).sum(axis=1)
         self.remarks = [
             f"the network connects learner {i} with {self.mixer.size[i] - 1} of its {peers[i] - 1} peers: learners "
@@ -79,16 +80,20 @@ class Consensus(Family, ABC):
                 "little: clustered_thompson does not"
             )
 
+    def _expects_outages(self, network: Network) -> bool:
+        """Return whether a learner can be cut off, and must then keep new rewards apart."""
+        return not network.reliable
+
     def estimates(self) -> tuple[FloatArray, FloatArray]:
-        """Each learner's estimate of the average pulls and sums of rewards in its group, both (N, K, B)."""
-        known = self.statistics
+        """Return each learner's estimate of the average pulls and sums of rewards in its group, both (N, K, B)."""
+        statistics = self.statistics
         if self._may_be_cut_off:
-            known = known + self.unshared / self.n[:, None]
-        return known[:, 0], known[:, 1]
+            statistics = statistics + self.unshared / self.n[:, None]
+        return statistics[:, 0], statistics[:, 1]
 
     @abstractmethod
     def scores(self, t: int) -> FloatArray:
-        """The index of every arm for every learner, once each has played all: shape (N, K, B)."""
+        """Return every learner's index of every arm, (N, K, B), once all arms have been played."""
 
     def act(self, t: int, context: Any = None) -> IntArray:
         """Play each arm once, then the one with the largest index."""
@@ -109,6 +114,7 @@ class Consensus(Family, ABC):
             self._add_due_rewards(self.statistics, t, action, feedback.reward)
             self.statistics = self.mixer.mix(t, self.statistics)
             return
+
         self._add_due_rewards(self.unshared, t, action, feedback.reward)
         mixed = self.mixer.mix(t, self.statistics + self.unshared)
         exchanged = self.mixer.exchanged()[:, None, None]
@@ -125,18 +131,20 @@ class Consensus(Family, ABC):
         np.add.at(statistics[:, 1], (plays.learner, plays.arm, plays.lane), plays.reward)
 
 
-def _peers(design: Design, r: int | None) -> IntArray | None:
-    """The members of each learner's group, (N, r); None if all learners are one group.
+def _find_peers(design: Design, r: int | None) -> IntArray | None:
+    """Return the members of each learner's group, (N, r); None if all learners are one group.
 
     Raises:
         UnsupportedProblem: There are several bandits, and no learner is known to share one with another.
     """
-    most = int(design.group_size.max())
+    largest_group = int(design.group_size.max())
     if r is None and design.n_bandits == 1:
         return None
-    if (size := r or design.most_peers) is None:
+
+    size = r or design.most_peers
+    if size is None:
         raise UnsupportedProblem(
             f"averages rewards, which must not be mixed across the {design.n_bandits} bandits: say how many learners "
-            f"know that they share one, such as r={most}, or use n_bandits=1"
+            f"know that they share one, such as r={largest_group}, or use n_bandits=1"
         )
-    return design.groups(min(size, most))
+    return design.groups(min(size, largest_group))

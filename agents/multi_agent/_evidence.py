@@ -2,7 +2,7 @@
 
 A sample is its pulls n and its sum s. Rewards are Bernoulli with a Beta prior on the mean, or Gaussian of variance 1
 with a normal prior. With m for the marginal likelihood, the *evidence* that samples A and B have one mean, and not two
-independent ones, is
+independent means, is
 
     e(A, B) = ln m(A + B) - ln m(A) - ln m(B).
 """
@@ -17,18 +17,18 @@ from bandits.numerics.binomials import log_gamma
 from bandits.numerics.kernels import exp, inline, kernel, lean_kernel, log, unsigned
 from bandits.protocol import FloatArray
 
-__all__ = ["Prior", "evidence", "fit_moments", "likelihood_ratio", "log_beta_of", "prior_of"]
+__all__ = ["Prior", "build_prior", "compute_log_beta", "evidence", "fit_moments", "likelihood_ratio"]
 
-_TABULATED = 128  # log-gamma values are looked up for fewer pulls than these
+_TABULATED = 128  # log-gamma values are looked up for fewer pulls than this
 
 
 class Prior(NamedTuple):
     """A prior on the mean of an arm.
 
     Attributes:
-        gaussian: Whether it is normal, for Gaussian rewards; else it is Beta(a, b).
-        mean, variance: Its moments.
-        a, b: Its parameters, if it is a Beta distribution.
+        gaussian: Whether the prior is normal, for Gaussian rewards, and not Beta(a, b).
+        mean, variance: The moments of the prior.
+        a, b: The parameters of a Beta prior.
         log_gammas: ``ln Gamma(x + c) - ln Gamma(x)`` for x = a, b and a + b in the rows, and c = 0, 1, ...
         log_beta: ``ln B(a, b)``.
     """
@@ -59,6 +59,7 @@ def fit_moments(pulls: FloatArray, sums: FloatArray, gaussian: bool, moments: Fl
                     weighted_means += weight * average
                     squared_weights += weight * weight
                     weighted_excess += weight * weight * ((average - mean) * (average - mean) - error)
+
         mean = weighted_means / weights
         variance = max(weighted_excess / squared_weights, noise / 1000.0)
         if not gaussian:  # a Beta distribution with a + b >= 2
@@ -69,60 +70,61 @@ def fit_moments(pulls: FloatArray, sums: FloatArray, gaussian: bool, moments: Fl
 
 @inline
 def beta_strength(mean: float, variance: float) -> float:
-    """``a + b`` of the Beta distribution with these moments."""
+    """Return ``a + b`` of the Beta distribution with these moments."""
     return mean * (1.0 - mean) / variance - 1.0
 
 
 @lean_kernel
-def log_beta_of(a: float, b: float) -> float:
-    """Logarithm of the Beta function."""
+def compute_log_beta(a: float, b: float) -> float:
+    """Return the logarithm of the Beta function."""
     return log_gamma(a) + log_gamma(b) - log_gamma(a + b)
 
 
 @kernel
-def prior_of(mean: float, variance: float, gaussian: bool) -> Prior:
-    """The normal or Beta prior with these moments."""
+def build_prior(mean: float, variance: float, gaussian: bool) -> Prior:
+    """Return the normal or Beta prior with these moments."""
     log_gammas = np.zeros((3, _TABULATED))
     if gaussian:
         return Prior(gaussian, mean, variance, 0.0, 0.0, log_gammas, 0.0)
+
     strength = beta_strength(mean, variance)
     a, b = strength * mean, strength * (1.0 - mean)
     for row, x in enumerate((a, b, strength)):
         for c in range(1, _TABULATED):
             log_gammas[row, c] = log_gammas[row, c - 1] + log(x + (c - 1))
-    return Prior(gaussian, mean, variance, a, b, log_gammas, log_beta_of(a, b))
+    return Prior(gaussian, mean, variance, a, b, log_gammas, compute_log_beta(a, b))
 
 
 @inline
 def _log_marginal(n: float, s: float, prior: Prior) -> float:
-    """``ln m`` of a sequence of n Bernoulli rewards with s successes."""
+    """Return ``ln m`` of a sequence of n Bernoulli rewards with s successes."""
     if n >= _TABULATED:
-        return log_beta_of(prior.a + s, prior.b + (n - s)) - prior.log_beta
+        return compute_log_beta(prior.a + s, prior.b + (n - s)) - prior.log_beta
     table = prior.log_gammas
     return float(table[0, unsigned(int(s))] + table[1, unsigned(int(n - s))] - table[2, unsigned(int(n))])
 
 
 @inline
-def _normal_prediction(n: float, s: float, mean: float, variance: float) -> tuple[float, float]:
-    """Posterior mean and variance of an arm's mean after a Gaussian sample, from those of the prior."""
+def _compute_normal_posterior(n: float, s: float, mean: float, variance: float) -> tuple[float, float]:
+    """Return the posterior mean and variance of an arm's mean, given a Gaussian sample and the prior's moments."""
     posterior = 1.0 / (1.0 / variance + n)
     return posterior * (mean / variance + s), posterior
 
 
 @inline
 def _log_density_ratio(x: float, mean1: float, variance1: float, mean2: float, variance2: float) -> float:
-    """Logarithm of the ratio of two normal densities at x."""
+    """Return the logarithm of the ratio of two normal densities at x."""
     first, second = x - mean1, x - mean2
     return 0.5 * (second * second / variance2 - first * first / variance1 + log(variance2 / variance1))
 
 
 @inline
 def evidence(n1: float, s1: float, n2: float, s2: float, prior: Prior) -> float:
-    """The log Bayes factor e of two samples; 0 if one is empty."""
+    """Return the log Bayes factor e of two samples; 0 if one is empty."""
     if n1 == 0.0 or n2 == 0.0:
         return 0.0
-    if prior.gaussian:  # the second average given the first sample, against the same under the prior
-        mean, variance = _normal_prediction(n1, s1, prior.mean, prior.variance)
+    if prior.gaussian:  # density of the second average given the first sample, divided by its prior density
+        mean, variance = _compute_normal_posterior(n1, s1, prior.mean, prior.variance)
         return _log_density_ratio(s2 / n2, mean, variance + 1.0 / n2, prior.mean, prior.variance + 1.0 / n2)
     return _log_marginal(n1 + n2, s1 + s2, prior) - _log_marginal(n1, s1, prior) - _log_marginal(n2, s2, prior)
 
@@ -131,11 +133,12 @@ def evidence(n1: float, s1: float, n2: float, s2: float, prior: Prior) -> float:
 def likelihood_ratio(
     reward: float, n1: float, s1: float, n2: float, s2: float, mean: float, variance: float, gaussian: bool
 ) -> float:
-    """Predictive density of a reward after the first sample, over that after the second, under a prior's moments."""
+    """Return ``p(reward | first sample) / p(reward | second sample)`` under the prior with this mean and variance."""
     if gaussian:
-        mean1, variance1 = _normal_prediction(n1, s1, mean, variance)
-        mean2, variance2 = _normal_prediction(n2, s2, mean, variance)
+        mean1, variance1 = _compute_normal_posterior(n1, s1, mean, variance)
+        mean2, variance2 = _compute_normal_posterior(n2, s2, mean, variance)
         return exp(_log_density_ratio(reward, mean1, variance1 + 1.0, mean2, variance2 + 1.0))
+
     strength = beta_strength(mean, variance)
     first = (strength * mean + s1) / (strength + n1)
     second = (strength * mean + s2) / (strength + n2)

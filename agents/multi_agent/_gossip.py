@@ -1,6 +1,6 @@
 """Base of the GosInE agents: arm recommendations, which are inserted into slots and eliminated from them.
 
-A learner's active set is a list that has S sticky slots and then dynamic ones. During a phase every learner plays UCB
+A learner's active set is a list that has S sticky slots and then dynamic slots. During a phase every learner plays UCB
 on its list. At the end of phase j, round ``ceil(j^beta)``, it recommends the arm that it played most in the phase,
 keeps the most played of its dynamic arms in the first dynamic slot, and asks a partner, whose recommendation takes a
 later slot unless the list has that arm already. Statistics of an arm that leaves a list are kept for its return.
@@ -33,7 +33,7 @@ class Slots(NamedTuple):
 
 
 @kernel
-def most_played(slots: Slots, ending: BoolArray, offer: IntArray) -> None:
+def find_most_played(slots: Slots, ending: BoolArray, offer: IntArray) -> None:
     """Write the most played arm of each phase that is ``ending`` (N, B) into ``offer``; ties go to the first slot."""
     for i in range(offer.shape[0]):
         for b in range(offer.shape[1]):
@@ -60,6 +60,7 @@ def keep_winner(first: int, slots: Slots, ending: BoolArray) -> None:
             for other in range(first + 1, pulls.shape[1]):
                 if pulls[i, other, b] - before[i, other, b] > pulls[i, s, b] - before[i, s, b]:
                     s = other
+
             if s != first:
                 for values in (pulls, before, slots.reward_sum, slots.width):
                     values[i, first, b], values[i, s, b] = values[i, s, b], values[i, first, b]
@@ -67,19 +68,20 @@ def keep_winner(first: int, slots: Slots, ending: BoolArray) -> None:
 
 
 @kernel
-def adopt(news: IntArray, slot: int, stored_pulls: FloatArray, stored_sum: FloatArray, slots: Slots) -> None:
-    """Put the arm in ``news`` (N, B), -1 for none, into a slot, unless the list has it.
+def adopt_arms(news: IntArray, slot: int, stored_pulls: FloatArray, stored_sum: FloatArray, slots: Slots) -> None:
+    """Put the recommended arm ``news`` (N, B), -1 for none, into a slot, unless the arm is already active.
 
     The statistics of arms without a slot are in ``stored_pulls`` and ``stored_sum``, each (N, K, B).
     """
     for i in range(news.shape[0]):
         for b in range(news.shape[1]):
             arm = news[i, b]
-            known = arm < 0
+            skip = arm < 0
             for s in range(slots.arms.shape[1]):
-                known |= slots.arms[i, s, b] == arm
-            if known:
+                skip |= slots.arms[i, s, b] == arm
+            if skip:
                 continue
+
             dropped = slots.arms[i, slot, b]
             stored_pulls[i, dropped, b] = slots.pulls[i, slot, b]
             stored_sum[i, dropped, b] = slots.reward_sum[i, slot, b]
@@ -91,7 +93,7 @@ def adopt(news: IntArray, slot: int, stored_pulls: FloatArray, stored_sum: Float
 
 
 class Gossip(Phased):
-    """Every learner plays UCB on its sticky arms and on a fixed number of recommended ones.
+    """Every learner plays UCB on its sticky arms and on a fixed number of recommended arms.
 
     Attributes:
         offers: Each learner's recommendation, the arm it played most in its last completed phase, shape (N, B).
@@ -109,34 +111,34 @@ class Gossip(Phased):
         self._everyone = np.ones(self.offers.shape, dtype=np.bool_)
 
     def finish_phase(self, t: int) -> None:
-        """Recommend, keep the winner, begin to count anew, and ask a partner, of the same bandit if that is known."""
+        """End the phase of all learners, and let each ask a partner, of the same bandit if bandits are known."""
         self.close(self._everyone)
         self.network.pull(t, self.offers, among=self._bandit)
 
     def close(self, ending: BoolArray) -> None:
-        """End the phase of these learners (N, B): all recommend before any list changes."""
-        most_played(self._slots(), ending, self.offers)
+        """End the phase of the marked learners (N, B): set the offers, keep the winner, and restart the counts."""
+        find_most_played(self._slots(), ending, self.offers)
         if self.has_dynamic:
             keep_winner(self.n_sticky, self._slots(), ending)
         np.copyto(self._before, self.pulls, where=ending[:, None, :])
 
     def hear(self, t: int, messages: Messages) -> None:
-        """Take the recommended arm into the last slot, unless the list has it."""
+        """Put the recommended arm into the last slot, unless the arm is already active."""
         self.take(messages.arm, self.arms.shape[1] - 1)
 
     def take(self, news: IntArray, slot: int) -> None:
-        """Put arms (N, B), -1 for none, into a slot of the lists that lack them."""
+        """Put each learner's new arm (N, B), -1 for none, into a slot, unless the arm is already active."""
         if self.has_dynamic:
-            adopt(news, slot, self._stored_pulls, self._stored_sum, self._slots())
+            adopt_arms(news, slot, self._stored_pulls, self._stored_sum, self._slots())
 
     def _recurrent(self, best: BoolArray, sticky: BoolArray) -> tuple[BoolArray, IntArray]:
-        """The best arms of the partners' bandits; and any arm can stay in a slot that the own best arm leaves free."""
+        """Return the partners' best arms, and the number of dynamic slots that the learner's best arm leaves free."""
         best_is_sticky = (best & sticky).any(axis=1)
         free_slots = np.where(best_is_sticky, self.n_dynamic, self.n_dynamic - 1)
         return self._recommended(best), free_slots
 
     def _recommended(self, best: BoolArray) -> BoolArray:
-        """The arms that partners go on recommending to each learner, from each learner's best arms; both (N, K)."""
+        """Mark the arms that partners keep recommending to each learner, given all best arms; both (N, K)."""
         if self._bandit is not None:  # partners share the learner's bandit
             return best
         return np.broadcast_to(best.any(axis=0), best.shape)

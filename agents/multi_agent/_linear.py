@@ -1,4 +1,4 @@
-"""Base of multi-agent linear bandits: ridge regressions of which a round may touch only a few.
+"""Base of multi-agent linear bandits: many ridge regressions, of which a round may update only a few.
 
 A *statistic* has the shape (G, d + 1, d): d rows of ``sum of x x'``, and then ``sum of r x``. A *model* has the same
 shape, with ``V^-1`` and then theta, for ``V = ridge I + sum of x x'``. G is 1 if each arm has its own features. If the
@@ -25,30 +25,30 @@ __all__ = ["LinearLearners", "add_to_model", "add_to_statistic", "fit_model"]
 @kernel
 def add_to_statistic(statistic: FloatArray, arm: int, x: FloatArray, reward: float) -> None:
     """Add the features (d,) and the reward of a play."""
-    own = statistic[arm % len(statistic)]
+    block = statistic[arm % len(statistic)]
     for i in range(x.size):
-        own[-1, i] += reward * x[i]
+        block[-1, i] += reward * x[i]
         for j in range(x.size):
-            own[i, j] += x[i] * x[j]
+            block[i, j] += x[i] * x[j]
 
 
 @kernel
 def add_to_model(model: FloatArray, arm: int, x: FloatArray, reward: float) -> float:
     """Update a model by the formula of Sherman and Morrison, and return the growth of ``log det V``."""
-    own = model[arm % len(model)]
+    block = model[arm % len(model)]
     gain = np.zeros(x.size)
-    ratio = 1.0  # of the determinants
+    ratio = 1.0  # new determinant divided by the old determinant
     error = reward
     for i in range(x.size):
         for j in range(x.size):
-            gain[i] += own[i, j] * x[j]
+            gain[i] += block[i, j] * x[j]
         ratio += x[i] * gain[i]
-        error -= x[i] * own[-1, i]
+        error -= x[i] * block[-1, i]
 
     for i in range(x.size):
-        own[-1, i] += gain[i] * error / ratio
+        block[-1, i] += gain[i] * error / ratio
         for j in range(x.size):
-            own[i, j] -= gain[i] * gain[j] / ratio
+            block[i, j] -= gain[i] * gain[j] / ratio
     return float(log(max(ratio, 1.0)))
 
 
@@ -57,16 +57,16 @@ def fit_model(statistic: FloatArray, ridge: float, model: FloatArray) -> None:
     """Compute a model by Gauss-Jordan elimination, which has the same bits on any machine, unlike LAPACK."""
     d = statistic.shape[2]
     for g in range(len(model)):
-        own = model[g]
+        block = model[g]
         for i in range(d):
             for j in range(d):
-                own[i, j] = statistic[g, i, j] + ridge * (i == j)
-        _invert(own[:d])
+                block[i, j] = statistic[g, i, j] + ridge * (i == j)
+        _invert(block[:d])
 
         for i in range(d):
-            own[d, i] = 0.0
+            block[d, i] = 0.0
             for j in range(d):
-                own[d, i] += own[i, j] * statistic[g, d, j]
+                block[d, i] += block[i, j] * statistic[g, d, j]
 
 
 @kernel
@@ -88,13 +88,13 @@ def _invert(matrix: FloatArray) -> None:
 
 @kernel
 def choose_optimistic(
-    models: FloatArray, model_of: IntArray, contexts: FloatArray, absent: BoolArray, alpha: float
+    models: FloatArray, model_index: IntArray, contexts: FloatArray, absent: BoolArray, alpha: float
 ) -> IntArray:
     """Return the arm with the largest ``x' theta + alpha sqrt(x' V^-1 x)`` for P players, the first of equals: (P, B).
 
     Args:
         models: Shape (N, B, G, d + 1, d).
-        model_of: The model of each player, (P, B).
+        model_index: The model of each player, (P, B).
         contexts: Shape (d, K, P, B).
         absent: The sleeping arms, (K, P, B).
         alpha: Factor on the confidence widths.
@@ -103,7 +103,7 @@ def choose_optimistic(
     action = np.zeros((n_players, size), dtype=np.int64)
     x = np.empty(d)
     for player, lane in np.ndindex(n_players, size):
-        model = models[model_of[player, lane], lane]
+        model = models[model_index[player, lane], lane]
         best = -np.inf
         for arm in range(n_arms):
             if absent[arm, player, lane]:
@@ -164,20 +164,20 @@ class LinearLearners:
         self._context: FloatArray | None = None
         self._action = np.zeros(self._shape, dtype=np.int64)
 
-    def _choose(self, t: int, context: FloatArray, models: FloatArray, model_of: IntArray, alpha: float) -> IntArray:
-        """Return the optimistic arm of each learner that plays; ``model_of`` (N, B) says on which of the models."""
+    def _choose(self, t: int, context: FloatArray, models: FloatArray, model_index: IntArray, alpha: float) -> IntArray:
+        """Return the optimistic arm of each learner that plays, under the model that ``model_index`` (N, B) selects."""
         problem = self._problem
         self._context = context
         if problem.arriving_learner is not None:
-            model_of = np.take_along_axis(model_of, problem.arriving_learner(t)[None], axis=0)
+            model_index = np.take_along_axis(model_index, problem.arriving_learner(t)[None], axis=0)
 
-        shape = (problem.n_arms, *model_of.shape)
+        shape = (problem.n_arms, *model_index.shape)
         contexts = context.reshape(len(context), problem.n_arms if self._per_arm else 1, -1, shape[-1])
         absent = np.zeros((1, 1), dtype=np.bool_) if problem.absent is None else problem.absent(t)
         absent = absent.reshape(len(absent), -1, absent.shape[-1])
 
         contexts = np.broadcast_to(contexts, (len(context), *shape))
-        self._action[:] = choose_optimistic(models, model_of, contexts, np.broadcast_to(absent, shape), alpha)
+        self._action[:] = choose_optimistic(models, model_index, contexts, np.broadcast_to(absent, shape), alpha)
         return self._action
 
     def _collect_plays(self, t: int, action: IntArray, feedback: Feedback) -> Plays:

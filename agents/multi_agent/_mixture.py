@@ -25,11 +25,11 @@ from ..stochastic._thinning import BetaRace
 from ..stochastic.thompson_beta import all_binary
 from ..stochastic.thompson_gaussian import choose
 from ._clusters import MOST_ODDS
-from ._evidence import likelihood_ratio, log_beta_of
+from ._evidence import compute_log_beta, likelihood_ratio
 
 __all__ = ["MixtureThompson"]
 
-_LEAST_SD = 1e-9  # stands for a noise of 0, because rewards are divided by it
+_LEAST_SD = 1e-9  # replaces a noise level of 0, by which rewards could not be divided
 
 
 @lean_kernel
@@ -40,7 +40,7 @@ def describe(out: FloatArray, k: int, lane: int, pulls: float, total: float, gau
         out[0, k, lane] = a
         out[1, k, lane] = b
         out[2, k, lane] = a / (a + b)
-        out[3, k, lane] = log_beta_of(a, b)
+        out[3, k, lane] = compute_log_beta(a, b)
     elif pulls > 0.0:
         out[0, k, lane] = total / pulls
         out[1, k, lane] = 1.0 / np.sqrt(pulls)
@@ -50,8 +50,8 @@ def describe(out: FloatArray, k: int, lane: int, pulls: float, total: float, gau
 
 
 @kernel
-def describe_all(samples: FloatArray, gaussian: bool, out: FloatArray) -> None:
-    """`describe` the posteriors of the pulls and sums (L, 2, K)."""
+def write_posteriors(samples: FloatArray, gaussian: bool, out: FloatArray) -> None:
+    """Write the posteriors of all samples, pulls and sums (L, 2, K), into ``out``."""
     for lane in range(samples.shape[0]):
         for k in range(samples.shape[2]):
             describe(out, k, lane, samples[lane, 0, k], samples[lane, 1, k], gaussian)
@@ -61,7 +61,7 @@ def describe_all(samples: FloatArray, gaussian: bool, out: FloatArray) -> None:
 def draw_components(
     key: Key, t: int, odds: FloatArray, robust: FloatArray, informative: FloatArray, chosen: FloatArray
 ) -> None:
-    """Copy one of the two posteriors of each arm, (P, K, L), into ``chosen``: the second at its ``odds``, (K, L)."""
+    """Copy each arm's robust or informative posterior, (P, K, L), into ``chosen``, the latter at ``odds`` (K, L)."""
     n_arms, size = odds.shape
     uniforms = np.empty((2, size))
     for k in range(n_arms):
@@ -76,7 +76,7 @@ def draw_components(
 
 
 @kernel
-def absorb(
+def update_posteriors(
     own: FloatArray,
     borrowed: FloatArray,
     moments: FloatArray,
@@ -110,9 +110,9 @@ class MixtureThompson:
 
     Attributes:
         gaussian: Whether rewards are Gaussian; else they lie in [0, 1].
-        unit: Rewards are divided by this: their standard deviation if they are Gaussian, else 1.
+        unit: The divisor of rewards: the standard deviation of Gaussian rewards, else 1.
         own: Pulls and sums of the learner's rewards, (L, 2, K).
-        borrowed: Pulls and sums that it has borrowed, (L, 2, K).
+        borrowed: Pulls and sums borrowed from other learners, (L, 2, K).
         odds: Posterior odds of the informative prior against the robust one, (K, L).
         moments: Mean and variance of the empirical prior that predicts rewards, (L, 2).
     """
@@ -125,15 +125,17 @@ class MixtureThompson:
         self.own = np.zeros((size, 2, n_arms))
         self.borrowed = np.zeros_like(self.own)
         self.odds = zeros((n_arms, size))
+
         if self.gaussian:
             self.moments = np.tile([0.0, 1.0], (size, 1))
             self._robust = empty((2, n_arms, size))
         else:
             self.moments = np.tile([0.5, 1.0 / 12.0], (size, 1))  # of the uniform distribution
             self._robust = empty((4, n_arms, size))
-        describe_all(self.own, self.gaussian, self._robust)
+        write_posteriors(self.own, self.gaussian, self._robust)
         self._informative = self._robust.copy()
         self._chosen = self._robust.copy()
+
         self._stream = streams.agent
         self._component_key = streams.ties.key  # a stream that the samplers do not use
         self._race = BetaRace(streams.agent, problem, thinned=True)
@@ -143,13 +145,14 @@ class MixtureThompson:
         """Replace the borrowed pulls and sums, (L, 2, K), and their odds, (L, K)."""
         self.borrowed = borrowed
         self.odds[:] = odds.T
-        describe_all(self.own + borrowed, self.gaussian, self._informative)
+        write_posteriors(self.own + borrowed, self.gaussian, self._informative)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         chosen = self._chosen
         draw_components(self._component_key, t, self.odds, self._robust, self._informative, chosen)
         if not self.gaussian:
             return self._race.choose(t, chosen[:2], chosen[2], chosen[3])
+
         size = self._action.size
         if t <= len(self.odds):  # each arm once, even if it has borrowed rewards
             return np.full(size, t - 1, dtype=np.int64)
@@ -164,4 +167,6 @@ class MixtureThompson:
         if not self.gaussian and not all_binary(reward):  # a success with that probability, as in `thompson_beta`
             reward = self._stream.bernoulli(t, reward, lanes).astype(np.float64)
         posteriors = (self._robust, self._informative)
-        absorb(self.own, self.borrowed, self.moments, self.odds, *posteriors, self.gaussian, action, reward, lanes)
+        update_posteriors(
+            self.own, self.borrowed, self.moments, self.odds, *posteriors, self.gaussian, action, reward, lanes
+        )

@@ -7,19 +7,21 @@ from bandits.network import Design, Network
 from bandits.network.edges import edges_to_peers
 from bandits.protocol import IntArray
 
-__all__ = ["peer_groups"]
+__all__ = ["form_peer_groups"]
 
 
-def peer_groups(design: Design, network: Network, r: int) -> tuple[IntArray, list[str]]:
-    """The members of each learner's group, (N, r) or fewer columns, and warnings of small groups and extra links."""
+def form_peer_groups(design: Design, network: Network, r: int) -> tuple[IntArray, list[str]]:
+    """Return the members of each learner's group, (N, at most r), and warnings of small groups and extra links."""
     checks.at_least("r", r, 1, "it is the size of a peer group")
     most = int(design.group_size.max())
     fewest = int(design.group_size.min())
+
     remarks = []
     if r > most:
         remarks.append(f"no bandit has more than {most} learners, so groups of r = {r} have {most} at most")
     elif r > fewest:
         remarks.append(f"a bandit has {fewest} learners, fewer than r = {r}, so its groups are smaller")
+
     members = design.groups(min(r, most))
     peers = edges_to_peers(members)
     extra_links = peers.select(network.neighbours.look_up(peers.asker, peers.partner) == 0)

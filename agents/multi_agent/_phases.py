@@ -27,7 +27,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
 from ._population import ActiveArms, required
-from ._sticky import Sticky, active_lists, miss_probability, sticky_sizes
+from ._sticky import Sticky, build_active_sets, compute_sticky_sizes, miss_probability
 
 __all__ = ["Phased", "phase_end"]
 
@@ -36,7 +36,7 @@ NEVER = 2**40  # later than the last round of any horizon
 
 
 def phase_end(phase: int, beta: float) -> int:
-    """Last round of a phase, ``ceil(phase^beta)`` or NEVER; a power that is whole up to rounding counts as whole."""
+    """Return a phase's last round, ``ceil(phase^beta)`` or NEVER; a power that is nearly whole counts as whole."""
     if beta * math.log2(phase) >= 40.0:
         return NEVER
     return math.ceil(math.pow(phase, beta) * (1.0 - 1e-12))
@@ -56,7 +56,7 @@ class Phased(ActiveArms, ABC):
     Attributes:
         n_sticky: Slots that never change, S.
         n_dynamic: Slots that gossip fills.
-        sticky_share: With random sticky sets, the probability that a learner's has a given arm, (N,); else None.
+        sticky_share: With random sticky sets, the probability that a learner's set has a given arm, (N,); else None.
         remarks: Warnings that are shown before the run.
     """
 
@@ -75,21 +75,24 @@ class Phased(ActiveArms, ABC):
     ) -> None:
         if not 1 < beta < math.inf:
             raise ValueError(f"beta must be above 1 and finite, got {beta}: phases must grow")
+
         design = required(problem.design, "design")
-        sizes = sticky_sizes(design, problem.n_arms, sticky, sticky_size, gamma)
+        sizes = compute_sticky_sizes(design, problem.n_arms, sticky, sticky_size, gamma)
         size = int(sizes.max())
         dynamic = self._dynamic_slots(problem.n_arms - size)
-        arms, self.n_sticky = active_lists(design, streams, problem.n_arms, sticky, size, dynamic)
+        arms, self.n_sticky = build_active_sets(design, streams, problem.n_arms, sticky, size, dynamic)
         super().__init__(problem, streams, arms, alpha=alpha)
+
         self.beta = beta
         self.network = required(problem.network, "network")
-        self._bandit = problem.bandit  # None for agents that do not know who shares theirs
+        self._bandit = problem.bandit  # None for agents that do not know which learners share a bandit
         self.remarks: list[str] = []
         if size > 2 * sizes.min():
             self.remarks.append(
                 f"all sticky sets have the {size} arms that the bandit with the fewest learners needs, where others "
                 f"need {sizes.min()}, so gossip saves them little: use gossip or clustered_thompson"
             )
+
         self.sticky_share = None
         if sticky == "random":
             self.sticky_share = np.full(sizes.size, self.n_sticky / problem.n_arms)
@@ -98,22 +101,23 @@ class Phased(ActiveArms, ABC):
                 f"random sticky sets of {self.n_sticky} arms: some bandit's best arm is in none of its learners' sets, "
                 f"with probability at most {miss:.6g}"
             )
+
         self._phase = 1
         self._phase_end = phase_end(1, beta)
 
     @property
     def has_dynamic(self) -> bool:
-        """Whether lists have slots that change; else they hold all arms and gossip changes nothing."""
+        """Whether active sets have dynamic slots. If not, all arms are sticky, and gossip changes nothing."""
         return self.n_sticky < int(self.arms.shape[1])
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        """Absorb one round; at the end of a phase, ask; hear what arrives."""
+        """Learn from one round, ask a partner at the end of a phase, and process the messages that arrive."""
         super().update(t, action, feedback)
         if t == self._phase_end:
             self.finish_phase(t)
             self._phase += 1
             self._phase_end = phase_end(self._phase, self.beta)
-        while arrived := self.network.arrivals(t):  # what is passed on may arrive in the same round
+        while arrived := self.network.arrivals(t):  # a forwarded message may arrive in the same round
             for messages in arrived:
                 self.hear(t, messages)
 
@@ -126,25 +130,27 @@ class Phased(ActiveArms, ABC):
         """Take recommended arms into the active sets."""
 
     def keeps(self, arm: IntArray) -> BoolArray:
-        """Whether the arm named for each learner, (N,), is in its sticky set: shape (N, B)."""
+        """Return whether each learner's ``arm``, (N,), is in that learner's sticky set: shape (N, B)."""
         sticks: BoolArray = (self.arms[:, : self.n_sticky] == arm[:, None, None]).any(axis=1)
         return sticks
 
     def upper_bound(self, gaps: FloatArray) -> FloatArray | None:
-        """Each learner's regret per ln T in the limit, at most, (N,), from the gaps (N, K) of its bandit.
+        """Return an asymptotic bound on each learner's regret per ln T, (N,), from the gaps (N, K).
 
-        None without a guarantee: alpha is too small, or random sticky sets may miss a best arm.
+        The result is None without a guarantee: alpha is too small, or random sticky sets may miss a best arm.
         """
         if self.alpha <= 3 or self.sticky_share is not None:
             return None
+
         cost = np.divide(4.0 * self.alpha * self.scale**2, gaps, out=np.zeros_like(gaps), where=gaps > 0)
         sticky = np.zeros(gaps.shape, dtype=np.bool_)
         np.put_along_axis(sticky, self.arms[:, : self.n_sticky, 0], True, axis=1)
-        recommended, stale = self._recurrent(gaps == 0, sticky)
-        known = sticky | recommended
-        costliest = -np.sort(-cost * ~known, axis=1)  # in the worst case, these are the arms that stay by chance
-        stays = np.arange(gaps.shape[1]) < stale[:, None]
-        bound: FloatArray = (cost * known + costliest * stays).sum(axis=1)
+        recommended, n_stale = self._recurrent(gaps == 0, sticky)
+        recurrent = sticky | recommended
+
+        costliest = -np.sort(-cost * ~recurrent, axis=1)  # in the worst case, these are the arms that stay by chance
+        stays = np.arange(gaps.shape[1]) < n_stale[:, None]
+        bound: FloatArray = (cost * recurrent + costliest * stays).sum(axis=1)
         return bound
 
     @abstractmethod
@@ -156,5 +162,5 @@ class Phased(ActiveArms, ABC):
         """
 
     def _dynamic_slots(self, others: int) -> int:
-        """Number of dynamic slots, given the number of arms that are not sticky; if larger, all arms become sticky."""
+        """Return the number of dynamic slots. If it exceeds ``others``, the non-sticky arms, all arms become sticky."""
         return self.n_dynamic

@@ -28,12 +28,12 @@ from ..stochastic.ucb1 import MAX_TABLE, inverse_roots
 
 __all__ = [
     "ActiveArms",
-    "absorb_slots",
     "bonus_factor",
     "choose_slots",
-    "players_who_collide",
+    "count_colliding_players",
     "required",
     "reward_width",
+    "update_slots",
 ]
 
 T = TypeVar("T")
@@ -41,63 +41,66 @@ T = TypeVar("T")
 
 @inline
 def bonus_factor(scale: float, alpha: float, t: int) -> float:
-    """``scale * sqrt(alpha * log(t))``, but above 0, so that arms without a play come first in round 1, too."""
+    """Return ``scale * sqrt(alpha * log(t))``, kept above 0 so that unplayed arms come first in round 1, too."""
     return max(scale * math.sqrt(alpha * log(t)), 1e-100)
 
 
 @inline
-def index_of(reward_sum: float, width: float, factor: float) -> float:
-    """``mean + factor * width``, where the width is 1 / sqrt(pulls), so the mean is ``reward_sum * width^2``."""
+def compute_index(reward_sum: float, width: float, factor: float) -> float:
+    """Return ``mean + factor * width``. The width is 1 / sqrt(pulls), so the mean is ``reward_sum * width^2``."""
     return width * (reward_sum * width + factor)
 
 
 @kernel
 def choose_slots(reward_sum: FloatArray, width: FloatArray, scale: float, alpha: float, t: int, slot: IntArray) -> None:
-    """Slot with the largest index for every learner and lane, the first of equals: (N, A, B) to (N, B).
+    """Write each learner's slot with the largest index, the first of equals, into ``slot``: (N, A, B) to (N, B).
 
-    Four slots at a time: the rows ``best`` and ``at`` (B,) are read and written a quarter as often.
+    The loop takes four slots at a time, so that ``best`` and ``best_slot`` (B,) are accessed a quarter as often.
     """
     n_slots = width.shape[1]
     best = np.empty(slot.shape[1])
-    at = np.empty(slot.shape[1])
+    best_slot = np.empty(slot.shape[1])
     by_four = n_slots - n_slots % 4
     factor = bonus_factor(scale, alpha, t)
+
     for i in range(width.shape[0]):
         for b in range(best.size):
             best[b] = -HUGE
-            at[b] = 0.0
+            best_slot[b] = 0.0
         for k in range(0, by_four, 4):
             k0 = float(k)
             k1 = float(k + 1)
             k2 = float(k + 2)
             k3 = float(k + 3)
             for b in range(best.size):
-                leader, choice = best[b], at[b]
-                index = index_of(reward_sum[i, k, b], width[i, k, b], factor)
+                leader, choice = best[b], best_slot[b]
+                index = compute_index(reward_sum[i, k, b], width[i, k, b], factor)
                 better = index > leader
                 leader = index if better else leader
                 choice = k0 if better else choice
-                index = index_of(reward_sum[i, k + 1, b], width[i, k + 1, b], factor)
+                index = compute_index(reward_sum[i, k + 1, b], width[i, k + 1, b], factor)
                 better = index > leader
                 leader = index if better else leader
                 choice = k1 if better else choice
-                index = index_of(reward_sum[i, k + 2, b], width[i, k + 2, b], factor)
+                index = compute_index(reward_sum[i, k + 2, b], width[i, k + 2, b], factor)
                 better = index > leader
                 leader = index if better else leader
                 choice = k2 if better else choice
-                index = index_of(reward_sum[i, k + 3, b], width[i, k + 3, b], factor)
+                index = compute_index(reward_sum[i, k + 3, b], width[i, k + 3, b], factor)
                 better = index > leader
                 best[b] = index if better else leader
-                at[b] = k3 if better else choice
+                best_slot[b] = k3 if better else choice
+
         for k in range(by_four, n_slots):
             last = float(k)
             for b in range(best.size):
-                index = index_of(reward_sum[i, k, b], width[i, k, b], factor)
+                index = compute_index(reward_sum[i, k, b], width[i, k, b], factor)
                 better = index > best[b]
                 best[b] = index if better else best[b]
-                at[b] = last if better else at[b]
+                best_slot[b] = last if better else best_slot[b]
+
         for b in range(best.size):
-            slot[i, b] = int(at[b])
+            slot[i, b] = int(best_slot[b])
 
 
 @kernel
@@ -111,7 +114,7 @@ def choose_arms(
     t: int,
     action: IntArray,
 ) -> None:
-    """`choose_slots`, and the arm in each chosen slot: arms (N, A, B), slot and action (N, B)."""
+    """Run `choose_slots`, and look up the arm in each chosen slot: arms (N, A, B), slot and action (N, B)."""
     choose_slots(reward_sum, width, scale, alpha, t, slot)
     for i in range(slot.shape[0]):
         for b in range(slot.shape[1]):
@@ -119,7 +122,7 @@ def choose_arms(
 
 
 @kernel
-def absorb_slots(
+def update_slots(
     pulls: FloatArray,
     reward_sum: FloatArray,
     width: FloatArray,
@@ -128,9 +131,9 @@ def absorb_slots(
     slot: IntArray,
     reward: FloatArray,
 ) -> None:
-    """Add each learner's reward to the slot it played in its table, both (N, B), of tables (M, A, B).
+    """Add each learner's ``reward`` to the played ``slot``, both (N, B), in one of M tables of statistics (M, A, B).
 
-    In the order of learners; ``roots[n]`` is 1 / sqrt(n).
+    Learner i writes to table ``table[i]``, in the order of learners. ``roots[n]`` is 1 / sqrt(n).
     """
     _, n_slots, size = pulls.shape
     for i in range(slot.shape[0]):
@@ -160,12 +163,14 @@ class ActiveArms(Family):
         self.alpha = alpha
         self.scale = reward_width(problem)
         self.n_arms = problem.n_arms
+
         per_lane = arms if arms.ndim == 3 else arms[:, :, None]
         shape = (n_learners, arms.shape[1], streams.size)
         self.arms = np.array(np.broadcast_to(per_lane, shape))
         self.pulls = zeros(shape)
         self.reward_sum = zeros(shape)
         self.width = full(shape, HUGE)
+
         self._learner = np.arange(shape[0])
         self._slot = empty((shape[0], shape[2]), np.int64)
         self._action = empty(self._slot.shape, np.int64)
@@ -176,23 +181,23 @@ class ActiveArms(Family):
         return self._action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        """Absorb one round: every learner its own reward."""
+        """Add each learner's reward to that learner's statistics."""
         if self._roots.size <= t < MAX_TABLE:
             self._roots = inverse_roots(2 * t)
         slots = self.pulls, self.reward_sum, self.width
-        absorb_slots(*slots, self._roots, self._learner, self._slot, feedback.reward)
+        update_slots(*slots, self._roots, self._learner, self._slot, feedback.reward)
 
     def holds(self, arm: IntArray) -> BoolArray:
-        """Whether each learner's list has the arm named for it, (N,): shape (N, B)."""
+        """Return whether each learner's ``arm``, (N,), is in that learner's active set: shape (N, B)."""
         held: BoolArray = (self.arms == arm[:, None, None]).any(axis=1)
         return held
 
 
 def required(value: T | None, name: str) -> T:
-    """A field of the problem that a multi-agent algorithm needs.
+    """Return a field of the problem that a multi-agent algorithm needs.
 
     Raises:
-        UnsupportedProblem: It is None.
+        UnsupportedProblem: The field is None.
     """
     if value is None:
         raise UnsupportedProblem(
@@ -201,8 +206,8 @@ def required(value: T | None, name: str) -> T:
     return value
 
 
-def players_who_collide(problem: Problem) -> int:
-    """The number of players of a multi-player bandit, where collisions pay nothing and there are no messages.
+def count_colliding_players(problem: Problem) -> int:
+    """Return the number of players of a multi-player bandit, where collisions pay nothing and no messages pass.
 
     Raises:
         UnsupportedProblem: The problem is not multi-agent, or has no collisions.
@@ -216,10 +221,10 @@ def players_who_collide(problem: Problem) -> int:
 
 
 def reward_width(problem: Problem) -> float:
-    """Width of the rewards' interval, or twice the noise level of Gaussian rewards.
+    """Return the width of the rewards' interval, or twice the noise level of Gaussian rewards.
 
     Raises:
-        UnsupportedProblem: They are neither bounded nor Gaussian.
+        UnsupportedProblem: The rewards are neither bounded nor Gaussian.
     """
     if problem.noise_sd is not None:
         return 2.0 * float(problem.noise_sd.max())

@@ -3,7 +3,7 @@
 A *record* has the pulls and the sum of rewards of each arm, as one learner has published them. Its *version* is the
 last epoch in which it changed. Every learner has a table with the newest records that it knows of other learners. In
 each epoch it sends its versions to a partner, which replies with the entries that are newer, relayed ones included.
-These replace the old ones. Nothing is added up, so loss, delay and repeats cannot count a reward twice.
+New entries replace old entries. Nothing is added up, so loss, delay and repeats cannot count a reward twice.
 
 A reply is a string of bits, so its size is what a real network would carry. With ``[x]`` for the Elias gamma code of
 x >= 1, and *steps* from one learner or arm to the next, the first from -1:
@@ -15,7 +15,7 @@ x >= 1, and *steps* from one learner or arm to the next, the first from -1:
 
 A table has S slots. If there are more learners than that, it is *bounded*: it holds the learner's own record, those of
 its cluster, and others that pass through. The request then lists the records that are held, and says how many others
-are wanted. The partner sends its freshest ones whole, and they take the slots of the oldest outside the cluster. So the
+are wanted. The partner sends its freshest records whole, which replace the oldest records outside the cluster. So the
 memory, the bits and the work of a learner do not grow with N:
 
     request    [wanted + 1], [records + 1], and for each record: [step to its learner], [epoch - version + 1]
@@ -35,11 +35,11 @@ from bandits.protocol import BoolArray, FloatArray, IntArray
 
 from ._bit_strings import Bytes, gamma_length, read, read_gamma, read_statistics, write, write_gamma, write_statistics
 
-__all__ = ["Records", "Table", "Tables", "table_of"]
+__all__ = ["Records", "Table", "Tables", "get_table"]
 
 # Shares of a bounded table's slots. With 64 slots and up to 400 learners, these kept the regret of unbounded tables.
 _MOST_NEW = 3 / 8  # new records that a learner without a cluster asks for
-_FEWEST_NEW = 1 / 16  # and one with a full cluster, whose records would otherwise grow old
+_FEWEST_NEW = 1 / 16  # the same for a learner with a full cluster, whose records would otherwise grow old
 _FULL_CLUSTER = 3 / 4
 
 
@@ -49,9 +49,9 @@ class Tables(NamedTuple):
     Attributes:
         pulls, sums: The entries, (B, N, S, K).
         changed: The epoch in which each entry was published, (B, N, S, K).
-        version: The latest of these in each record, (B, N, S); 0 for a slot without one.
-        author: The learner whose record is in each slot, (B, N, S); -1 for none. Unless tables are bounded, that of
-            slot j is learner j.
+        version: The latest such epoch in each record, (B, N, S); 0 for an empty slot.
+        author: The learner whose record is in each slot, (B, N, S); -1 for none. Unless tables are bounded, slot j
+            belongs to learner j.
         in_cluster: Whether the author is in the learner's cluster, (B, N, S).
     """
 
@@ -83,8 +83,8 @@ class Code(NamedTuple):
 
 
 @inline
-def slot_of(authors: IntArray, author: int) -> int:
-    """The slot of a learner's record, by the ``authors`` (S,) of a table; -1 if it has none."""
+def find_slot(authors: IntArray, author: int) -> int:
+    """Return the slot of an author's record in a table with these ``authors`` (S,); -1 if there is no such record."""
     if author < authors.size and authors[author] == author:
         return author
     for slot in range(authors.size):
@@ -94,8 +94,8 @@ def slot_of(authors: IntArray, author: int) -> int:
 
 
 @kernel
-def table_of(tables: Tables, b: int, i: int) -> Table:
-    """The table of learner i in lane b."""
+def get_table(tables: Tables, b: int, i: int) -> Table:
+    """Return the table of learner i in lane b."""
     authors = tables.author[b, i]
     return Table(
         tables.pulls[b, i],
@@ -104,17 +104,17 @@ def table_of(tables: Tables, b: int, i: int) -> Table:
         tables.version[b, i],
         authors,
         tables.in_cluster[b, i],
-        slot_of(authors, i),
+        find_slot(authors, i),
     )
 
 
 @kernel
 def publish(tables: Tables, epoch: int, pulls: FloatArray, sums: FloatArray, factor: float) -> None:
-    """Copy into each learner's own record those of its entries, (N, K, B), whose pulls have grown by the factor."""
+    """Update each learner's own record with the entries, (N, K, B), whose pulls have grown by ``factor``."""
     n_learners, n_arms, size = pulls.shape
     for b in range(size):
         for i in range(n_learners):
-            table = table_of(tables, b, i)
+            table = get_table(tables, b, i)
             for k in range(n_arms):
                 published = table.pulls[table.own, k]
                 if pulls[i, k, b] > published and pulls[i, k, b] >= factor * published:
@@ -125,8 +125,8 @@ def publish(tables: Tables, epoch: int, pulls: FloatArray, sums: FloatArray, fac
 
 
 @lean_kernel
-def order_of(keys: IntArray, order: IntArray) -> None:
-    """Write the slots into ``order`` (S,) by ascending keys (S,), equal ones by slot. Insertion suits short tables."""
+def argsort_slots(keys: IntArray, order: IntArray) -> None:
+    """Write the stable argsort of ``keys`` (S,) into ``order`` (S,). Insertion sort suits short tables."""
     for slot in range(keys.size):
         position = slot
         while position > 0 and keys[order[position - 1]] > keys[slot]:
@@ -136,15 +136,16 @@ def order_of(keys: IntArray, order: IntArray) -> None:
 
 
 @kernel
-def request_sizes(tables: Tables, epoch: int, wanted: IntArray, bounded: bool) -> IntArray:
-    """Bits of each learner's request, (N, B), in which it asks for so many ``wanted`` new records, (N, B)."""
+def count_request_bits(tables: Tables, epoch: int, wanted: IntArray, bounded: bool) -> IntArray:
+    """Return the bits of each learner's request, (N, B), which asks for ``wanted`` new records, (N, B)."""
     size, n_learners, n_slots = tables.version.shape
     bits = np.zeros((n_learners, size), dtype=np.int64)
     by_author = np.empty(n_slots, dtype=np.int64)
+
     for b in range(size):
         for i in range(n_learners):
             authors = tables.author[b, i]
-            order_of(authors, by_author)
+            argsort_slots(authors, by_author)
             last_author = -1
             n_records = 0
             for slot in by_author:
@@ -164,7 +165,7 @@ def request_sizes(tables: Tables, epoch: int, wanted: IntArray, bounded: bool) -
 def choose_news(tables: Tables, partner: IntArray, wanted: IntArray) -> IntArray:
     """Let each learner's partner, (N, B), compare the request with its table.
 
-    Of the learner that asks, it reads only the authors and versions, and the number of records ``wanted``, (N, B).
+    The partner reads only the asker's authors and versions, and the number of records ``wanted``, (N, B).
 
     Returns:
         For each of the partner's slots, the epoch after which its entries are to be sent, (B, N, S); -1 for no record.
@@ -172,19 +173,21 @@ def choose_news(tables: Tables, partner: IntArray, wanted: IntArray) -> IntArray
     size, n_learners, n_slots = tables.version.shape
     since = np.full((size, n_learners, n_slots), -1)
     by_version = np.empty(n_slots, dtype=np.int64)
+
     for b in range(size):
         for i in range(n_learners):
             j = partner[i, b]
             if j < 0:
                 continue
-            order_of(tables.version[b, j], by_version)
+
+            argsort_slots(tables.version[b, j], by_version)
             n_new = 0
             for slot in by_version[::-1]:
                 author = tables.author[b, j, slot]
                 version = tables.version[b, j, slot]
                 if version == 0 or author == i:
                     continue
-                held = slot_of(tables.author[b, i], author)
+                held = find_slot(tables.author[b, i], author)
                 if held >= 0 and version > tables.version[b, i, held]:
                     since[b, i, slot] = tables.version[b, i, held]
                 elif held < 0 and n_new < wanted[i, b]:
@@ -197,18 +200,21 @@ def choose_news(tables: Tables, partner: IntArray, wanted: IntArray) -> IntArray
 def encode_reply(table: Table, epoch: int, since: IntArray, code: Code, message: Bytes) -> int:
     """Write the entries of a table that have changed ``since``, (S,), and return the number of bits."""
     by_author = np.empty(since.size, dtype=np.int64)
-    order_of(table.author, by_author)
+    argsort_slots(table.author, by_author)
+
     at = write_gamma(message, 0, epoch)
     last_author = -1
     for slot in by_author:
         if since[slot] < 0:
             continue
+
         at = write(message, at, 1, 1)
         at = write_gamma(message, at, table.author[slot] - last_author)
         at = write_gamma(message, at, epoch - table.version[slot] + 1)
         if code.bounded:
             at = write(message, at, int(since[slot] == 0), 1)
         last_author = table.author[slot]
+
         last_arm = -1
         for k in range(table.pulls.shape[1]):
             if table.changed[slot, k] > since[slot]:
@@ -218,7 +224,7 @@ def encode_reply(table: Table, epoch: int, since: IntArray, code: Code, message:
                 at = write_statistics(message, at, table.pulls[slot, k], table.sums[slot, k], code.gaussian)
                 last_arm = k
         at += 1  # the 0 after the entries
-    return at + 1  # and that after the records
+    return at + 1  # the 0 after the records
 
 
 @kernel
@@ -228,13 +234,13 @@ def encode(tables: Tables, epoch: int, partner: IntArray, since: IntArray, code:
     for b in range(partner.shape[1]):
         for i in range(partner.shape[0]):
             if partner[i, b] >= 0:
-                bits[i, b] = encode_reply(table_of(tables, b, partner[i, b]), epoch, since[b, i], code, replies[b, i])
+                bits[i, b] = encode_reply(get_table(tables, b, partner[i, b]), epoch, since[b, i], code, replies[b, i])
     return bits
 
 
 @lean_kernel
 def free_slot(table: Table, is_new: BoolArray) -> int:
-    """Empty the slot of the oldest record, if possible one outside the cluster, but none that ``is_new``, (S,)."""
+    """Clear and return the slot of the oldest record, if possible outside the cluster. Skip ``is_new`` slots, (S,)."""
     oldest = -1
     for slot in range(is_new.size):
         if slot == table.own or is_new[slot]:
@@ -242,6 +248,7 @@ def free_slot(table: Table, is_new: BoolArray) -> int:
         rank = (table.in_cluster[slot], table.version[slot])
         if oldest < 0 or rank < (table.in_cluster[oldest], table.version[oldest]):
             oldest = slot
+
     for k in range(table.pulls.shape[1]):
         table.pulls[oldest, k] = table.sums[oldest, k] = 0.0
         table.changed[oldest, k] = 0
@@ -261,13 +268,15 @@ def decode_reply(table: Table, code: Code, message: Bytes) -> None:
         age, at = read_gamma(message, at)
         author += step
         version = epoch - age + 1
-        slot = slot_of(table.author, author)
+
+        slot = find_slot(table.author, author)
         if code.bounded:
             is_whole, at = read(message, at, 1)
             if slot < 0 and is_whole:  # a part is of no use if the record has been dropped since the request
                 slot = free_slot(table, is_new)
                 table.author[slot] = author
                 is_new[slot] = True
+
         is_newer = slot >= 0 and version > table.version[slot]  # a late reply may have been overtaken
         k = -1
         while read(message, at, 1)[0]:
@@ -290,7 +299,7 @@ def decode(tables: Tables, sender: IntArray, code: Code, replies: Bytes) -> None
     for b in range(sender.shape[1]):
         for i in range(sender.shape[0]):
             if sender[i, b] >= 0:
-                decode_reply(table_of(tables, b, i), code, replies[b, i])
+                decode_reply(get_table(tables, b, i), code, replies[b, i])
 
 
 class Records:
@@ -314,12 +323,14 @@ class Records:
         n_learners, size = network.messages.shape
         n_slots = min(n_learners, most_slots or n_learners)
         self._code = Code(gaussian, bounded=n_slots < n_learners)
+
         slots = (size, n_learners, n_slots)
         author = np.full(slots, -1)
         if self._code.bounded:
             author[:, :, 0] = np.arange(n_learners)
         else:
             author[:] = np.arange(n_learners)
+
         self.tables = Tables(
             pulls=np.zeros((*slots, n_arms)),
             sums=np.zeros((*slots, n_arms)),
@@ -328,6 +339,7 @@ class Records:
             author=author,
             in_cluster=np.zeros(slots, dtype=np.bool_),
         )
+
         self.epoch = 0
         self._network = network
         self._factor = factor
@@ -338,12 +350,13 @@ class Records:
         publish(self.tables, self.epoch, np.ascontiguousarray(pulls), np.ascontiguousarray(sums), self._factor)
         for forger in self._network.forgers.tolist():
             self._forge(forger)
+
         wanted = self._count_wanted()
-        request_bits = request_sizes(self.tables, self.epoch, wanted, self._code.bounded)
+        request_bits = count_request_bits(self.tables, self.epoch, wanted, self._code.bounded)
         self._network.pull_array(t, partial(self._respond, wanted), request_bits=request_bits)
 
     def _count_wanted(self) -> IntArray:
-        """Return how many records that it does not hold each learner asks for, (N, B): fewer as its cluster grows."""
+        """Return how many new records each learner asks for, (N, B): the larger the cluster, the fewer."""
         n_slots = self.tables.version.shape[2]
         members = self.tables.in_cluster.sum(axis=2).T
         share = np.maximum(_MOST_NEW * (1.0 - members / (_FULL_CLUSTER * n_slots)), _FEWEST_NEW)
@@ -367,14 +380,15 @@ class Records:
     def _forge(self, forger: int) -> None:
         """Let a malicious learner pass off its own record as the newest one of as many learners as it can."""
         pulls, sums, changed, version, author, _ = (values[:, forger] for values in self.tables)
-        own = forger
+        own_slot = forger
         if self._code.bounded:  # other names in each epoch
-            own = 0
+            own_slot = 0
             n_learners = self._network.n_learners
             n_names = author.shape[1] - 1
             steps = 1 + (self.epoch * n_names + np.arange(n_names)) % (n_learners - 1)
             author[:, 1:] = (forger + steps) % n_learners
-        pulls[:] = pulls[:, own, None]
-        sums[:] = sums[:, own, None]
+
+        pulls[:] = pulls[:, own_slot, None]
+        sums[:] = sums[:, own_slot, None]
         changed[:] = self.epoch * (pulls > 0)
         version[:] = self.epoch

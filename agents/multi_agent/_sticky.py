@@ -4,10 +4,10 @@
   learners of that bandit: every arm is certain to be held by some learner of every bandit.
 - "random": independent uniform subsets of ``S = ceil(K / N_m * log(M / gamma))`` arms: some bandit's best arm is held
   by none of its learners with probability at most ``sum over m of (1 - S / K)^N_m``, which is at most gamma.
-- "global": blocks of ``S = ceil(K / N)`` arms over all learners, whatever they learn. Right for one bandit; with
+- "global": blocks of ``S = ceil(K / N)`` arms over all learners, whatever their bandit. This suits one bandit; with
   several, most best arms are held by a learner of another bandit, so it is a control that should fail.
 
-Agents that keep their arms in slots need one S for all learners, and take that of the smallest group.
+Agents that keep their arms in slots need one S for all learners, and take the S of the smallest group.
 """
 
 from __future__ import annotations
@@ -22,19 +22,20 @@ from bandits.network import Design
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, IntArray
 
-__all__ = ["Sticky", "active_lists", "miss_probability", "sticky_sets", "sticky_sizes"]
+__all__ = ["Sticky", "assign_sticky_sets", "build_active_sets", "compute_sticky_sizes", "miss_probability"]
 
 Sticky = Literal["oracle", "random", "global"]
 
 
-def sticky_sizes(design: Design, n_arms: int, sticky: Sticky, size: int | None, gamma: float) -> IntArray:
-    """Arms in each learner's sticky set, (N,): the ``size`` that was given, or as many as ``sticky`` needs."""
+def compute_sticky_sizes(design: Design, n_arms: int, sticky: Sticky, size: int | None, gamma: float) -> IntArray:
+    """Return the size of each learner's sticky set, (N,): ``size`` if given, else the size that ``sticky`` needs."""
     n_learners = design.rank.size
     checks.within("gamma", gamma, "(0, 1)", "it is a probability of failure")
     if size is not None:
         if not 1 <= size <= n_arms:
             raise ValueError(f"sticky_size must lie in 1..{n_arms}, got {size}")
         return np.full(n_learners, size)
+
     if sticky == "global":
         return np.full(n_learners, math.ceil(n_arms / n_learners))
     share = n_arms / design.group_size
@@ -43,10 +44,10 @@ def sticky_sizes(design: Design, n_arms: int, sticky: Sticky, size: int | None, 
     return np.clip(np.ceil(share), 1, n_arms).astype(np.int64)
 
 
-def sticky_sets(design: Design, streams: Streams, n_arms: int, sticky: Sticky, sizes: IntArray) -> BoolArray:
-    """Whether each arm is in each learner's sticky set, shape (K, N, B), for sets of these ``sizes``, (N,)."""
+def assign_sticky_sets(design: Design, streams: Streams, n_arms: int, sticky: Sticky, sizes: IntArray) -> BoolArray:
+    """Return whether each arm is in each learner's sticky set, shape (K, N, B), for sets of these ``sizes``, (N,)."""
     sets = np.zeros((n_arms, sizes.size, streams.size), dtype=np.bool_)
-    for i, (size, start) in enumerate(zip(sizes, _ranks(design, sticky) * sizes, strict=True)):
+    for i, (size, start) in enumerate(zip(sizes, _number_blocks(design, sticky) * sizes, strict=True)):
         if sticky == "random":
             np.put_along_axis(sets[:, i], streams.agent.permutation(i, n_arms)[:size], True, axis=0)
         else:
@@ -55,26 +56,28 @@ def sticky_sets(design: Design, streams: Streams, n_arms: int, sticky: Sticky, s
 
 
 def miss_probability(design: Design, n_arms: int, size: IntArray | int) -> float:
-    """Bound on the probability that random sets of ``size`` miss some bandit's best arm: union over bandits."""
+    """Bound the probability that random sets of ``size`` miss some bandit's best arm, by a union bound."""
     return float(((1.0 - size / n_arms) ** design.group_size / design.group_size).sum())
 
 
-def active_lists(
+def build_active_sets(
     design: Design, streams: Streams, n_arms: int, sticky: Sticky, wanted: int, dynamic: int
 ) -> tuple[IntArray, int]:
-    """First lists of active arms: S = ``wanted`` sticky ones, then ``dynamic`` others that follow their block.
+    """Build the initial active sets: S = ``wanted`` sticky arms, then the ``dynamic`` arms that follow their block.
 
     Returns:
-        The lists, shape (N, S + dynamic), or (N, S + dynamic, B) where they differ by replication, and S. Where they
-        would have more than K arms: all arms in order, all of them sticky.
+        The lists, shape (N, S + dynamic), or (N, S + dynamic, B) if replications differ, and S. If S + dynamic exceeds
+        K, each list has all arms in order, and all arms are sticky.
     """
     n_learners = design.rank.size
     if wanted + dynamic > n_arms:
         return np.broadcast_to(np.arange(n_arms, dtype=np.int64), (n_learners, n_arms)), n_arms
-    start = _ranks(design, sticky) * wanted
+
+    start = _number_blocks(design, sticky) * wanted
     if sticky != "random":
         block = (start[:, None] + np.arange(wanted + dynamic)) % n_arms
         return block.astype(np.int64), wanted
+
     lists = np.empty((n_learners, wanted + dynamic, streams.size), dtype=np.int64)
     held = np.empty((n_arms, streams.size), dtype=np.bool_)
     for i in range(n_learners):
@@ -86,6 +89,6 @@ def active_lists(
     return lists, wanted
 
 
-def _ranks(design: Design, sticky: Sticky) -> IntArray:
-    """The number of each learner's block of arms, (N,)."""
+def _number_blocks(design: Design, sticky: Sticky) -> IntArray:
+    """Return the number of each learner's block of arms, (N,)."""
     return np.arange(design.rank.size) if sticky == "global" else design.rank

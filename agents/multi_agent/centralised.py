@@ -78,10 +78,10 @@ class Centralised:
         for n in sorted({len(group) for group in members}):
             turns = np.column_stack([group for group in members if len(group) == n])  # (n, bandits)
             self._in_turn = turns[0]
-            longer = problem.replace(horizon=problem.horizon and n * problem.horizon)
+            pooled_problem = problem.replace(horizon=problem.horizon and n * problem.horizon)
             if problem.absent is not None:
-                longer = longer.replace(absent=self._find_absent)
-            self._teams.append((copies_of(learner, longer, streams, turns.shape[1], family=n), turns))
+                pooled_problem = pooled_problem.replace(absent=self._find_absent)
+            self._teams.append((copies_of(learner, pooled_problem, streams, turns.shape[1], family=n), turns))
 
     def _find_absent(self, own_round: int) -> BoolArray:
         """Return the sleeping arms of the learners whose turn it is."""
@@ -110,5 +110,5 @@ class Centralised:
             self._arriving.update(t, action, feedback)
 
     def holds(self, arm: IntArray) -> BoolArray:
-        """Every learner may play every arm: shape (N, B)."""
+        """Return true for every learner, shape (N, B): all arms are always active."""
         return np.ones(self._action.shape, dtype=np.bool_)

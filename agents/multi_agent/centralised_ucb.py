@@ -25,7 +25,7 @@ from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from ..stochastic.ucb1 import inverse_roots
-from ._population import absorb_slots, choose_slots, required, reward_width
+from ._population import choose_slots, required, reward_width, update_slots
 
 __all__ = ["CentralisedUCB"]
 
@@ -49,10 +49,12 @@ class CentralisedUCB:
         self.alpha = alpha
         self.scale = reward_width(problem)
         self.stagger = stagger
+
         self._bandit = required(problem.bandit, "bandit")
         self._play = required(problem.play_in_turn, "play_in_turn") if stagger else None
         rank = required(problem.design, "design").rank
         self._turns = [np.flatnonzero(rank == q) for q in range(int(rank.max()) + 1)]
+
         shape = (int(self._bandit.max()) + 1, problem.n_arms, streams.size)
         self.pulls = np.zeros(shape)
         self.reward_sum = np.zeros(shape)
@@ -70,16 +72,16 @@ class CentralisedUCB:
         return self._action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        """Absorb the round of all learners, unless they played in turn and have done so already."""
+        """Add all learners' rewards to the tables, unless playing in turn has added the rewards already."""
         if not self.stagger:
             self._absorb(self._bandit, self._action, feedback.reward)
 
     def holds(self, arm: IntArray) -> BoolArray:
-        """Every learner may play every arm: shape (N, B)."""
+        """Return true for every learner, shape (N, B): all arms are always active."""
         return np.ones(self._action.shape, dtype=np.bool_)
 
     def _play_in_turn(self, t: int, play: Callable[[int, IntArray, IntArray], FloatArray]) -> None:
-        """One learner of each bandit after the other; learners of different bandits do not wait for each other."""
+        """Let the learners of each bandit play one after the other. Different bandits are played in parallel."""
         for learners in self._turns:
             choose_slots(self.reward_sum, self.width, self.scale, self.alpha, t, self._choice)
             bandit = self._bandit[learners]
@@ -88,4 +90,4 @@ class CentralisedUCB:
             self._absorb(bandit, arm, play(t, learners, arm))
 
     def _absorb(self, bandit: IntArray, action: IntArray, reward: FloatArray) -> None:
-        absorb_slots(self.pulls, self.reward_sum, self.width, self._roots, bandit, action, reward)
+        update_slots(self.pulls, self.reward_sum, self.width, self._roots, bandit, action, reward)

@@ -14,7 +14,7 @@ for a whole phase, so that it explores all M after all: one of the two memories 
 follows. Figures draw the bound of the rule that was played.
 
 Provenance: from memory of [1], but for "if_new", which is this project's reading. Of equally recent arms, the lowest
-stay in the list. Each peer has its own copy of it, so copies can differ after a fault.
+stay in the list. Each peer has its own copy of the list, so copies can differ after a fault.
 
 References:
     [1] Chawla, Vial, Shakkottai and Srikant, "Collaborative Multi-Agent Heterogeneous Multi-Armed Bandits", ICML 2023.
@@ -32,7 +32,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ._peers import peer_groups
+from ._peers import form_peer_groups
 from ._population import required
 from .chawla_context_unaware import ChawlaContextUnaware
 
@@ -62,14 +62,16 @@ class ChawlaContextAware(ChawlaContextUnaware):
         **shared: Any,
     ) -> None:
         design = required(problem.design, "design")
-        self.members, remarks = peer_groups(design, required(problem.network, "network"), r)
+        self.members, remarks = form_peer_groups(design, required(problem.network, "network"), r)
         self.contacts = edges_to_peers(self.members)
         self.r = self.members.shape[1]
+
         self._n_bandits = design.n_bandits
         self._always = recommendation == "always"
         self._rank = design.rank % self.r
         self._share_size = -(-design.n_bandits // (self.members >= 0).sum(axis=1))
         self.n_dynamic = self.r + 1 + int(self._share_size.max())
+
         super().__init__(problem, streams, **shared)
         self.remarks += remarks
         self.peer_favourites = np.full((self.r, *self.favourite.shape), -1)
@@ -82,7 +84,7 @@ class ChawlaContextAware(ChawlaContextUnaware):
         self.network.pull_all_peers(t, self.favourite, self.members, "most played")
 
     def hear(self, t: int, messages: Messages) -> None:
-        """Note a peer's most played arm, or a recommendation; pass on one's own to the peers."""
+        """Record a peer's most played arm or a recommendation, and forward a partner's recommendation to the peers."""
         arm = messages.arm
         if messages.topic == "most played":
             learner, lane = np.nonzero(arm >= 0)
@@ -98,31 +100,31 @@ class ChawlaContextAware(ChawlaContextUnaware):
         self._outdated = True
 
     def next_active(self) -> BoolArray:
-        """The active sets, (N, K, B)."""
+        """Return the active sets, (N, K, B)."""
         active = super().next_active() | self._share(self._listed())
         for favourite in self.peer_favourites:
             active |= self.as_set(favourite)
         return active
 
     def _listed(self) -> BoolArray:
-        """The M most recent distinct recommendations, (N, K, B)."""
+        """Return the M most recent distinct recommendations, (N, K, B)."""
         listed = np.zeros(self.last_told.shape, dtype=np.bool_)
         latest_first = np.argsort(-self.last_told, axis=1, kind="stable")
         np.put_along_axis(listed, latest_first[:, : self._n_bandits], True, axis=1)
         return listed & (self.last_told > 0)
 
     def _share(self, listed: BoolArray) -> BoolArray:
-        """Each learner's block of its sorted list, both (N, K, B)."""
+        """Return each learner's share of the sorted list of recommendations; both are masks (N, K, B)."""
         block = (np.cumsum(listed, axis=1) - 1) // self._share_size[:, None, None]
         share: BoolArray = listed & (block == self._rank[:, None, None])
         return share
 
     def _recurrent(self, best: BoolArray, sticky: BoolArray) -> tuple[BoolArray, IntArray]:
-        """Unless all learners go on hearing of M distinct best arms, any arm can stay in a share."""
-        recommended, none = super()._recurrent(best, sticky)
+        """Find the recurrent arms. Any arm can stay in a share, unless all learners keep hearing of M best arms."""
+        recommended, no_stale_arms = super()._recurrent(best, sticky)
         distinct_best_arms = best.sum() == len(best) and recommended[0].sum() == self._n_bandits
         if not (self.network.complete and distinct_best_arms):
             return recommended, self._share_size
         if self._always or not self.network.reliable:
-            return recommended, none
-        return self._share(recommended[:, :, None])[:, :, 0], none
+            return recommended, no_stale_arms
+        return self._share(recommended[:, :, None])[:, :, 0], no_stale_arms

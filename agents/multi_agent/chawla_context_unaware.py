@@ -2,7 +2,7 @@
 
 A learner's context is the bandit that it learns; no learner knows which others share its own. Each plays UCB(alpha) on
 an active set, at first its sticky set. At the end of phase j, round ceil(j^beta), it asks a random partner for the arm
-that this one played most in the phase. Then
+that the partner played most in the phase. Then
 
     next active set = sticky set + its own most played arm of the phase + the recommendation.
 
@@ -40,7 +40,7 @@ class ChawlaContextUnaware(Phased):
 
     Attributes:
         favourite: The arm that each learner played most in the last phase, the lowest of equals, shape (N, B).
-        recommendation: The arm that it was told since, shape (N, B); -1 for none.
+        recommendation: The arm recommended to each learner since then, shape (N, B); -1 for none.
         active: Whether each arm is in the active set, shape (N, K, B). Slots of other arms are never chosen.
     """
 
@@ -74,16 +74,16 @@ class ChawlaContextUnaware(Phased):
         self._outdated = True
 
     def next_active(self) -> BoolArray:
-        """The active sets, (N, K, B)."""
+        """Return the active sets, (N, K, B)."""
         return self._sticky | self.as_set(self.favourite) | self.as_set(self.recommendation)
 
     def as_set(self, arm: IntArray) -> BoolArray:
-        """One arm for each learner (N, B), or -1, as a mask (N, K, B)."""
+        """Convert one arm for each learner (N, B), or -1, to a mask (N, K, B)."""
         mask: BoolArray = arm[:, None] == np.arange(self._sticky.shape[1])[:, None]
         return mask
 
     def holds(self, arm: IntArray) -> BoolArray:
-        """Whether each learner's active set has the arm named for it, (N,): shape (N, B)."""
+        """Return whether each learner's ``arm``, (N,), is in that learner's active set: shape (N, B)."""
         return self.active[self._learner, arm]
 
     def _store(self) -> None:
@@ -98,9 +98,11 @@ class ChawlaContextUnaware(Phased):
         self._store()
         self.active = active
         self._outdated = False
+
         priority = self._sticky.astype(np.int8) + (self._sticky | ~active)  # 0: active, 1: inactive, 2: sticky
         order = np.argsort(priority, axis=1, kind="stable")
         self.arms[:, self.n_sticky :] = order[:, : self.arms.shape[1] - self.n_sticky]
+
         live = np.take_along_axis(active, self.arms, axis=1)
         pulls = np.take_along_axis(self._all_pulls, self.arms, axis=1)
         sums = np.take_along_axis(self._all_sums, self.arms, axis=1)
@@ -109,7 +111,7 @@ class ChawlaContextUnaware(Phased):
         self.width[:] = np.where(live & (pulls == 0), HUGE, 1.0 / np.sqrt(np.maximum(pulls, 1.0)))
 
     def _recurrent(self, best: BoolArray, sticky: BoolArray) -> tuple[BoolArray, IntArray]:
-        """The best arms of all bandits, and no other."""
+        """Return the best arms of all bandits as recurrent; no other arm can stay."""
         return np.broadcast_to(best.any(axis=0), best.shape), np.zeros(len(best), dtype=np.int64)
 
     def _dynamic_slots(self, others: int) -> int:

@@ -29,7 +29,7 @@ import numpy as np
 
 from bandits import checks
 from bandits.network import Plays
-from bandits.network.edges import Edges, complete_edges, edges_of_pairs
+from bandits.network.edges import Edges, complete_edges, pairs_to_edges
 from bandits.numerics.kernels import kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
@@ -86,7 +86,7 @@ def _compute_width(count: float) -> float:
 def _delete_edges(
     clusters: Clustering, models: FloatArray, counts: FloatArray, alpha2: float, user: int, lane: int
 ) -> bool:
-    """Delete a user's edges to those whose estimates are too far from its own; return whether there were any."""
+    """Delete a user's edges to users with distant estimates, and return whether any edge was deleted."""
     deleted = False
     own_width = _compute_width(counts[user, lane])
     for edge in range(clusters.start[user], clusters.start[user + 1]):
@@ -196,4 +196,4 @@ def _draw_graph(n_users: int, degree: int, seed: int) -> Edges:
     cycles = Streams(seed, degree // 2).agent.permutation(0, n_users)
     one = cycles.ravel()
     other = np.roll(cycles, 1, axis=0).ravel()
-    return edges_of_pairs(n_users, np.append(one, other), np.append(other, one))
+    return pairs_to_edges(n_users, np.append(one, other), np.append(other, one))

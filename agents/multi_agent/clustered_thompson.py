@@ -3,17 +3,19 @@
 A learner knows K, N and the family of the rewards. It knows neither M, the horizon nor the assignment. In round
 ``first_phase``, and after each such round t in round ``ceil(growth t)``, it
 
-    1. publishes its counts and sums, and asks one partner for the records that are newer than its own (`_records`);
-    2. finds its cluster by Bayes factors between the records, and borrows statistics from it (`_clusters`).
+    1. publishes its counts and sums, and asks one partner for the records that are newer than the learner's copies
+       (`_records`);
+    2. finds its cluster by Bayes factors between the records, and borrows statistics from the cluster (`_clusters`).
 
 In every round it plays Thompson sampling from a robust mixture prior (`_mixture`): each arm has an informative prior,
 from the borrowed statistics, and a flat one, whose weight is at least ``robust_weight``. Its own rewards update these
 weights. A learner that hears nobody plays as its copy of `thompson_beta` or `thompson_gaussian` does.
 
 The gain is one of finite horizons. If a single arm of a single learner may differ from the cluster's, only that
-learner's own pulls can show it, and they are rare. So such a learner finds its best arm late, and may do worse than
-alone. A larger ``robust_weight`` insures against this, and gains less. A learner holds at most 64 records, so its
-memory, bits and time do not grow with N. Relays are not authenticated: a learner that forges them can remove the gain.
+learner's own pulls can show the difference, and such pulls are rare. So such a learner finds its best arm late, and may
+do worse than alone. A larger ``robust_weight`` insures against this, and gains less. A learner holds at most 64
+records, so its memory, bits and time do not grow with N. Relays are not authenticated: a learner that forges records
+can remove the gain.
 
 Provenance: this project's construction, without a proof. The nearest work, known from abstracts only, is clustering of
 bandits among peers [1], Thompson sampling with robust transfer [2], and robust mixture priors [3].
@@ -35,7 +37,7 @@ import numpy as np
 from bandits import checks
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, IntArray, Problem
-from bandits.registry import former_version, register_agent
+from bandits.registry import register_agent
 from bandits.simulation.wrappers.copies import Copies
 
 from ._clusters import Learner, borrow_all
@@ -58,15 +60,14 @@ class ClusteredThompson:
             A larger one saves bits.
 
     Attributes:
-        records: The statistics of all learners, as far as each knows them.
+        records: Each learner's table of the other learners' statistics.
         in_cluster: Whether the author of each record that a learner holds is in its cluster, shape (B, N, S). Up to 64
-            learners, slot j has the record of learner j; else ``records.tables.author`` says whose.
+            learners, slot j has the record of learner j; else ``records.tables.author`` names the author.
     """
 
     examples = ({"first_phase": 3, "growth": 1.3},)
     plays_population = True
-    takes_delayed_rewards = True  # the copies wait for theirs
-    _most_records: int | None = 64  # in a learner's table; with 32, regret was up to a fifth higher
+    takes_delayed_rewards = True  # the copies wait for their rewards
 
     def __init__(
         self,
@@ -82,31 +83,38 @@ class ClusteredThompson:
         checks.positive("first_phase", first_phase, "rounds count from 1")
         checks.within("growth", growth, "(1, 1000]", "phases must grow")
         checks.within("republish", republish, "[1, 1000]", "it is a ratio of pulls")
+
         self._network = required(problem.network, "network")
         n_learners = self._network.n_learners
         self._copies = Copies(MixtureThompson, problem, streams, n_learners)
         self._learners = cast(MixtureThompson, self._copies.agent)  # learner i of replication b is its lane b N + i
         gaussian = self._learners.gaussian
         self.records = Records(
-            self._network, problem.n_arms, gaussian=gaussian, factor=republish, most_slots=self._most_records
+            self._network, problem.n_arms, gaussian=gaussian, factor=republish, most_slots=self._count_slots(n_learners)
         )
         self.in_cluster = self.records.tables.in_cluster
+
         self._robust_weight = robust_weight
         self._phase_end = first_phase
         self._growth = growth
 
+    @staticmethod
+    def _count_slots(n_learners: int) -> int:
+        """Return the number of records in a learner's table."""
+        return min(n_learners, 64)  # with 32, regret was up to a fifth higher
+
     @classmethod
     def state_size(cls, problem: Problem) -> int:
-        """Bytes of one replication: most are in the N tables of records."""
+        """Return the bytes of one replication, most of which are in the N tables of records."""
         n_learners = problem.n_learners or 1
-        n_records = min(n_learners, cls._most_records or n_learners)
+        n_records = cls._count_slots(n_learners)
         return 8 * n_learners * problem.n_arms * (3 * n_records + 24)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         return self._copies.act(t)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        """Learn, and merge the records that arrive; at the end of a phase, ask before that and cluster after it."""
+        """Learn, and merge the records that arrive. At the end of a phase, also request records and cluster anew."""
         self._copies.update(t, action, feedback)
         phase_ends = t == self._phase_end
         if phase_ends:
@@ -133,10 +141,3 @@ class ClusteredThompson:
         self.in_cluster.fill(False)
         borrow_all(Learner(own, moments, borrowed, odds), self.records.tables, learners.gaussian, self._robust_weight)
         learners.borrow(borrowed.reshape(learners.own.shape), odds.reshape(-1, own.shape[-1]))
-
-
-@former_version(1, last_release="0.4.0")
-class _Version1(ClusteredThompson):
-    """Every learner holds a record of every other one."""
-
-    _most_records = None

@@ -25,7 +25,7 @@ import numpy as np
 
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import former_version, register_agent
+from bandits.registry import register_agent
 
 from ..stochastic._rewards import need_unit_interval
 from ._consensus import Consensus
@@ -37,8 +37,6 @@ __all__ = ["ConsensusThompson"]
 class ConsensusThompson(Consensus):
     """Consensus Thompson sampling: decentralised learners average their posteriors with their neighbours."""
 
-    _opens_with_every_arm = False
-
     def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
         super().__init__(problem, streams, **shared)
         self._stream = streams.agent
@@ -48,12 +46,10 @@ class ConsensusThompson(Consensus):
 
     def act(self, t: int, context: Any = None) -> IntArray:
         """Play the largest draw."""
-        if self._gaussian and self._opens_with_every_arm:
-            return super().act(t)
         return np.asarray(self.scores(t).argmax(axis=1), dtype=np.int64)
 
     def scores(self, t: int) -> FloatArray:
-        """A draw from every posterior."""
+        """Draw from every posterior."""
         average_pulls, average_sums = self.estimates()
         pulls = self.n * average_pulls
         sums = self.n * average_sums
@@ -72,18 +68,3 @@ class ConsensusThompson(Consensus):
 
         among_unknown = np.where(unknown, noise, -np.inf)
         return np.where(unknown.any(axis=1, keepdims=True), among_unknown, draws)
-
-
-@former_version(2, last_release="0.5.0")
-class _Version2(ConsensusThompson):
-    """With Gaussian rewards, every learner first plays every arm."""
-
-    _opens_with_every_arm = True
-
-
-@former_version(1, last_release="0.3.0")
-class _Version1(ConsensusThompson):
-    """As version 2, and a learner that is cut off counts each of its rewards N times."""
-
-    _keeps_unshared_apart = False
-    _opens_with_every_arm = True

@@ -6,12 +6,12 @@ Among N learners, it plays each arm once, and then the arm with the largest
     s / n + sd * sqrt(2 gamma ln(N t) / (N n))                  bonus="centralised"
     s / n + sd * sqrt(2 gamma (n + c_i) ln(t) / (N n^2))        bonus="coop"
 
-The first is the index of one UCB that has all N n samples after N t pulls; it has no proof. The second is that of
+The first line is the index of one UCB that has all N n samples after N t pulls; it has no proof. The second is that of
 coop-UCB, whose guarantee needs gamma > 1: the centrality c_i allows for the noise of a learner that is far from the
 others.
 
 Provenance: [1] is cited from memory; the second bonus is as in the code of [2]. There, c_i is a bound that depends on
-the choice of eigenvectors. Here it is the quantity itself, `Mixer.excess_variance`.
+the choice of eigenvectors. Here c_i is the quantity itself, `Mixer.excess_variance`.
 
 References:
     [1] Landgren, Srivastava and Leonard, "On Distributed Cooperative Decision-Making in Multiarmed Bandits", ECC 2016.
@@ -28,7 +28,7 @@ from bandits import checks
 from bandits.numerics.kernels import log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
-from bandits.registry import former_version, register_agent
+from bandits.registry import register_agent
 
 from ._consensus import Consensus
 
@@ -56,6 +56,7 @@ class ConsensusUCB(Consensus):
         checks.positive("gamma", gamma, "with gamma <= 0 UCB never explores")
         super().__init__(problem, streams, **shared)
         self.gamma = gamma
+
         self._centrality = np.zeros(self.n.shape)
         self._log_n = np.zeros(self.n.shape)
         if bonus == "coop":
@@ -64,15 +65,8 @@ class ConsensusUCB(Consensus):
             self._log_n[:, 0, 0] = [log(n) for n in self.n.flat]
 
     def scores(self, t: int) -> FloatArray:
-        """The upper confidence bounds."""
+        """Return the upper confidence bounds."""
         pulls, sums = self.estimates()
         level = 2.0 * self.gamma * (log(float(t)) + self._log_n) / self.n
         index: FloatArray = (sums + self.sd * np.sqrt(level * (pulls + self._centrality))) / pulls
         return index
-
-
-@former_version(1, last_release="0.3.0")
-class _Version1(ConsensusUCB):
-    """A learner that is cut off counts each of its rewards N times."""
-
-    _keeps_unshared_apart = False

@@ -5,7 +5,7 @@ stages of
 
     C = ceil(ln(2 N / epsilon) / sqrt(2 ln(1 / |lambda_2|)))
 
-steps of mixing, one in each round. During a stage, the statistics of the last one are mixed, with Chebyshev
+steps of mixing, one in each round. During a stage, the statistics of the previous stage are mixed, with Chebyshev
 acceleration, which leaves every weight within a share epsilon of 1 / N. Meanwhile a learner plays the largest
 
     sum / n + sd * sqrt(2 eta ln(s) / (N n)),
@@ -45,7 +45,7 @@ __all__ = ["DDUCB"]
 
 
 def stage_length(n_learners: int, second_eigenvalue: float, epsilon: float) -> int:
-    """Steps of mixing in a stage, C; one step is exact on the complete graph."""
+    """Return C, the steps of mixing in a stage; one step is exact on the complete graph."""
     if second_eigenvalue == 0.0:
         return 1
     gap = max(-log(second_eigenvalue), 1e-8)  # the eigenvalue is rounded, and may be 1
@@ -85,6 +85,7 @@ class DDUCB(Consensus):
         checks.within("epsilon", epsilon, "(0, 1)", "it is a relative error")
         checks.at_least("steps", steps, 1, optional=True)
         super().__init__(problem, streams, **shared)
+
         network = required(problem.network, "network")
         reliable = network.reliable
         if accelerated and not reliable:
@@ -94,6 +95,7 @@ class DDUCB(Consensus):
                 "a learner that is cut off counts its rewards as if all peers had contributed, and explores too "
                 "little: consensus_ucb does not"
             )
+
         self.eta = eta
         self.accelerated = reliable if accelerated is None else accelerated
         self.steps = steps or stage_length(int(self.n.max()), self.mixer.second_eigenvalue, epsilon)
@@ -103,31 +105,33 @@ class DDUCB(Consensus):
         self._momentum = 1.0
 
     def scores(self, t: int) -> FloatArray:
-        """The upper confidence bounds."""
+        """Return the upper confidence bounds."""
         pulls, sums = np.moveaxis(self.mixed + self.statistics / self.n[:, None], 1, 0)
         pulls = np.maximum(pulls, 1.0 / self.n)  # too few accelerated steps can leave negative weights
-        stages, own = divmod(t - 1 - self._n_arms, self._stage)
-        sizes, size_of = np.unique(self.n, return_inverse=True)
-        known = np.full_like(sizes, self._n_arms)  # until the first stage ends, a learner has its own first pulls
+
+        stages, own_pulls = divmod(t - 1 - self._n_arms, self._stage)
+        sizes, size_index = np.unique(self.n, return_inverse=True)
+        mixed_pulls = np.full_like(sizes, self._n_arms)  # until the first stage ends, a learner has its own first pulls
         if stages:
-            known = sizes * (self._n_arms + (stages - 1) * self._stage)
-        log_s = np.array([log(s + own) for s in known])[size_of].reshape(self.n.shape)
+            mixed_pulls = sizes * (self._n_arms + (stages - 1) * self._stage)
+        log_s = np.array([log(s + own_pulls) for s in mixed_pulls])[size_index].reshape(self.n.shape)
+
         index: FloatArray = sums / pulls + self.sd * np.sqrt(2.0 * self.eta * log_s / (self.n * pulls))
         return index
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         """Absorb one round, mix the last stage's statistics, and hand them on at the end of a stage."""
         add_rewards(self.statistics, action, feedback.reward)
-        since = t - self._n_arms
-        if since > 0:
+        elapsed = t - self._n_arms
+        if elapsed > 0:
             averaged = self.mixer.mix(t, self.mixing)
-            if since % self.mixer.rounds == 0:
-                self._step((since - 1) % self._stage // self.mixer.rounds, averaged)
-        if since >= 0 and since % self._stage == 0:
-            self._next_stage(since // self._stage)
+            if elapsed % self.mixer.rounds == 0:
+                self._step((elapsed - 1) % self._stage // self.mixer.rounds, averaged)
+        if elapsed >= 0 and elapsed % self._stage == 0:
+            self._next_stage(elapsed // self._stage)
 
     def _step(self, step: int, averaged: FloatArray) -> None:
-        """Chebyshev's recurrence, for ``T_r(W / lambda_2) / T_r(1 / lambda_2)`` after r steps."""
+        """Take a step of Chebyshev's recurrence; r steps apply ``T_r(W / lambda_2) / T_r(1 / lambda_2)``."""
         if self.accelerated and step > 0:
             square = self.mixer.second_eigenvalue * self.mixer.second_eigenvalue
             factor = 0.5 if step == 1 else 0.25 * self._momentum
@@ -137,15 +141,16 @@ class DDUCB(Consensus):
         self.mixing = averaged
 
     def _next_stage(self, finished: int) -> None:
-        """Use what was mixed, and begin to mix the own statistics; in the first stage, these are all that is known."""
-        own = self.statistics
+        """Put the mixed statistics to use, and start mixing the latest. At first, learners use their own statistics."""
+        latest = self.statistics
         self.statistics = np.zeros_like(self.statistics)
+
         if finished == 0:
-            self.mixed = own / self.n[:, None]
-            self.mixing = own
+            self.mixed = latest / self.n[:, None]
+            self.mixing = latest
         elif self.accelerated:
             self.mixed = self.mixing if finished == 1 else self.mixed + self.mixing
-            self.mixing = own
+            self.mixing = latest
         else:
             self.mixed = self.mixing
-            self.mixing = self.mixing + own
+            self.mixing = self.mixing + latest

@@ -1,6 +1,7 @@
 """DisLinUCB (Wang, Hu, Chen and Wang, 2020): federated LinUCB that synchronises when a determinant has grown.
 
-Each learner plays LinUCB on its own plays and on those that the server has sent. If a learner has n new rewards, and
+Each learner plays LinUCB on its own plays and on the plays that the server has sent. If a learner has n new rewards,
+and
 
     n * log(det V / det V_last) > threshold,
 
@@ -50,11 +51,11 @@ def learn_plays(
 ) -> None:
     """Add plays to their learners' statistics and models, and to their counts and growth of ``log det V``, (N, B)."""
     for n in range(plays.arm.size):
-        own = plays.learner[n], plays.lane[n]
+        player = plays.learner[n], plays.lane[n]
         x = plays.features[:, n].copy()
-        add_to_statistic(statistics[own], plays.arm[n], x, plays.reward[n])
-        growth[own] += add_to_model(models[own], plays.arm[n], x, plays.reward[n])
-        counts[own] += 1.0
+        add_to_statistic(statistics[player], plays.arm[n], x, plays.reward[n])
+        growth[player] += add_to_model(models[player], plays.arm[n], x, plays.reward[n])
+        counts[player] += 1.0
 
 
 @kernel
@@ -115,7 +116,7 @@ class DisLinUCB(LinearLearners):
         return self._choose(t, context, self.models, self._own_model, self.alpha)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        """Learn from the own rewards, and take the steps of a synchronisation that are due."""
+        """Learn from each learner's own rewards, and take the steps of a synchronisation that are due."""
         plays = self._collect_plays(t, action, feedback)
         learn_plays(plays, self.statistics, self.models, self._new_rewards, self._growth)
 
@@ -125,11 +126,11 @@ class DisLinUCB(LinearLearners):
         if upload := self._uploads.pop(t, None):
             self._aggregate(t, upload)
         if download := self._downloads.pop(t, None):
-            known = download.statistics + self.statistics[download.arrives]
-            self.models[download.arrives] = fit_models(known, self.ridge)
+            pooled = download.statistics + self.statistics[download.arrives]
+            self.models[download.arrives] = fit_models(pooled, self.ridge)
 
     def _upload(self, t: int, triggered: BoolArray) -> None:
-        """Let the triggered learners upload, and the others too where one of these reaches the server."""
+        """Let the triggered learners upload. If any such upload reaches the server, let all other learners upload."""
         arrives = self._server.upload(t, np.where(triggered, self._bits, -1))
         requested = arrives.any(axis=0) & ~triggered
         arrives |= self._server.upload(t, np.where(requested, self._bits, -1))
@@ -143,7 +144,7 @@ class DisLinUCB(LinearLearners):
         self._at_server[upload.arrives] = upload.statistics
         has_news = upload.arrives.any(axis=0)
         stored = self._at_server[:, has_news]
-        of_others = stored.cumsum(axis=0)[-1] - stored  # unlike sum, cumsum adds in one order for any batch
+        sum_of_others = stored.cumsum(axis=0)[-1] - stored  # unlike sum, cumsum adds in one order for any batch
 
         arrives = self._server.download(t, np.broadcast_to(np.where(has_news, self._bits, -1), self._shape))
-        self._downloads[t + self._server.delay] = _Transfer(arrives, of_others[arrives[:, has_news]])
+        self._downloads[t + self._server.delay] = _Transfer(arrives, sum_of_others[arrives[:, has_news]])

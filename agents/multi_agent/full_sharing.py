@@ -54,8 +54,8 @@ class FullSharing(CentralisedUCB):
             self._network.charge(self._others, arm_bits + 1)
         else:
             is_long = (feedback.reward != 0.0) & (feedback.reward != 1.0)
-            of_bandit = np.zeros_like(self._choice)
-            np.add.at(of_bandit, self._bandit, is_long)
-            long_messages = of_bandit[self._bandit] - is_long
+            long_per_bandit = np.zeros_like(self._choice)
+            np.add.at(long_per_bandit, self._bandit, is_long)
+            long_messages = long_per_bandit[self._bandit] - is_long
             self._network.charge(long_messages, arm_bits + 64)
             self._network.charge(self._others - long_messages, arm_bits + 1)

@@ -26,7 +26,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
 from bandits.registry import register_agent
 
-from ._gossip import Gossip, keep_winner, most_played
+from ._gossip import Gossip, find_most_played, keep_winner
 
 __all__ = ["Gosine"]
 
@@ -60,11 +60,12 @@ class Gosine(Gossip):
         if not self.sequential or not self.has_dynamic:
             super().finish_phase(t)
             return
+
         keep_winner(self.n_sticky, self._slots(), self._everyone)
         for i in range(self.arms.shape[0]):
             turn = np.zeros_like(self._everyone)
             turn[i] = True
-            most_played(self._slots(), self._everyone, self.offers)
+            find_most_played(self._slots(), self._everyone, self.offers)
             self.network.pull(t, self.offers, asking=turn)
             for messages in self.network.arrivals(t):
                 self.hear(t, messages)

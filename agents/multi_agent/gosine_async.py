@@ -30,7 +30,7 @@ __all__ = ["GosineAsync"]
 
 
 @kernel
-def next_phase(key: Key, t: int, shortest: IntArray, longest: IntArray, phase: IntArray, end: IntArray) -> int:
+def draw_next_phases(key: Key, t: int, shortest: IntArray, longest: IntArray, phase: IntArray, end: IntArray) -> int:
     """Draw the next phase of each learner whose phase ends in round t, (N, B); return the earliest end of any."""
     soonest = np.int64(2**62)
     for i in range(end.shape[0]):
@@ -75,12 +75,12 @@ class GosineAsync(Gossip):
         self._soonest = self._next(0)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        """Absorb one round; learners whose phase ends ask; hear what arrives."""
+        """Learn from one round, let learners whose phase ends ask a partner, and process the messages that arrive."""
         self._phase_end = t if t == self._soonest else 0
         super().update(t, action, feedback)
 
     def finish_phase(self, t: int) -> None:
-        """Recommend, keep the winner, begin to count anew, and ask a partner: learners whose phase ends."""
+        """End the phases that are due in round t, let those learners ask a partner, and draw their next phases."""
         ending = self._ends == t
         self.close(ending)
         self.network.pull(t, self.offers, asking=ending)
@@ -90,10 +90,10 @@ class GosineAsync(Gossip):
         """Draw the phases that begin after round t; return the earliest end of any phase."""
         if int(self._phases.max()) + 1 >= self._shortest.size:
             self._extend(2 * self._shortest.size + 64)
-        return int(next_phase(self._key, t, self._shortest, self._longest, self._phases, self._ends))
+        return int(draw_next_phases(self._key, t, self._shortest, self._longest, self._phases, self._ends))
 
     def _extend(self, phases: int) -> None:
-        """Tables of the shortest and longest length of each phase, from phase 1."""
+        """Tabulate the shortest and longest length of each phase, from phase 1."""
         ends = [0, *(phase_end(j, self.beta) for j in range(1, phases))]
         lengths = np.diff(ends, prepend=0)
         self._shortest = lengths.astype(np.int64)

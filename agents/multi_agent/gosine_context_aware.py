@@ -32,23 +32,24 @@ from bandits.numerics.kernels import kernel
 from bandits.numerics.philox import Key, uniform_at
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, IntArray, Problem
-from bandits.registry import former_version, register_agent
+from bandits.registry import register_agent
 
 from ._gossip import Gossip
-from ._peers import peer_groups
+from ._peers import form_peer_groups
 from ._population import required
 
 __all__ = ["GosineContextAware"]
 
 
 @kernel
-def pick_one(key: Key, t: int, members: IntArray, receiver: IntArray, arm: IntArray, picked: IntArray) -> None:
-    """One reply at random of those that reached each learner, -1 for none: members (N, r), the rest (N, B)."""
+def pick_reply(key: Key, t: int, members: IntArray, receiver: IntArray, arm: IntArray, picked: IntArray) -> None:
+    """Pick one random reply for each learner, -1 if none came. ``members`` is (N, r), other arrays are (N, B)."""
     for i in range(arm.shape[0]):
         for b in range(arm.shape[1]):
             n_replies = 0
             for n in members[i]:
                 n_replies += n >= 0 and receiver[n, b] == i
+
             picked[i, b] = -1
             if n_replies:
                 left = int(uniform_at(key, b, t, i) * n_replies)
@@ -68,11 +69,10 @@ class GosineContextAware(Gossip):
     """
 
     n_dynamic = 3
-    _charge_asker = False
 
     def __init__(self, problem: Problem, streams: Streams, *, r: int = 2, **shared: Any) -> None:
         design = required(problem.design, "design")
-        self.members, remarks = peer_groups(design, required(problem.network, "network"), r)
+        self.members, remarks = form_peer_groups(design, required(problem.network, "network"), r)
         super().__init__(problem, streams, **shared)
         self.remarks += remarks
         self.r = self.members.shape[1]
@@ -84,32 +84,29 @@ class GosineContextAware(Gossip):
         return edges_to_peers(self.members)
 
     def finish_phase(self, t: int) -> None:
-        """Recommend, keep the winner, begin to count anew, ask a peer and a partner."""
+        """End the phase of all learners, and let each ask a peer and a partner."""
         self.close(self._everyone)
         if self.r > 1:
             self.network.pull_peer(t, self.offers, self.members)
-        self.network.pull(t, self.offers, hand_over=self.members, charge_asker=self._charge_asker)
+        self._ask_partners(t)
+
+    def _ask_partners(self, t: int) -> None:
+        """Let each learner ask a partner, whose reply goes to the peer in charge of that arm (step 3)."""
+        self.network.pull(t, self.offers, hand_over=self.members)
 
     def hear(self, t: int, messages: Messages) -> None:
-        """A peer's arm goes to B; of the others, one that reached the learner to L."""
+        """Put a peer's recommendation into slot B, or a random reply of a partner into slot L."""
         last = self.arms.shape[1] - 1
         if messages.from_peers:
             self.take(messages.arm, last)
             return
         picked = np.empty_like(messages.arm)
-        pick_one(self._key, t, self.members, messages.receiver, messages.arm, picked)
+        pick_reply(self._key, t, self.members, messages.receiver, messages.arm, picked)
         self.take(picked, last - 1)
 
     def _recommended(self, best: BoolArray) -> BoolArray:
-        """The best arms of all bandits that are handed over to each learner, (N, K)."""
+        """Return the best arms of all bandits that are handed over to each learner, (N, K)."""
         size = (self.members >= 0).sum(axis=1, keepdims=True)
         in_charge = np.take_along_axis(self.members, np.arange(best.shape[1]) % size, axis=1)
         share: BoolArray = best.any(axis=0) & (in_charge == np.arange(len(best))[:, None])
         return share
-
-
-@former_version(1, last_release="0.3.0")
-class _Version1(GosineContextAware):
-    """A reply that is handed over counts for the learner that asked."""
-
-    _charge_asker = True

@@ -9,8 +9,8 @@ Learner i runs its own copy of ``learner``, for which all arms outside its activ
 
 The first phase ends in round ``first_phase``. If one ends in round t, the next ends in round ``ceil(growth t)``, so a
 learner gets about ``log(T / first_phase) / log(growth)`` messages of one arm each. The saving comes from the arms that
-a learner never tries: only those that are some learner's favourite spread. Frequent requests also spread more
-bad arms; with rare ones, a best arm is slow to reach the few learners that want it. The defaults were the best
+a learner never tries: only arms that are some learner's favourite spread. Frequent requests also spread more
+bad arms; with rare requests, a best arm is slow to reach the few learners that want it. The defaults were the best
 compromise of five schedules on two instances of `collaborative`, with 24 learners on 4 bandits and 48 on 12.
 
 Provenance: this project's construction, without a proof. Sticky sets and recommendations are those of GosInE [1].
@@ -29,16 +29,17 @@ from typing import Any
 import numpy as np
 
 from bandits import checks
+from bandits.network import Design
 from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, IntArray, Problem
-from bandits.registry import former_version, register_agent
+from bandits.registry import register_agent
 from bandits.simulation.agent_log import find_log
 from bandits.simulation.pairing import copies_of
 from bandits.simulation.specs import Spec
 
 from ._population import required
-from ._sticky import Sticky, miss_probability, sticky_sets, sticky_sizes
+from ._sticky import Sticky, assign_sticky_sets, compute_sticky_sizes, miss_probability
 
 __all__ = ["GossipWrapper"]
 
@@ -67,15 +68,14 @@ class GossipWrapper:
     Attributes:
         learners: The copies of the agent, each with its active set.
         pulls: How often each learner has played each arm, (K, N, B).
-        sticky_share: With random sticky sets, the probability that a learner's has a given arm, (N,); else None.
+        sticky_share: With random sticky sets, the probability that a learner's set has a given arm, (N,); else None.
         remarks: Warnings that are shown before the run.
     """
 
     examples = ({"first_phase": 3, "growth": 1.3},)
     plays_population = True
-    takes_delayed_rewards = True  # the copies wait for theirs
+    takes_delayed_rewards = True  # the copies wait for their rewards
     uses_horizon = True  # only for a learner that declares it, too
-    _equal_sets = False
 
     def __init__(
         self,
@@ -91,19 +91,20 @@ class GossipWrapper:
     ) -> None:
         checks.positive("first_phase", first_phase, "rounds count from 1")
         checks.within("growth", growth, "(1, 1000]", "phases must grow")
+
         self.network = required(problem.network, "network")
         design = required(problem.design, "design")
         n_arms = problem.n_arms
-        sizes = sticky_sizes(design, n_arms, sticky, sticky_size, gamma)
-        if self._equal_sets:
-            sizes.fill(sizes.max())
-        self._sticky = sticky_sets(design, streams, n_arms, sticky, sizes)
+        sizes = self._choose_sticky_sizes(design, n_arms, sticky, sticky_size, gamma)
+
+        self._sticky = assign_sticky_sets(design, streams, n_arms, sticky, sizes)
         self.pulls = np.zeros(self._sticky.shape, dtype=np.int64)
         self.learners = copies_of(learner, problem, streams, sizes.size, active=self._sticky)
         self.log = find_log(self.learners, problem, streams.size)
         self._phase_end = first_phase
         self._growth = growth
         self._arms = np.arange(n_arms)[:, None, None]
+
         self.sticky_share = None
         self.remarks: list[str] = []
         if sticky == "random":
@@ -113,6 +114,12 @@ class GossipWrapper:
             self.remarks.append(
                 f"random sticky sets of {listed} arms miss some bandit's best arm with probability at most {miss:.6g}"
             )
+
+    def _choose_sticky_sizes(
+        self, design: Design, n_arms: int, sticky: Sticky, size: int | None, gamma: float
+    ) -> IntArray:
+        """Return the size of each learner's sticky set, (N,)."""
+        return compute_sticky_sizes(design, n_arms, sticky, size, gamma)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         return self.learners.act(t, context)
@@ -128,16 +135,9 @@ class GossipWrapper:
             self.learners.activate(self._arms == message.arm)
 
     def holds(self, arm: IntArray) -> BoolArray:
-        """Whether the arm named for each learner, (N,), is in its active set: shape (N, B)."""
+        """Return whether each learner's ``arm``, (N,), is in that learner's active set: shape (N, B)."""
         return self.learners.holds(arm)
 
     def keeps(self, arm: IntArray) -> BoolArray:
-        """Whether the arm named for each learner, (N,), is in its sticky set: shape (N, B)."""
+        """Return whether each learner's ``arm``, (N,), is in that learner's sticky set: shape (N, B)."""
         return self._sticky[arm, np.arange(arm.size)]
-
-
-@former_version(1, last_release="0.3.0")
-class _Version1(GossipWrapper):
-    """All sticky sets have the size that the bandit with the fewest learners needs."""
-
-    _equal_sets = True

@@ -42,17 +42,16 @@ class IsolatedUCB(ActiveArms):
     later_parameters = ("tie",)
 
     def __init__(self, problem: Problem, streams: Streams, *, alpha: float = 4.0, tie: Tie = "first") -> None:
-        everything = np.broadcast_to(
-            np.arange(problem.n_arms, dtype=np.int64), (problem.n_learners or 1, problem.n_arms)
-        )
-        super().__init__(problem, streams, everything, alpha=alpha)
+        all_arms = np.broadcast_to(np.arange(problem.n_arms, dtype=np.int64), (problem.n_learners or 1, problem.n_arms))
+        super().__init__(problem, streams, all_arms, alpha=alpha)
         self._ties = streams.ties if tie == "random" else None
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        """Choose one arm per learner and replication, which here is its slot: int64, shape (N, B)."""
+        """Choose one arm per learner and replication: int64, shape (N, B). Slot k holds arm k."""
         if self._ties is None:
             choose_slots(self.reward_sum, self.width, self.scale, self.alpha, t, self._slot)
             return self._slot
+
         index = self.width * (self.reward_sum * self.width + bonus_factor(self.scale, self.alpha, t))
         draws = self._ties.uniforms(t, index.shape[0] * index.shape[1]).reshape(index.shape)
         for player in range(len(index)):

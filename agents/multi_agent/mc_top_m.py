@@ -27,7 +27,7 @@ from bandits.registry import register_agent
 
 from ..stochastic._rewards import need_unit_interval
 from ..stochastic.kl_ucb import bernoulli_indices
-from ._population import players_who_collide
+from ._population import count_colliding_players
 
 __all__ = ["MCTopM"]
 
@@ -40,13 +40,13 @@ class MCTopM:
         pulls, reward_sum: Plays and rewards of each arm and player, in rounds without a collision, (K, N, B).
         index: Indices of the last round, (K, N, B).
         arm: The arm of each player, (N, B).
-        seated, met: Whether it has a seat, and has just collided, (N, B).
+        seated, met: Whether each player has a seat, and whether the player has just collided, (N, B).
     """
 
     plays_population = True
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
-        n_players = players_who_collide(problem)
+        n_players = count_colliding_players(problem)
         need_unit_interval(problem)
         shape = (problem.n_arms, n_players, streams.size)
         self._stream = streams.agent
@@ -57,7 +57,7 @@ class MCTopM:
         self._sits = self.seated
 
     def _indices(self, t: int) -> FloatArray:
-        """KL-UCB indices of round t, (K, N, B)."""
+        """Return the KL-UCB indices of round t, (K, N, B)."""
         k, n, b = self.pulls.shape
         pulls = self.pulls.reshape(k, n * b)
         index = np.empty((k, n * b))
@@ -72,22 +72,25 @@ class MCTopM:
         if t == 1:
             self._sits = np.zeros_like(self.seated)
             return np.asarray(draws.argmax(axis=0), dtype=np.int64)
+
         top = np.zeros(self.pulls.shape, dtype=np.bool_)
         np.put_along_axis(top, best_arms(self._now.reshape(k, n * b), n).reshape(n, n, b), True, axis=0)
         leaves = ~np.take_along_axis(top, self.arm[None], axis=0)[0]
         lower = top & (self.index <= np.take_along_axis(self.index, self.arm[None], axis=0))
         choices = np.where(leaves & lower.any(axis=0), lower, top)
+
         moves = leaves | (self.met & ~self.seated)
         self._sits = ~moves
         random_choice = np.where(choices, draws, -1.0).argmax(axis=0)
         return np.where(moves, random_choice, self.arm)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        assert feedback.observations is not None  # players who collide have them
+        assert feedback.observations is not None  # multi-player environments report collisions here
         self.arm = action.copy()
         self.seated = self._sits
         self.index = self._now
         self.met = feedback.observations > 0.0
+
         player, lane = np.nonzero(~self.met)
         self.pulls[action[player, lane], player, lane] += 1.0
         self.reward_sum[action[player, lane], player, lane] += feedback.reward[player, lane]

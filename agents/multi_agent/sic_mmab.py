@@ -1,16 +1,16 @@
 """SIC-MMAB (Boursier and Perchet, 2019): multi-player bandits that communicate through collisions, one bit each.
 
-The number of players is unknown to them. Each uses only its own rewards, and whether it collided:
+The players do not know their number. Each player uses only its own rewards and collisions:
 
 1. For ``ceil(e K log T)`` rounds it plays random arms until it is alone on one, s, and stays there.
 2. For 2 K rounds it waits on s for 2 s rounds, then goes one arm further each round. So any two players collide once.
-   It counts them, and its rank among them is the number of its collisions while it waited.
+   A player thus counts the players, and its rank is the number of its collisions while it waited.
 3. In phase p, all go round the arms that are still open, for ``2^(p + 1)`` rounds on each, without a collision. Then
    each sends each other player its rewards from every arm, in p + 2 bits, the lowest first: for a 1 it plays the arm on
    which the other sits.
-4. So all know the same means, and with n rounds on each arm, these are right to within ``sqrt(2 log(T) / n)``. With N
-   players, an arm is rejected if N others are surely better, and accepted if at most N of those that are open can be as
-   good. The players of the lowest ranks take the accepted arms for good, and the others go on without these.
+4. So all players know the same means, and with n rounds on each arm, these are right to within ``sqrt(2 log(T) / n)``.
+   With N players, an arm is rejected if N others are surely better, and accepted if at most N open arms can be as
+   good. The players of the lowest ranks take the accepted arms for good, and the others go on without these arms.
 
 The first phase is ``ceil(log2 N)``, as in [2].
 
@@ -34,7 +34,7 @@ from bandits.registry import register_agent
 
 from .._requirements import known_horizon
 from ..stochastic._rewards import need_unit_interval
-from ._population import players_who_collide
+from ._population import count_colliding_players
 
 __all__ = ["SICMMAB"]
 
@@ -45,16 +45,16 @@ class Players(NamedTuple):
     """State of each player: all arrays are (N, B), except the last three, (K, N, B).
 
     Attributes:
-        doing: Its part of the algorithm, such as `EXPLORE`.
-        since: Rounds since that began.
-        seat: Its own arm, -1 while it has none.
-        rank: How many players come before it.
+        doing: The player's stage of the algorithm, such as `EXPLORE`.
+        since: Rounds since that stage began.
+        seat: The player's own arm; -1 until there is one.
+        rank: How many players come before this player.
         n_players: How many players still look for their arm.
         n_open: How many arms are still open.
         phase: The number p of the phase.
         pulls: Rounds that all players together have spent on each open arm.
         open: The open arms, in order; only the first ``n_open`` count.
-        own: Its sum of rewards from each arm in this phase.
+        own: The player's sum of rewards from each arm in this phase.
         total: Sum of all players' rewards from each arm.
     """
 
@@ -73,7 +73,7 @@ class Players(NamedTuple):
 
 @kernel
 def choose(players: Players, drawn: IntArray, action: IntArray) -> None:
-    """The next arm of each player, (N, B); ``drawn`` has a random one for those without a seat."""
+    """Write each player's next arm into ``action``, (N, B). Players without a seat take the random arm in ``drawn``."""
     n_arms = players.open.shape[0]
     for i in range(action.shape[0]):
         for b in range(action.shape[1]):
@@ -107,9 +107,9 @@ def message(since: int, n_players: int, n_open: int, phase: int) -> tuple[int, i
 
 @kernel
 def learn(
-    players: Players, action: IntArray, reward: FloatArray, met: FloatArray, seeking: int, log_horizon: float
+    players: Players, action: IntArray, reward: FloatArray, collided: FloatArray, seeking: int, log_horizon: float
 ) -> None:
-    """Update each player from its reward and collision, (N, B); ``seeking`` is the length of the first part."""
+    """Update each player from its reward and collision, (N, B); ``seeking`` is the length of the first stage."""
     n_arms = players.open.shape[0]
     for i in range(action.shape[0]):
         for b in range(action.shape[1]):
@@ -119,13 +119,13 @@ def learn(
             players.since[i, b] = since + 1
             if doing == SEEK:
                 last = since + 1 == seeking
-                if players.seat[i, b] < 0 and (last or met[i, b] == 0.0):  # at last, even after a collision
+                if players.seat[i, b] < 0 and (last or collided[i, b] == 0.0):  # the last round always seats
                     players.seat[i, b] = arm
                 if last:
                     players.doing[i, b] = COUNT
                     players.since[i, b] = 0
             elif doing == COUNT:
-                if met[i, b] > 0.0:
+                if collided[i, b] > 0.0:
                     players.n_players[i, b] += 1
                     players.rank[i, b] += since < 2 * players.seat[i, b]
                 if since + 1 == 2 * n_arms:
@@ -140,54 +140,58 @@ def learn(
                     players.doing[i, b] = TALK
                     players.since[i, b] = 0
                     if players.n_players[i, b] == 1:
-                        decide(players, i, b, arm, log_horizon)
+                        finish_phase(players, i, b, arm, log_horizon)
             elif doing == TALK:
                 n_players = players.n_players[i, b]
                 n_open = players.n_open[i, b]
                 phase = players.phase[i, b]
-                sender, _, about, bit = message(since, n_players, n_open, phase)
-                if sender != players.rank[i, b] and met[i, b] > 0.0:
-                    players.total[players.open[about, i, b], i, b] += 2.0**bit
+                sender, _, open_index, bit = message(since, n_players, n_open, phase)
+                if sender != players.rank[i, b] and collided[i, b] > 0.0:
+                    players.total[players.open[open_index, i, b], i, b] += 2.0**bit
                 if since + 1 == n_players * (n_players - 1) * n_open * (phase + 2):
-                    decide(players, i, b, arm, log_horizon)
+                    finish_phase(players, i, b, arm, log_horizon)
 
 
 @kernel
-def decide(players: Players, i: int, b: int, arm: int, log_horizon: float) -> None:
-    """At the end of a phase, player i of lane b drops arms, takes one for good, or begins the next phase."""
+def finish_phase(players: Players, i: int, b: int, arm: int, log_horizon: float) -> None:
+    """End a phase of player i in lane b: drop arms, and then take an arm for good or begin the next phase."""
     n_players = players.n_players[i, b]
     n_open = players.n_open[i, b]
     players.pulls[i, b] += 2 ** (players.phase[i, b] + 1) * n_players
     pulls = players.pulls[i, b]
-    apart = 2.0 * np.sqrt(2.0 * log_horizon / pulls)  # means that differ by more do so surely
-    n_found, left = 0, 0
+    margin = 2.0 * np.sqrt(2.0 * log_horizon / pulls)  # a larger difference of means is significant
+
+    n_accepted, n_left = 0, 0
     mean = np.empty(n_open)
     for k in range(n_open):
         mean[k] = players.total[players.open[k, i, b], i, b] / pulls
+
     for k in range(n_open):
         better = 0
         worse = 0
         open_arm = players.open[k, i, b]
         for other in mean:
-            better += other > mean[k] + apart
-            worse += other < mean[k] - apart
+            better += other > mean[k] + margin
+            worse += other < mean[k] - margin
         if worse >= n_open - n_players:
-            if n_found == players.rank[i, b]:
+            if n_accepted == players.rank[i, b]:
                 players.doing[i, b] = STAY
                 players.seat[i, b] = open_arm
-            n_found += 1
+            n_accepted += 1
         elif better < n_players:
-            players.open[left, i, b] = open_arm
-            left += 1
+            players.open[n_left, i, b] = open_arm
+            n_left += 1
+
     if players.doing[i, b] == STAY:
         return
-    if left == 0 or n_players <= n_found:  # a player miscounted in the second part
+    if n_left == 0 or n_players <= n_accepted:  # a player miscounted in the second part
         players.doing[i, b] = STAY
         players.seat[i, b] = arm
         return
-    players.rank[i, b] -= n_found
-    players.n_players[i, b] -= n_found
-    players.n_open[i, b] = left
+
+    players.rank[i, b] -= n_accepted
+    players.n_players[i, b] -= n_accepted
+    players.n_open[i, b] = n_left
     players.phase[i, b] += 1
     players.doing[i, b] = EXPLORE
     players.since[i, b] = 0
@@ -202,18 +206,19 @@ class SICMMAB:
     uses_horizon = True
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
-        n_players = players_who_collide(problem)
+        n_players = count_colliding_players(problem)
         need_unit_interval(problem)
         horizon = known_horizon(problem, "for its phases", "use mc_top_m")
         self._stream = streams.agent
         self._log_horizon = log(horizon)
         self._seeking = max(1, math.ceil(math.e * problem.n_arms * self._log_horizon))
+
         shape = (n_players, streams.size)
         numbers = {name: np.zeros(shape, dtype=np.int64) for name in Players._fields[:-3]}
-        every = np.arange(problem.n_arms)[:, None, None]
+        all_arms = np.arange(problem.n_arms)[:, None, None]
         self.players = Players(
             **numbers | {"seat": np.full(shape, -1), "n_players": np.ones(shape, dtype=np.int64)},
-            open=np.broadcast_to(every, (problem.n_arms, *shape)).copy(),
+            open=np.broadcast_to(all_arms, (problem.n_arms, *shape)).copy(),
             own=np.zeros((problem.n_arms, *shape)),
             total=np.zeros((problem.n_arms, *shape)),
         )
@@ -228,5 +233,5 @@ class SICMMAB:
         return self._action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        assert feedback.observations is not None  # players who collide have them
+        assert feedback.observations is not None  # multi-player environments report collisions here
         learn(self.players, action, feedback.reward, feedback.observations, self._seeking, self._log_horizon)

@@ -11,7 +11,7 @@ from scipy import special, stats
 
 from bandits import Feedback, Problem, Streams, agent, environment, simulate
 from bandits.agents.multi_agent._clusters import Learner, borrow
-from bandits.agents.multi_agent._evidence import evidence, fit_moments, prior_of
+from bandits.agents.multi_agent._evidence import build_prior, evidence, fit_moments
 from bandits.agents.multi_agent._mixture import MixtureThompson
 from bandits.agents.multi_agent._records import Records, Table
 from bandits.network import Network
@@ -41,7 +41,7 @@ def test_evidence_is_the_log_bayes_factor_of_one_mean_against_two(sizes, gaussia
     rng = np.random.default_rng(0)
     x, y = (rng.normal(size=n) if gaussian else 1.0 * (rng.random(n) < 0.4) for n in sizes)
     expected = log_marginal([*x, *y], gaussian) - log_marginal(x, gaussian) - log_marginal(y, gaussian)
-    found = evidence(float(x.size), x.sum(), float(y.size), y.sum(), prior_of(0.3, 0.02, gaussian))
+    found = evidence(float(x.size), x.sum(), float(y.size), y.sum(), build_prior(0.3, 0.02, gaussian))
     assert found == pytest.approx(expected, abs=1e-8)
 
 
@@ -204,7 +204,7 @@ def test_rewards_update_the_odds_by_bayes_rule(gaussian):
     learners.borrow(np.array([[[20.0], [15.0]]]), np.array([[5.0]]))
     for t, reward in enumerate([1.0, 0.0, 0.0, 0.0], start=1):
         learners.update(t, np.zeros(1, dtype=np.int64), Feedback(np.array([reward]), np.zeros(1)))
-    bayes_factor = math.exp(evidence(4.0, 0.5 if gaussian else 1.0, 20.0, 15.0, prior_of(0.3, 0.02, gaussian)))
+    bayes_factor = math.exp(evidence(4.0, 0.5 if gaussian else 1.0, 20.0, 15.0, build_prior(0.3, 0.02, gaussian)))
     assert learners.odds[0, 0] == pytest.approx(5.0 * bayes_factor)
 
 
