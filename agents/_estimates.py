@@ -24,8 +24,8 @@ def describe_outdated(name: str, formula: str, kept: FloatArray, expected: Float
 
     Args:
         name: The attribute that holds the array.
-        formula: Its definition, for the message.
-        kept: Its values, (K, B).
+        formula: The array's definition, for the message.
+        kept: The array's values, (K, B).
         expected: The values of the formula, (K, B).
         count: Observations of each arm, (K, B). Arms without any are not compared.
     """

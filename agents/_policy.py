@@ -44,7 +44,9 @@ class Family:
 def _inherit_parameters(constructor: Any, base_constructor: Any) -> None:
     """Replace ``**shared`` in the signature of a constructor by the keyword-only parameters of its base class."""
     signature = inspect.signature(constructor)
-    parameters = [own for own in signature.parameters.values() if own.kind is not own.VAR_KEYWORD]
+    parameters = [
+        parameter for parameter in signature.parameters.values() if parameter.kind is not parameter.VAR_KEYWORD
+    ]
     for inherited in _list_keyword_parameters(base_constructor):
         if inherited.name not in signature.parameters:
             parameters.append(inherited)
@@ -54,17 +56,19 @@ def _inherit_parameters(constructor: Any, base_constructor: Any) -> None:
 
 def _inherit_descriptions(cls: type) -> None:
     """Add to a class's docstring the descriptions of the keyword-only parameters that only a base class describes."""
-    own = _read_descriptions(cls)
+    declared = _read_descriptions(cls)
     inherited: dict[str, str] = {}
     for base in reversed(cls.__mro__[1:]):  # the nearest base class comes last, and wins
         inherited.update(_read_descriptions(base))
+
     missing = []
     for parameter in _list_keyword_parameters(cls):
-        if parameter.name in inherited and parameter.name not in own:
+        if parameter.name in inherited and parameter.name not in declared:
             missing.append(inherited[parameter.name])
+
     if cls.__doc__ and missing:
         before, _, after = _split_docstring(cls)
-        cls.__doc__ = before + _ARGS_HEADING + "\n".join([*own.values(), *missing]) + after
+        cls.__doc__ = before + _ARGS_HEADING + "\n".join([*declared.values(), *missing]) + after
 
 
 def _list_keyword_parameters(function: Callable[..., Any]) -> list[inspect.Parameter]:
@@ -112,10 +116,10 @@ def leave_out(problem: Problem, t: int, index: FloatArray) -> None:
 
 @kernel
 def _has_nan(values: FloatArray) -> bool:
-    found = False
+    has_nan = False
     for b in range(values.size):
-        found |= np.isnan(values[b])
-    return found
+        has_nan |= np.isnan(values[b])
+    return has_nan
 
 
 def _refuse_nan() -> None:
@@ -125,10 +129,10 @@ def _refuse_nan() -> None:
 
 
 def fill_index(index: Callable[[int, FloatArray], object], t: int, out: FloatArray, count: FloatArray) -> None:
-    """Call an agent's method ``index``. Once the ``count`` of observations is positive, a user's must write.
+    """Call an agent's method ``index``. Once any ``count`` is positive, check that a user's method fills ``out``.
 
     Raises:
-        TypeError: It has returned its result, or assigned it to the name ``out``.
+        TypeError: The method returned its result, or rebound the name ``out``.
     """
     if is_built_in(index):
         index(t, out)
@@ -163,7 +167,7 @@ class ScorePolicy(Family):
         return self._action
 
     def largest_number(self, t: int, scores: FloatArray) -> IntArray:
-        """Like `largest`, for scores computed from a user's features, which may be NaN.
+        """Select as `largest` does, from scores that depend on a user's features and so may be NaN.
 
         Raises:
             FloatingPointError: A score is NaN.

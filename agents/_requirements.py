@@ -5,14 +5,14 @@ from __future__ import annotations
 from bandits.errors import UnsupportedProblem
 from bandits.protocol import Context, Problem
 
-__all__ = ["known_context", "known_horizon", "scalar_context"]
+__all__ = ["known_context", "known_horizon", "require_scalar_context"]
 
 
 def known_horizon(problem: Problem, purpose: str, remedy: str) -> int:
-    """The horizon T, which the agent needs for a purpose, such as "to choose the window".
+    """Return the horizon T, which the agent needs for a purpose, such as "to choose the window".
 
     Raises:
-        UnsupportedProblem: It is not known.
+        UnsupportedProblem: The horizon is not known.
     """
     if problem.horizon is None:
         raise UnsupportedProblem(f"needs the horizon {purpose}, got none: {remedy}")
@@ -20,10 +20,10 @@ def known_horizon(problem: Problem, purpose: str, remedy: str) -> int:
 
 
 def known_context(problem: Problem) -> Context:
-    """What is known of the contexts.
+    """Return the problem's description of the contexts.
 
     Raises:
-        UnsupportedProblem: The environment shows none.
+        UnsupportedProblem: The environment has no contexts.
     """
     if problem.context is None:
         raise UnsupportedProblem(
@@ -32,11 +32,11 @@ def known_context(problem: Problem) -> Context:
     return problem.context
 
 
-def scalar_context(problem: Problem) -> tuple[float, float]:
-    """The interval of a context that is one number, shared by the arms.
+def require_scalar_context(problem: Problem) -> tuple[float, float]:
+    """Return the interval of a context that is one number, shared by the arms.
 
     Raises:
-        UnsupportedProblem: There is no context, it is no such number, or its interval is unknown.
+        UnsupportedProblem: The context is missing, is not one shared number, or has no known interval.
     """
     context = known_context(problem)
     if context.n_features != 1 or context.per_arm or context.feature_range is None:

@@ -1,7 +1,8 @@
 """Unbounded one-parameter exponential families, as `Problem.family` names them: gamma, Poisson and Pareto.
 
-Agents average the sufficient statistic. That is the reward, but for Pareto rewards ``log(reward / minimum)``, which is
-exponential, and whose mean orders the arms as their own does. Between the means p and q of the statistic,
+Agents average the sufficient statistic, which is usually the reward. For Pareto rewards the statistic is
+``log(reward / minimum)``: it is exponential, and its mean ranks the arms as the mean reward does. Between the means p
+and q of the statistic,
 
     gamma:    kl(p, q) = shape (p / q - 1 - log(p / q))
     Poisson:  kl(p, q) = p (q / p - 1 - log(q / p))
@@ -27,19 +28,19 @@ class ExponentialFamily(NamedTuple):
     """The family of the rewards.
 
     Attributes:
-        shape: Shape of the gamma distribution of the statistic; 0 if that is Poisson.
-        minimum: Smallest reward if it is Pareto; else 0.
+        shape: Shape of the gamma distribution of the statistic; 0 for Poisson rewards.
+        minimum: Smallest possible Pareto reward; 0 for other families.
     """
 
     shape: float
     minimum: float = 0.0
 
     def statistic(self, reward: FloatArray) -> FloatArray:
-        """The sufficient statistic of rewards (n,)."""
+        """Return the sufficient statistic of rewards (n,)."""
         return _log_ratios(reward, self.minimum, np.empty(reward.size)) if self.minimum else reward
 
     def mean_reward(self, statistic: FloatArray) -> FloatArray:
-        """The mean reward of the member whose statistic has this mean; that of a Pareto law can be infinite."""
+        """Convert a mean of the statistic to a mean reward, which can be infinite for Pareto rewards."""
         if not self.minimum:
             return statistic
         with np.errstate(divide="ignore"):
@@ -47,10 +48,10 @@ class ExponentialFamily(NamedTuple):
 
 
 def family_of(problem: Problem) -> ExponentialFamily | None:
-    """The family that the problem names, if any.
+    """Return the family that the problem names, if any.
 
     Raises:
-        BadParameter: It is none of these, or lacks its parameter.
+        BadParameter: The family is unknown, or lacks its parameter.
     """
     name, parameter = problem.family, problem.family_parameter
     if name is None:
@@ -76,7 +77,7 @@ def _log_ratios(reward: FloatArray, minimum: float, out: FloatArray) -> FloatArr
 
 @kernel
 def family_evidence(mean: FloatArray, pulls: FloatArray, shape: float, best: FloatArray, out: FloatArray) -> None:
-    """``pulls * kl(mean, best)``: (K, B), best is (B,)."""
+    """Write ``pulls * kl(mean, best)`` into ``out``, (K, B); ``best`` is (B,)."""
     for k in range(mean.shape[0]):
         for b in range(best.size):
             p = max(mean[k, b], _TINY)
@@ -86,19 +87,22 @@ def family_evidence(mean: FloatArray, pulls: FloatArray, shape: float, best: Flo
 
 
 @inline
-def _newton(y: float, level: float) -> float:
-    """One step towards a root of ``e^y - 1 - y = level``."""
+def _take_newton_step(y: float, level: float) -> float:
+    """Take one Newton step towards a root of ``e^y - 1 - y = level``."""
     slope = exp(y) - 1.0
     return y - (slope - y - level) / slope
 
 
 @inline
 def _upper_bound(p: float, target: float, shape: float) -> float:
-    """Largest q with ``kl(p, q) <= target``, to nine digits: y is ``log(p / q)`` for gamma, else ``log(q / p)``."""
+    """Return the largest q with ``kl(p, q) <= target``, to nine digits.
+
+    The iteration is in ``y = log(p / q)`` for gamma rewards, and in ``y = log(q / p)`` for Poisson rewards.
+    """
     level = max(target / (shape if shape > 0.0 else p), 1e-14)
     root = np.sqrt(2.0 * level)
     y = -min(root + level / 2.0, 1.0 + level) if shape > 0.0 else log(1.0 + level + root)
-    y = _newton(_newton(_newton(y, level), level), level)
+    y = _take_newton_step(_take_newton_step(_take_newton_step(y, level), level), level)
     return min(p * exp(abs(y)), 0.5 * HUGE) if target > 0.0 else p
 
 
@@ -106,7 +110,7 @@ def _upper_bound(p: float, target: float, shape: float) -> float:
 def family_indices(
     mean: FloatArray, pulls: FloatArray, offset: FloatArray, base: float, shape: float, out: FloatArray
 ) -> None:
-    """KL-UCB index of every arm, shapes (K, B); the budget is ``base + offset``."""
+    """Write the KL-UCB index of every arm, shapes (K, B); the budget is ``base + offset``."""
     for k in range(mean.shape[0]):
         for b in range(mean.shape[1]):
             out[k, b] = _upper_bound(max(mean[k, b], _TINY), (base + offset[k, b]) / max(pulls[k, b], 1.0), shape)

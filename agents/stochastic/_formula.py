@@ -9,7 +9,7 @@
 The formula computes the index of one arm in one replication. Its arguments before the ``*`` are chosen by name from:
 
     mean        mean reward of the arm so far
-    pulls       how often it was played
+    pulls       how often the arm was played
     variance    empirical variance of its rewards, divided by the pulls
     square_sum  sum of the squares of its rewards
     scale       standard deviation of its rewards if they are Gaussian, else the width of the interval that holds them
@@ -22,7 +22,7 @@ formula that also scores unplayed arms, for example with a prior, uses ``@index_
 0, pulls = 0 and variance = 0 for them.
 
 The formula is compiled, in the subset of Python that numba knows. `bandits.numerics.kernels.log` gives the same bits on
-every machine; ``np.log`` may differ in the last one.
+every machine; ``np.log`` may differ in the last bit.
 """
 
 from __future__ import annotations
@@ -94,8 +94,8 @@ def index_policy(
         'my_ucb(c=0.5)'
     """
     if formula is None:
-        return lambda formula: _agent(formula, unplayed, unit_interval)
-    return _agent(formula, unplayed, unit_interval)
+        return lambda formula: _build_agent_class(formula, unplayed, unit_interval)
+    return _build_agent_class(formula, unplayed, unit_interval)
 
 
 @keeps_compiled_loop
@@ -123,7 +123,7 @@ class FormulaPolicy(IndexPolicy):
 
     @classmethod
     def _follow_formula(cls) -> None:
-        """Build the loops around the formula, unless they are there: it may have been assigned or reloaded since."""
+        """Build the loops around the formula if they are missing, or if the formula was reassigned or reloaded."""
         source = (cls.formula, cls.formula.__code__)
         if hasattr(cls, "_loops") and _sources.get(cls._loops[0]) == source:
             return
@@ -136,9 +136,10 @@ class FormulaPolicy(IndexPolicy):
                 f"the formula of {cls.__name__} has the unknown argument '{unknown[0]}': "
                 f"choose from {', '.join(KNOWN)}, and put its own parameters after a *"
             )
+
         if "horizon" in cls._asks:
             cls.uses_horizon = True  # type: ignore[attr-defined]  # see `Abilities`
-        cls._loops = _compose(cls.formula, cls._asks, cls._own)
+        cls._loops = _build_kernels(cls.formula, cls._asks, cls._own)
         _sources[cls._loops[0]] = source
 
     def __init__(
@@ -153,6 +154,7 @@ class FormulaPolicy(IndexPolicy):
         self._follow_formula()
         if "horizon" in self._asks and problem.horizon is None:
             raise UnsupportedProblem("needs the horizon, got none")
+
         super().__init__(problem, streams, tie)
         for name in ("variance", "square_sum"):
             if name in self._asks:
@@ -164,10 +166,11 @@ class FormulaPolicy(IndexPolicy):
 
     def _try_plainly(self, parameters: Mapping[str, float]) -> None:
         """Compute one index as plain Python: an error in the formula names the author's line, not the compiler's."""
-        known = {"mean": 0.5, "pulls": 2.0, "variance": 0.25, "square_sum": 1.0, "scale": 1.0, "t": 3.0}
-        known |= {"n_arms": self._constants[0], "horizon": self._constants[1]}
+        example = {"mean": 0.5, "pulls": 2.0, "variance": 0.25, "square_sum": 1.0, "scale": 1.0, "t": 3.0}
+        example |= {"n_arms": self._constants[0], "horizon": self._constants[1]}
         with np.errstate(all="ignore"):
-            value = self.formula(**{name: known[name] for name in self._asks}, **parameters)
+            value = self.formula(**{name: example[name] for name in self._asks}, **parameters)
+
         if not isinstance(value, numbers.Real):
             raise TypeError(
                 f"the formula of {type(self).__name__} returns {value!r}, expected a number: the arm's index"
@@ -175,7 +178,7 @@ class FormulaPolicy(IndexPolicy):
 
     @property
     def _record(self) -> Record:
-        """The statistics of the arms; the means stand in for those that the formula does not ask for."""
+        """The statistics of the arms. The means serve as a placeholder for any statistic that the formula omits."""
         return self.mean, self.pulls, getattr(self, "variance", self.mean), getattr(self, "square_sum", self.mean)
 
     def index(self, t: int, out: FloatArray) -> None:
@@ -204,22 +207,23 @@ class FormulaPolicy(IndexPolicy):
         return super().estimate_rewards() / factor + shift
 
 
-def _agent(formula: Formula, unplayed: bool, unit_interval: bool) -> type[FormulaPolicy]:
-    """The class of an agent that plays by the formula, with its parameters as keyword arguments."""
-    own = {name: p for name, p in inspect.signature(formula).parameters.items() if p.kind is p.KEYWORD_ONLY}
+def _build_agent_class(formula: Formula, unplayed: bool, unit_interval: bool) -> type[FormulaPolicy]:
+    """Build the class of an agent that plays by the formula, with the formula's parameters as keywords."""
+    extra = {name: p for name, p in inspect.signature(formula).parameters.items() if p.kind is p.KEYWORD_ONLY}
 
     def __init__(self: FormulaPolicy, problem: Problem, streams: Streams, *, tie: Tie = "first", **given: Any) -> None:
         if unit_interval:
             need_unit_interval(problem)
-        FormulaPolicy.__init__(self, problem, streams, tie, {n: given.get(n, p.default) for n, p in own.items()})
+        FormulaPolicy.__init__(self, problem, streams, tie, {n: given.get(n, p.default) for n, p in extra.items()})
         if "scale" in self._asks:
             warn_of_unknown_scale(problem, self, "declare the problem's reward_range or noise_sd")
         self._unplayed = 0 if unplayed else 1
 
     first = [p for name, p in inspect.signature(__init__).parameters.items() if name not in ("tie", "given")]
     tie = inspect.signature(__init__).parameters["tie"]
-    __init__.__signature__ = inspect.Signature([*first, *own.values(), tie])  # type: ignore[attr-defined]  # it has
+    __init__.__signature__ = inspect.Signature([*first, *extra.values(), tie])  # type: ignore[attr-defined]  # for inspect
     __init__.__annotations__ = {**typing.get_type_hints(formula), **typing.get_type_hints(__init__)}
+
     body = {
         "__init__": __init__,
         "__doc__": inspect.getdoc(formula),
@@ -230,47 +234,48 @@ def _agent(formula: Formula, unplayed: bool, unit_interval: bool) -> type[Formul
     return type(formula.__name__, (FormulaPolicy,), body)
 
 
-def _by_position(formula: Formula) -> Formula:
-    """Copy a formula without its ``*``: numba 0.61 gives parameters behind one the values of others."""
+def _make_positional(formula: Formula) -> Formula:
+    """Copy a formula without its ``*``, because numba 0.61 mixes up the values of keyword-only parameters."""
     code = formula.__code__
     code = code.replace(co_argcount=code.co_argcount + code.co_kwonlyargcount, co_kwonlyargcount=0)
     return FunctionType(code, formula.__globals__, closure=formula.__closure__)
 
 
-def _compose(formula: Formula, asks: list[str], own: list[str]) -> tuple[Any, Any, Any]:
-    """The loops around a formula: one writes every index, one finds the largest, and one learns."""
-    constants = ["n_arms", "horizon", *own]
+def _build_kernels(formula: Formula, inputs: list[str], parameters: list[str]) -> tuple[Any, Any, Any]:
+    """Build three kernels around a formula: one writes every index, one finds the largest, and one learns."""
+    constants = ["n_arms", "horizon", *parameters]
     values = {name: f"record[{i}][k, b]" for i, name in enumerate(KNOWN[:4])} | {"scale": "scale[k]", "t": "float(t)"}
     values |= {name: f"constants[{i}]" for i, name in enumerate(constants)}
-    arguments = ", ".join(values[name] for name in (*asks, *own))
+    arguments = ", ".join(values[name] for name in (*inputs, *parameters))
+
     # numba needs a call with the arguments in their order; the text holds nothing but the values above
-    scope = {"f": inline(_by_position(formula))}
-    index_of = inline(eval(f"lambda record, scale, constants, t, k, b: f({arguments})", scope))
+    scope = {"f": inline(_make_positional(formula))}
+    compute_index = inline(eval(f"lambda record, scale, constants, t, k, b: f({arguments})", scope))
 
     @kernel
     def write(record: Record, scale: FloatArray, constants: Any, t: int, out: FloatArray) -> None:
         for k in range(out.shape[0]):
             for b in range(out.shape[1]):
-                out[k, b] = index_of(record, scale, constants, t, k, b)
+                out[k, b] = compute_index(record, scale, constants, t, k, b)
 
     @kernel
     def choose(record: Record, scale: FloatArray, constants: Any, best: FloatArray, t: int, action: IntArray) -> None:
         for b in range(action.size):
-            best[b] = index_of(record, scale, constants, t, 0, b)
+            best[b] = compute_index(record, scale, constants, t, 0, b)
             action[b] = 0
         for k in range(1, scale.size):
             for b in range(action.size):
-                index = index_of(record, scale, constants, t, k, b)
+                index = compute_index(record, scale, constants, t, k, b)
                 better = index > best[b]
                 best[b] = index if better else best[b]
                 action[b] = k if better else action[b]
 
-    return write, choose, _learner("variance" in asks, "square_sum" in asks)
+    return write, choose, _build_learn_kernel("variance" in inputs, "square_sum" in inputs)
 
 
 @cache
-def _learner(keeps_variance: bool, keeps_squares: bool) -> Any:
-    """The kernel that absorbs rewards x, with ``var' = (n var + (x - mean)^2 n / (n + 1)) / (n + 1)`` (Welford)."""
+def _build_learn_kernel(keeps_variance: bool, keeps_squares: bool) -> Any:
+    """Build the kernel that adds rewards x, with ``var' = (n var + (x - mean)^2 n / (n + 1)) / (n + 1)`` (Welford)."""
 
     @kernel
     def learn(

@@ -1,10 +1,10 @@
 """Expected improvement and the knowledge gradient: the value of a play for the final recommendation.
 
-    expected(c) = E max(0, Z - c),                       Z standard normal
-    rise(a, b)  = E max_i (a_i + b_i Z) - max_i a_i
+    expected excess:     E max(0, Z - c),                       Z standard normal
+    knowledge gradient:  E max_i (a_i + b_i Z) - max_i a_i
 
-The second is exact: of the lines ``a_i + b_i z``, those that are highest somewhere are found in the order of their
-slopes, with the points where one takes over from the other (Frazier, Powell and Dayanik, 2009).
+The knowledge gradient is exact: the upper envelope of the lines ``a_i + b_i z`` is built in the order of their slopes,
+with the points where one line takes over from another (Frazier, Powell and Dayanik, 2009).
 
 References:
     Frazier, Powell and Dayanik, "The Knowledge-Gradient Policy for Correlated Normal Beliefs", INFORMS Journal on
@@ -22,12 +22,12 @@ from bandits.protocol import FloatArray, IntArray
 
 from .gp_ucb import SmoothPolicy
 
-__all__ = ["ImprovingPolicy", "expected", "log_expected", "rise"]
+__all__ = ["ImprovingPolicy", "compute_knowledge_gradient", "compute_log_expected_excess", "expected"]
 
 
 @inline
 def expected(c: float) -> float:
-    """``E max(0, Z - c)``, with an absolute error below 1e-14.
+    """Return ``E max(0, Z - c)``, with an absolute error below 1e-14.
 
     The tail of the normal distribution is a power series below 3, and a continued fraction above.
     """
@@ -50,8 +50,8 @@ def expected(c: float) -> float:
 
 
 @inline
-def log_expected(c: float) -> float:
-    """The logarithm of `expected` for c >= 0, also where that underflows."""
+def compute_log_expected_excess(c: float) -> float:
+    """Return ``log E max(0, Z - c)`` for c >= 0, even where the expectation underflows."""
     if c < 3.0:
         return log(expected(c))
     tail = c  # the continued fraction of `expected` is c + 1 / tail
@@ -61,10 +61,10 @@ def log_expected(c: float) -> float:
 
 
 @inline
-def rise(a: FloatArray, b: FloatArray, keep: IntArray, start: FloatArray) -> float:
-    """Expected improvement ``E max(a + b Z) - max(a)``; keep and start are scratch, all (K,).
+def compute_knowledge_gradient(a: FloatArray, b: FloatArray, keep: IntArray, start: FloatArray) -> float:
+    """Return the expected improvement ``E max(a + b Z) - max(a)``; ``keep`` and ``start`` are scratch, all (K,).
 
-    It sorts a and b by slope.
+    The arrays a and b are sorted by slope, in place.
     """
     for i in range(1, a.size):
         j = i - 1
@@ -76,6 +76,7 @@ def rise(a: FloatArray, b: FloatArray, keep: IntArray, start: FloatArray) -> flo
             j -= 1
         a[j + 1] = height
         b[j + 1] = slope
+
     n = 0
     for i in range(a.size):
         if n > 0 and b[i] == b[keep[n - 1]]:  # the line before is nowhere higher
@@ -91,6 +92,7 @@ def rise(a: FloatArray, b: FloatArray, keep: IntArray, start: FloatArray) -> flo
         keep[n] = i
         start[n] = takes_over
         n += 1
+
     total = 0.0
     for i in range(1, n):
         total += (b[keep[i]] - b[keep[i - 1]]) * expected(abs(start[i]))

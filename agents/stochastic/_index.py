@@ -33,7 +33,7 @@ __all__ = ["CountingPolicy", "IndexPolicy", "Tie", "add_reward", "check_prior", 
 
 @inline
 def add_reward(mean: FloatArray, pulls: FloatArray, reward_sum: FloatArray, a: int, b: int, reward: float) -> None:
-    """Absorb a reward of arm a in lane b.
+    """Add a reward of arm a in lane b.
 
     The mean is the ratio of sum and pulls, not a running mean: arms with the same record tie exactly.
     """
@@ -49,7 +49,7 @@ def update_means(
     mean: FloatArray, pulls: FloatArray, reward_sum: FloatArray, action: IntArray, reward: FloatArray,
     lanes: IntArray | None = None,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Absorb the reward of the arm that was played."""
+    """Add each reward to the statistics of the arm that was played."""
     for i in range(action.size):
         add_reward(mean, pulls, reward_sum, unsigned(action[i]), lane_of(i, lanes), reward[i])
 
@@ -59,13 +59,13 @@ def learn_means(
     mean: FloatArray, pulls: FloatArray, reward_sum: FloatArray,
     t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """`update_means` with the arguments of `RoundKernels.learn`."""
+    """Run `update_means` with the arguments of `RoundKernels.learn`."""
     update_means(mean, pulls, reward_sum, action, reward, lanes)
 
 
 @cache
-def _largest_of(write: Any) -> Any:
-    """A kernel that chooses the arm with the largest index, of one that writes every index."""
+def _build_argmax_kernel(write: Any) -> Any:
+    """Wrap a kernel that writes every index into a kernel that chooses the arm with the largest index."""
 
     @kernel
     def choose(state: Any, index: FloatArray, best: FloatArray, t: int, action: IntArray) -> None:
@@ -76,7 +76,7 @@ def _largest_of(write: Any) -> Any:
 
 
 @kernel
-def unplayed_first(index: FloatArray, pulls: FloatArray) -> int:
+def put_unplayed_first(index: FloatArray, pulls: FloatArray) -> int:
     """Give arms that were never played an index above all others; return whether there are any."""
     any_unplayed = 0
     for k in range(index.shape[0]):
@@ -87,10 +87,10 @@ def unplayed_first(index: FloatArray, pulls: FloatArray) -> int:
 
 
 @kernel
-def _largest_present(
+def _choose_among_present(
     index: FloatArray, pulls: FloatArray, absent: BoolArray, action: IntArray, best: FloatArray
 ) -> None:
-    """`unplayed_first`, `leave_out` and `argmax` in one pass: where arms stay absent, some stay unplayed for ever."""
+    """Fuse `put_unplayed_first`, `leave_out` and `argmax`, since absent arms may stay unplayed for the whole run."""
     for b in range(action.size):
         best[b] = -np.inf
     for k in range(index.shape[0]):
@@ -104,7 +104,7 @@ def _largest_present(
 class IndexPolicy(ScorePolicy, CapturedKernels):
     """Play the arm with the largest index.
 
-    It declares the four `Abilities` below for all its subclasses: one that breaks such a promise must take it back.
+    All subclasses inherit the four `Abilities` below. A subclass that lacks an ability must override the attribute.
 
     Attributes:
         pulls: How often each arm was played, float64 for arithmetic, shape (K, B).
@@ -136,23 +136,24 @@ class IndexPolicy(ScorePolicy, CapturedKernels):
         fill_index(self.index, t, self._index, self.pulls)
         absent = self._problem.absent
         if self._tie is None and isinstance(absent, GrowingArms) and is_built_in(self.largest):
-            _largest_present(self._index, self.pulls, absent(t), self._action, self._best)
+            _choose_among_present(self._index, self.pulls, absent(t), self._action, self._best)
             return self._action
+
         if self._unplayed:
-            self._unplayed = unplayed_first(self._index, self.pulls)
+            self._unplayed = put_unplayed_first(self._index, self.pulls)
         return self.largest(t, self._index)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         self.learn_each(t, action, feedback.reward)
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
-        """Learn from rewards one after the other: (n,) of the replications ``lanes``, or (B,) where that is None."""
+        """Learn from rewards in order: (n,) for the replications ``lanes``, or (B,) if ``lanes`` is None."""
         launch(update_means, self.mean, self.pulls, self.reward_sum, action, reward, lanes)
 
     def _can_skip_index(self) -> bool:
         """Return whether a kernel may find the largest index without `index` and `largest`.
 
-        Not under a user's methods: these may change the arms' statistics, and so outdate the bounds of a lazy kernel.
+        A user's methods rule this out: they may change the arms' statistics, and so invalidate a lazy kernel's bounds.
         """
         if self._needs_every_index or self._has_user_methods:
             return False
@@ -164,21 +165,21 @@ class IndexPolicy(ScorePolicy, CapturedKernels):
         return self._describe_outdated() if is_built_in(self.index) else None
 
     def _describe_outdated(self) -> str | None:
-        """Return `describe_outdated` of the arrays that `index` reads in place of the pulls."""
+        """Return a warning if an array that `index` reads in place of the pulls is out of date; else None."""
         return None
 
     def _can_capture(self) -> bool:
         return not self._unplayed and self._can_skip_index()
 
     def _kernels(self, choose: partial[None], learn: partial[None] | None = None) -> RoundKernels | None:
-        """For ``round_kernels``: these two, once every arm was played, and if the first of equal arms is to win."""
+        """Bundle ``choose`` and ``learn``; return None while an arm is unplayed, or if every index is needed."""
         if self._unplayed or not self._can_skip_index():
             return None
         return RoundKernels(choose, learn or partial(learn_means, self.mean, self.pulls, self.reward_sum), self._action)
 
     def _largest(self, write: partial[None]) -> partial[None]:
-        """``choose(t, action)`` of a kernel ``write(t, out)`` that writes every index."""
-        return partial(_largest_of(write.func), write.args, self._index, self._best)
+        """Turn a kernel ``write(t, out)``, which writes every index, into a kernel ``choose(t, action)``."""
+        return partial(_build_argmax_kernel(write.func), write.args, self._index, self._best)
 
     def estimate_rewards(self, context: Any = None) -> FloatArray:
         """Return the empirical means, (K, B)."""

@@ -14,10 +14,10 @@ playing i shows, each divided by the variance of its noise. (This is the version
 mutual information of A and the reward in place of ``spread``.) The code [2] has the same formulas.
 
 All expectations are sums over the values that the largest mean may have, cut into cells. Arm k has its mean in a cell
-with probability ``mass[k]``, and below its middle with probability ``below[k]``; there it is ``under[k]`` on average.
-Cells are as wide for all arms. Where one posterior is a hundred times as wide as another, they say little of which of
-two well-known arms is the best. That costs nothing we could measure: with 400 cells, regret differed by 0.5 +- 0.7 from
-26.8 (eight click rates of 1 to 5 %, 4000 rounds, 200 replications).
+with probability ``mass[k]``, and below its middle with probability ``below[k]``; in that case, the mean is ``under[k]``
+on average. Cells have one width for all arms. Where one posterior is a hundred times as wide as another, the cells say
+little of which of two well-known arms is the best. That costs nothing we could measure: with 400 cells, regret differed
+by 0.5 +- 0.7 from 26.8 (eight click rates of 1 to 5 %, 4000 rounds, 200 replications).
 
 References:
     [1] Russo and Van Roy, "Learning to Optimize via Information-Directed Sampling", Operations Research 66 (2018).
@@ -33,8 +33,8 @@ from bandits.protocol import FloatArray, IntArray
 
 __all__ = ["CELLS", "REACH", "best_mixture", "directed", "spread_of", "weigh_best"]
 
-CELLS = 60  # of the values that the largest mean may have
-CELLS_BELOW = 20  # of what lies below, of each arm
+CELLS = 60  # grid cells over the possible values of the largest mean
+CELLS_BELOW = 20  # further cells for each arm's posterior below that range
 REACH = 6.0  # standard deviations that count: beyond is a probability of 1e-9
 
 
@@ -42,9 +42,9 @@ REACH = 6.0  # standard deviations that count: beyond is a probability of 1e-9
 def fill_density(
     mean: float, width: float, wins: float, losses: float, low: float, step: float, out: FloatArray
 ) -> None:
-    """Density of a posterior in the middle of each cell, in proportion to that at its mean.
+    """Write a posterior's density at the middle of each cell, relative to the density at the posterior mean.
 
-    It is Beta(wins, losses), or normal where these are 0.
+    The posterior is Beta(wins, losses), or normal if both parameters are 0.
     """
     if wins > 0.0:
         for n in range(out.size):
@@ -57,8 +57,8 @@ def fill_density(
 
 
 @inline
-def reach(mean: float, width: float, wins: float, losses: float) -> float:
-    """Distance from a posterior's mean to the end of its tail, which is exponential for a Beta near 0 or 1."""
+def measure_tail(mean: float, width: float, wins: float, losses: float) -> float:
+    """Return the distance from a posterior's mean to the end of its tail (exponential for a Beta near 0 or 1)."""
     tail = 0.5 * REACH * REACH / (wins + losses) if wins > 0.0 else 1e-12 * (1.0 + abs(mean))
     return REACH * width + tail
 
@@ -67,11 +67,11 @@ def reach(mean: float, width: float, wins: float, losses: float) -> float:
 def weigh_best(
     means: FloatArray, widths: FloatArray, shapes: FloatArray, b: int
 ) -> tuple[FloatArray, FloatArray, FloatArray]:
-    """Weigh what the posteriors of lane b say about the best arm. The first three arguments are those of `directed`.
+    """Compute the posterior of the best arm in lane b. The first three arguments are as in `directed`.
 
     Returns:
-        The expected regret of each arm, (K,); the probability that it is the best, (K,); and in row a the mean of every
-        arm if arm a is the best, (K, K).
+        The expected regret of each arm, (K,); the probability that each arm is the best, (K,); and in row a the mean of
+        every arm if arm a is the best, (K, K).
     """
     mean = means[:, b]
     width = widths[:, b]
@@ -79,11 +79,12 @@ def weigh_best(
     losses = shapes[1, :, b]
     n_arms = mean.size
     bounded = wins[0] > 0.0
+
     low, high = -np.inf, -np.inf
     for k in range(n_arms):
-        far = reach(mean[k], width[k], wins[k], losses[k])
-        low = max(low, mean[k] - far)
-        high = max(high, mean[k] + far)
+        radius = measure_tail(mean[k], width[k], wins[k], losses[k])
+        low = max(low, mean[k] - radius)
+        high = max(high, mean[k] + radius)
     if bounded:
         low, high = max(low, 0.0), min(high, 1.0)
     step = (high - low) / CELLS
@@ -93,7 +94,7 @@ def weigh_best(
     under = np.empty((CELLS, n_arms))
     density = np.empty(CELLS)
     for k in range(n_arms):
-        start = mean[k] - reach(mean[k], width[k], wins[k], losses[k])
+        start = mean[k] - measure_tail(mean[k], width[k], wins[k], losses[k])
         start = max(start, 0.0) if bounded else start
         part = (low - start) / CELLS_BELOW
         total = 0.0
@@ -103,6 +104,7 @@ def weigh_best(
             for n in range(CELLS_BELOW):
                 total += part * density[n]
                 moment += part * density[n] * (start + (n + 0.5) * part)
+
         fill_density(mean[k], width[k], wins[k], losses[k], low, step, density)
         for n in range(CELLS):
             x = low + (n + 0.5) * step
@@ -112,54 +114,57 @@ def weigh_best(
             under[n, k] = (moment + 0.5 * m * x) / below[n, k] if below[n, k] > 0.0 else x
             total += m
             moment += m * x
+
         for n in range(CELLS):
             if total > 0.0:
                 mass[n, k] /= total
                 below[n, k] = max(below[n, k] / total, 1e-30)
-            else:  # known so well that it falls between two middles
-                away = (low + (n + 0.5) * step - mean[k]) / step
-                mass[n, k] = 1.0 if -0.5 < away <= 0.5 else 0.0
-                below[n, k] = min(max(away + 0.5, 1e-30), 1.0)
+            else:  # the posterior is so narrow that it falls between the middles of two cells
+                offset = (low + (n + 0.5) * step - mean[k]) / step
+                mass[n, k] = 1.0 if -0.5 < offset <= 0.5 else 0.0
+                below[n, k] = min(max(offset + 0.5, 1e-30), 1.0)
                 under[n, k] = mean[k]
 
     regret = np.zeros(n_arms)
-    chance = np.zeros(n_arms)
+    p_best = np.zeros(n_arms)
     mean_if_best = np.zeros((n_arms, n_arms))
     best = np.empty(n_arms)  # probability that an arm is the best and has its mean in this cell
     for n in range(CELLS):
         x = low + (n + 0.5) * step
         product = 1.0
-        anyone = 0.0
+        p_cell = 0.0
         for k in range(n_arms):
             product *= below[n, k]
         for a in range(n_arms):
             best[a] = mass[n, a] / below[n, a] * product
-            anyone += best[a]
+            p_cell += best[a]
             for k in range(n_arms):
                 mean_if_best[a, k] += best[a] * under[n, k]
             mean_if_best[a, a] += best[a] * (x - under[n, a])
+
         for k in range(n_arms):
-            chance[k] += best[k]
-            regret[k] += (anyone - best[k]) * (x - under[n, k])
+            p_best[k] += best[k]
+            regret[k] += (p_cell - best[k]) * (x - under[n, k])
+
     total = 0.0  # nearly 1; what is missing would count as a best arm of mean 0
     for a in range(n_arms):
-        total += chance[a]
+        total += p_best[a]
         for k in range(n_arms):
-            mean_if_best[a, k] = mean_if_best[a, k] / chance[a] if chance[a] > 0.0 else mean[k]
+            mean_if_best[a, k] = mean_if_best[a, k] / p_best[a] if p_best[a] > 0.0 else mean[k]
     for k in range(n_arms):
         regret[k] = regret[k] / total
-        chance[k] = chance[k] / total
-    return regret, chance, mean_if_best
+        p_best[k] = p_best[k] / total
+    return regret, p_best, mean_if_best
 
 
 @inline
-def spread_of(k: int, chance: FloatArray, mean_if_best: FloatArray) -> float:
-    """The variance, over the best arm, of arm k's mean given the best arm. The arrays are those of `weigh_best`."""
-    middle = spread = 0.0
-    for a in range(chance.size):
-        middle += chance[a] * mean_if_best[a, k]
-    for a in range(chance.size):
-        spread += chance[a] * (mean_if_best[a, k] - middle) ** 2
+def spread_of(k: int, p_best: FloatArray, mean_if_best: FloatArray) -> float:
+    """Return the variance, over the best arm, of arm k's mean given the best arm, from the results of `weigh_best`."""
+    mean = spread = 0.0
+    for a in range(p_best.size):
+        mean += p_best[a] * mean_if_best[a, k]
+    for a in range(p_best.size):
+        spread += p_best[a] * (mean_if_best[a, k] - mean) ** 2
     return spread
 
 
@@ -173,8 +178,8 @@ def best_mixture(regret: FloatArray, gain: FloatArray, uniform: float) -> int:
             d, g = regret[i] - regret[j], gain[i] - gain[j]
             q = regret[j] / d - 2.0 * gain[j] / g if d != 0.0 and g != 0.0 else 1.0  # where the derivative is 0
             for share in (min(max(q, 0.0), 1.0), 0.0, 1.0):
-                loss, known = regret[j] + share * d, gain[j] + share * g
-                ratio = loss * loss / max(known, 1e-300)
+                loss, information = regret[j] + share * d, gain[j] + share * g
+                ratio = loss * loss / max(information, 1e-300)
                 if ratio < least:
                     choice = i if uniform < share else j
                     least = ratio
@@ -190,18 +195,18 @@ def directed(
 
     Args:
         means: Means of the posteriors, (K, B).
-        widths: Their standard deviations, (K, B).
+        widths: Standard deviations of the posteriors, (K, B).
         shapes: Parameters of Beta posteriors, (2, K, B); 0 for normal ones.
-        precision: What playing an arm (row) shows of each, as one over the variance of the noise, (K, K).
+        precision: Inverse noise variance with which playing an arm (row) reveals each arm (column), (K, K).
         uniform: A random number for each lane, (B,).
         action: Where to write the arms, (B,).
     """
     gain = np.empty(means.shape[0])
     for b in range(action.size):
-        regret, chance, mean_if_best = weigh_best(means, widths, shapes, b)
+        regret, p_best, mean_if_best = weigh_best(means, widths, shapes, b)
         gain[:] = 0.0
         for k in range(gain.size):
-            spread = spread_of(k, chance, mean_if_best)
+            spread = spread_of(k, p_best, mean_if_best)
             for i in range(gain.size):
                 gain[i] += precision[i, k] * spread
         action[b] = best_mixture(regret, gain, uniform[b])

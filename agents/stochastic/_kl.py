@@ -28,25 +28,25 @@ __all__ = ["Evidence", "log_above", "negative_entropy", "safe_log"]
 
 @inline
 def safe_log(x: float) -> float:
-    """Logarithm that takes 0 for 1e-300, so that 0 log 0 is 0."""
+    """Return ``log(max(x, 1e-300))``, so that 0 log 0 is 0."""
     return log(x if x > 1e-300 else 1e-300)
 
 
 @inline
 def negative_entropy(p: float) -> float:
-    """``p log p + (1 - p) log(1 - p)`` for p in [0, 1]."""
+    """Return ``p log p + (1 - p) log(1 - p)`` for p in [0, 1]."""
     return p * safe_log(p) + (1.0 - p) * safe_log(1.0 - p)
 
 
 @inline
 def log_above(x: float, y: float) -> float:
-    """Upper bound on log(x / y), x and y positive, too large by about ``(x / y - 1)^4 / 36``: a Pade approximant."""
+    """Bound log(x / y) from above, for x, y > 0, by a Pade approximant; the excess is about ``(x / y - 1)^4 / 36``."""
     return (x - y) * (x + 5.0 * y) / (y * (4.0 * x + 2.0 * y))
 
 
 @kernel
 def best_means(mean: FloatArray, pulls: FloatArray, best: FloatArray) -> None:
-    """Largest mean of the arms that were played, per lane."""
+    """Write the largest mean among the played arms of each lane into ``best``."""
     for b in range(best.size):
         best[b] = -HUGE
     for k in range(mean.shape[0]):
@@ -65,7 +65,7 @@ def bernoulli_evidence(
     log_rest: FloatArray,
     out: FloatArray,
 ) -> None:
-    """``pulls * kl(mean, best)``, exactly 0 for the best arm: (K, B); log_best and log_rest are scratch (B,)."""
+    """Write ``pulls * kl(mean, best)``, (K, B), exactly 0 for the best arm; log_best and log_rest are scratch (B,)."""
     for b in range(best.size):
         log_best[b] = safe_log(best[b])
         log_rest[b] = safe_log(1.0 - best[b])
@@ -80,7 +80,7 @@ def bernoulli_evidence(
 def gaussian_evidence(
     mean: FloatArray, pulls: FloatArray, precision: FloatArray, best: FloatArray, out: FloatArray
 ) -> None:
-    """``pulls * (best - mean)^2 * precision``: (K, B), where precision is 1 / (2 sd^2), (K,)."""
+    """Write ``pulls * (best - mean)^2 * precision``: (K, B), where precision is 1 / (2 sd^2), (K,)."""
     for k in range(mean.shape[0]):
         for b in range(best.size):
             gap = best[b] - mean[k, b]
@@ -100,7 +100,7 @@ class Evidence:
     """Evidence against each arm, for any known family of rewards.
 
     Args:
-        problem: What the agent may know.
+        problem: Description of the problem.
         size: Number of replications B.
 
     Raises:
@@ -117,15 +117,15 @@ class Evidence:
         self._log_rest = np.empty(size)
 
     def statistic(self, reward: FloatArray) -> FloatArray:
-        """The sufficient statistic of rewards (n,), which the empirical means average."""
+        """Return the sufficient statistic of rewards (n,), which the empirical means average."""
         return reward if self._family is None else self._family.statistic(reward)
 
     def mean_reward(self, statistic: FloatArray) -> FloatArray:
-        """The mean reward that goes with a mean of the statistic."""
+        """Return the mean reward that goes with a mean of the statistic."""
         return statistic if self._family is None else self._family.mean_reward(statistic)
 
     def refresh(self, mean: FloatArray, action: IntArray, lanes: IntArray | None = None) -> None:
-        """Absorb the new mean of the arm that was played."""
+        """Update the cached entropy of the arm that was played."""
         if self._precision is None and self._family is None:
             launch(refresh_entropy, self.entropy, mean, action, lanes)
 

@@ -1,20 +1,21 @@
 """Lazy evaluation of indices: find the arm with the largest index without computing every index in every round.
 
-Between the largest and the second largest index lies a mark, and the leader is played while its index stays above the
+A threshold, the *mark*, lies between the two largest indices. The leader is played while its index stays above the
 mark and all others below. Indices of KL-UCB and Bayes-UCB grow with the round, and are concave functions of a *level*,
-about log(t). So the tangent at an arm's last index bounds its later ones until the arm is played again. When the mark
-fails, only arms whose bound is the largest need a closer look.
+about log(t). So the tangent at an arm's last index bounds the later indices until the arm is played again. When the
+mark fails, only arms whose bound is the largest need a closer look.
 
-In each round the mark fails in a few replications. These are searched together, step by step: one alone would wait for
-each logarithm before it could start the next.
+In each round the mark fails in a few replications. These replications are searched together, step by step: a single
+search would wait for each logarithm before it could start the next.
 
-The leader's record is also kept beside its mark, in rows that a vectorised loop updates. In the compiled loop, the
-agent's arrays of all arms get it only when the mark fails, and after the last round. There the tangent at the failed
-mark bounds the old leader, which saves a comparison.
+The leader's *record*, its pulls and sum of rewards, is also kept beside the mark, in rows that a vectorised loop
+updates. The compiled loop copies the record to the agent's arrays only when the mark fails, and after the last round.
+In that loop, the tangent at the failed mark bounds the old leader's index, which saves a comparison.
 """
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import partial
 from typing import Any, NamedTuple
 
@@ -31,11 +32,11 @@ __all__ = [
     "MARGIN",
     "Known",
     "Leaders",
-    "Unnamed",
+    "PlainTuple",
+    "build_lazy_kernels",
     "forget",
-    "kernels_of",
-    "nothing_known",
-    "start_anew",
+    "make_initial_bounds",
+    "reset_bounds",
     "top_two",
 ]
 
@@ -44,19 +45,22 @@ _UNPLAYED = 3.0  # above every index
 _PLAYED = 2.0  # an arm whose record has changed: nothing is known of its index
 _ABSENT = -1.0  # below every index
 _MARK = 0.25  # where the mark lies between the second largest index and the largest
-_COMPARISONS = 4  # with marks, before indices are computed
+_COMPARISONS = 4  # comparisons with marks that are tried before indices are computed
 _VECTOR = 8  # comparisons are made in multiples of this: a vectorised loop would take the rest one by one
-_MEMO = 64  # indices that lanes share in a round: early on, their arms have few different records
+_MEMO = 64  # size of a cache of indices that lanes share in a round: early on, few records are distinct
 
 
-Unnamed = tuple[Any, ...]  # of named tuples, numba takes microseconds in each call to find out the type
+PlainTuple = tuple[Any, ...]  # a plain tuple: numba takes microseconds in each call to type a named tuple
+
+
+LaneFunction = Callable[..., Any]  # compiled, and about one lane
 
 
 class Known(NamedTuple):
-    """Bounds on the index of every arm that hold until it is played again, shapes (B, K).
+    """Bounds on the index of every arm that hold until the arm is played again, shapes (B, K).
 
     Attributes:
-        least: The index when it was last computed: it grows with the level.
+        least: The last computed index. This is a lower bound, because an index grows with the level.
         anchor: With ``slope``, the upper bound ``anchor + slope * level``.
         slope: See ``anchor``.
     """
@@ -66,8 +70,8 @@ class Known(NamedTuple):
     slope: FloatArray
 
 
-def nothing_known(n_arms: int, size: int) -> Unnamed:
-    """`Known` as agents keep it, (K, B), of arms that were never played: above all others, and all the same."""
+def make_initial_bounds(n_arms: int, size: int) -> PlainTuple:
+    """Return the fields of `Known` for unplayed arms, each (K, B) as agents store them: equal, above any index."""
     unplayed = np.full((size, n_arms), _UNPLAYED)
     flat = np.zeros((size, n_arms))
     return unplayed.T, unplayed.copy().T, flat.T
@@ -77,12 +81,13 @@ class Leaders:
     """The marks of a batch, and work arrays for a search.
 
     Args:
-        lead_type: See `kernels_of`.
+        lead_type: See `build_lazy_kernels`.
         n_arms: Number of arms K.
         size: Number of replications B.
 
     Attributes:
-        scratch: Where marks fail, the numbers of these lanes, the bounds of one, rows, and indices that they share.
+        scratch: Work arrays: flags of failed marks, the numbers of those lanes, one lane's bounds, the rows of the
+            search, and the cache of indices.
     """
 
     def __init__(self, lead_type: Any, n_arms: int, size: int) -> None:
@@ -93,8 +98,8 @@ class Leaders:
         rows = zeros((11, size + -size % _VECTOR))
         self.scratch = zeros(size, np.int8), zeros(size, np.int64), zeros(n_arms), rows, zeros((6, _MEMO))
 
-    def follow_arms(self, problem: Problem, known: Unnamed) -> bool:
-        """Keep absent arms below all others, if the set of arms only grows; return whether it does."""
+    def follow_arms(self, problem: Problem, known: PlainTuple) -> bool:
+        """Keep absent arms below all others, if the set of arms only grows; return whether the set only grows."""
         if isinstance(problem.absent, GrowingArms):
             problem.absent.subscribe(partial(self._admit, Known(*known)))
         return isinstance(problem.absent, GrowingArms)
@@ -105,14 +110,14 @@ class Leaders:
             bound[added] = _UNPLAYED
         self._lead[self._limit, 0, added.any(axis=0)] = -HUGE
 
-    def state(self, agent: Any) -> Unnamed:
-        """The arguments that both kernels begin with."""
-        least, anchor, slope = agent.known  # their own type changes with one arm or lane, which would compile again
+    def state(self, agent: Any) -> PlainTuple:
+        """Return the leading arguments of the kernels ``act`` and ``learn``."""
+        least, anchor, slope = agent.known  # untransposed, their numba type would change with one arm or lane
         return (agent.mean, agent.pulls, agent.reward_sum), (least.T, anchor.T, slope.T), self._lead, self._behind
 
 
 @inline
-def _note(known: Known, a: int, b: int, least: float, anchor: float, slope: float) -> None:
+def _store_bounds(known: Known, a: int, b: int, least: float, anchor: float, slope: float) -> None:
     known.least[b, a] = least
     known.anchor[b, a] = anchor
     known.slope[b, a] = slope
@@ -120,15 +125,15 @@ def _note(known: Known, a: int, b: int, least: float, anchor: float, slope: floa
 
 @inline
 def forget(known: Known, a: int, b: int) -> None:
-    """Arm a of lane b was played. Mostly it was in the round before, too: to see that costs less than to write."""
+    """Drop the bounds of arm a in lane b after a play. Usually they are gone already, and a test is cheaper."""
     if known.anchor[b, a] != _PLAYED:
-        _note(known, a, b, 0.0, _PLAYED, 0.0)
+        _store_bounds(known, a, b, 0.0, _PLAYED, 0.0)
 
 
 @inline
-def start_anew(known: Known, a: int, b: int) -> None:
-    """Arm a of lane b counts as never played."""
-    _note(known, a, b, _UNPLAYED, _UNPLAYED, 0.0)
+def reset_bounds(known: Known, a: int, b: int) -> None:
+    """Reset the bounds of arm a in lane b, as if the arm had never been played."""
+    _store_bounds(known, a, b, _UNPLAYED, _UNPLAYED, 0.0)
 
 
 @inline
@@ -148,9 +153,9 @@ def top_two(bound: FloatArray) -> tuple[int, float]:
 
 
 @inline
-def _others_stay_below(known: Known, mark: float, leader: int, b: int) -> float:
-    """Level up to which the bounds of the other arms stay below the mark. Those of the leader are forgotten."""
-    level, known.anchor[b, leader], known.slope[b, leader] = np.inf, -1.0, 0.0  # it never reaches the mark
+def _find_level_limit(known: Known, mark: float, leader: int, b: int) -> float:
+    """Return the level up to which the other arms' bounds stay below the mark, and drop the leader's bounds."""
+    level, known.anchor[b, leader], known.slope[b, leader] = np.inf, -1.0, 0.0  # exclude the leader
     for k in range(known.slope.shape[1]):
         reached = (mark - known.anchor[b, k]) / known.slope[b, k]
         level = reached if reached < level else level
@@ -159,8 +164,8 @@ def _others_stay_below(known: Known, mark: float, leader: int, b: int) -> float:
 
 
 @inline
-def _catch_up(record: Unnamed, known: Known, a: int, b: int, total: float, n: float) -> None:
-    """Arm a of lane b was played: n times in all, for this sum of rewards."""
+def _store_record(record: PlainTuple, known: Known, a: int, b: int, total: float, n: float) -> None:
+    """Store the record of arm a in lane b, n pulls with the sum ``total``, and drop the arm's bounds."""
     mean, pulls, reward_sum = record
     mean[a, b] = total / n
     pulls[a, b] = n
@@ -168,98 +173,104 @@ def _catch_up(record: Unnamed, known: Known, a: int, b: int, total: float, n: fl
     forget(known, a, b)
 
 
-def kernels_of(
-    lead_type: Any, level_of: Any, holds: Any, follow: Any,
-    near: Any, compare: Any, index_of: Any, begin_lead: Any, end_lead: Any,
+def build_lazy_kernels(
+    lead_type: Any, get_level: LaneFunction, holds: LaneFunction, follow: LaneFunction, near: LaneFunction,
+    compare: LaneFunction, compute_index: LaneFunction, begin_lead: LaneFunction, end_lead: LaneFunction,
 ) -> tuple[Any, Any]:  # fmt: skip  # arguments in rows that belong together
     """Make the kernels ``act`` and ``learn`` of an agent, from compiled functions about one lane.
 
-    One comparison says whether an index exceeds a mark, and bounds it if it does not. The index itself takes several,
-    and is computed only where that does not tell the largest ones apart. Below, ``total`` is the sum of an arm's
-    rewards, and ``own`` is its level: the common one and its offset.
+    One comparison says whether an index exceeds a mark, and otherwise bounds the index. Computing the index costs
+    several comparisons, and is done only where comparisons do not separate the largest indices. Below, ``total`` is
+    the sum of an arm's rewards, and ``arm_level`` is the common level plus the arm's offset.
 
     Args:
         lead_type: Named tuple of six or seven rows (B,) that say why the leader leads. It has ``mark``, ``total``,
             ``pulls``, ``limit`` (the level up to which the other indices stay below the mark, -HUGE if there is none),
             and ``offset`` if arms have one.
-        level_of: ``(t, parameter)`` returns the common level.
+        get_level: ``(t, parameter)`` returns the common level.
         holds: ``(lead, b, level)`` says whether the leader of lane b is still above its mark.
         follow: ``(lead, b, reward)`` absorbs a reward of the leader.
-        near: ``(total, pulls, own)`` returns about the index.
-        compare: ``(total, pulls, mark)`` returns the mark, which it may move, the level at which the index reaches it,
-            how wrong that level and the logarithm of the slope may be, the slope of the index there, and a ``proof``. A
-            negative slope says that the index is above the mark at every level, and NaN that the comparison has failed.
-        index_of: ``(total, pulls, own)`` returns the index, and a tangent: its value at that level, and its slope.
+        near: ``(total, pulls, arm_level)`` returns an approximate index.
+        compare: ``(total, pulls, mark)`` returns five numbers: the mark, possibly moved; the level at which the index
+            reaches the mark; a bound on the errors of that level and of the log slope; the slope of the index there;
+            and a ``proof`` for ``begin_lead``. A negative slope means that the index is above the mark at every level,
+            and NaN that the comparison has failed.
+        compute_index: ``(total, pulls, arm_level)`` returns the index, and a tangent's value at that level and slope.
         begin_lead: ``(lead, b, proof, error, slope)`` notes why an arm is above its mark.
         end_lead: ``(lead, b, level)`` returns ``anchor`` and ``slope`` of the leader, if the slope is positive.
     """
     n_rows = len(lead_type._fields)
 
     @inline
-    def named(rows: FloatArray) -> Any:
-        """One array is passed faster than seven."""
-        each = rows[0, 0], rows[1, 0], rows[2, 0], rows[3, 0], rows[4, 0], rows[5, 0], rows[n_rows - 1, 0]
-        return lead_type(*each[:n_rows])
+    def unpack_lead(rows: FloatArray) -> Any:
+        """View the rows as a ``lead_type``. One array is faster to pass than seven."""
+        fields = rows[0, 0], rows[1, 0], rows[2, 0], rows[3, 0], rows[4, 0], rows[5, 0], rows[n_rows - 1, 0]
+        return lead_type(*fields[:n_rows])
 
     @lean_kernel
     def settle(
-        record: Unnamed, offset: FloatArray | None, known: Known, bound: FloatArray, memo: FloatArray,
+        record: PlainTuple, offset: FloatArray | None, known: Known, bound: FloatArray, memo: FloatArray,
         level: float, b: int,
     ) -> tuple[int, float]:  # fmt: skip  # arguments in rows that belong together
-        """`top_two` of the bounds of lane b, once the largest is an index."""
+        """Compute indices in lane b until the largest bound is an exact index; return `top_two` of the bounds."""
         _, pulls, reward_sum = record
         while True:
             a, second = top_two(bound)
             if known.least[b, a] == bound[a]:
                 return a, second
+
             total = reward_sum[a, b]
             n = pulls[a, b]
-            own = level if offset is None else level + offset[a, b]
+            arm_level = level if offset is None else level + offset[a, b]
             j = int(11.0 * n + total) % _MEMO
-            if memo[0, j] != n or memo[1, j] != total or memo[2, j] != own:
+            if memo[0, j] != n or memo[1, j] != total or memo[2, j] != arm_level:
                 memo[0, j] = n
                 memo[1, j] = total
-                memo[2, j] = own
-                memo[3, j], memo[4, j], memo[5, j] = index_of(total, n, own)
+                memo[2, j] = arm_level
+                memo[3, j], memo[4, j], memo[5, j] = compute_index(total, n, arm_level)
+
             index = memo[3, j]
             tangent = memo[4, j]
             rise = memo[5, j]
-            for k in range(bound.size):  # all with this record: often many, where there are many arms
+            for k in range(bound.size):  # all arms with this record, of which there may be many
                 if k == a or (pulls[k, b] == n and reward_sum[k, b] == total):  # the total may be NaN
                     bound[k] = index
-                    _note(known, k, b, index, tangent + MARGIN - rise * level, rise)
+                    _store_bounds(known, k, b, index, tangent + MARGIN - rise * level, rise)
 
     @lean_kernel
     def act(
-        record: Unnamed, known: Unnamed, leads: FloatArray, behind: IntArray,
-        offset: FloatArray | None, scratch: Unnamed, parameter: Any, t: int, action: IntArray,
+        record: PlainTuple, known: PlainTuple, leads: FloatArray, behind: IntArray,
+        offset: FloatArray | None, scratch: PlainTuple, parameter: Any, t: int, action: IntArray,
     ) -> None:  # fmt: skip  # arguments in rows that belong together
         """Replace the leaders ``action`` (B,) whose marks fail by the arm with the largest index, the lowest of equals.
 
-        ``record`` is mean, pulls and sum of every arm; ``behind[0]`` says that it lacks rewards of the leaders.
+        ``record`` is mean, pulls and sum of every arm; ``behind[0]`` says that the record lacks rewards of the leaders.
         """
         known = Known(*known)
-        lead = named(leads)
-        level = level_of(t, parameter)
+        lead = unpack_lead(leads)
+        level = get_level(t, parameter)
         _, pulls, reward_sum = record
         failed, lanes, bound, rows, memo = scratch
+
+        # List the lanes whose mark has failed.
         if offset is not None and not behind[0]:
             for b in range(action.size):
                 lead.offset[b] = offset[unsigned(action[b]), b]
         for b in range(action.size):
             failed[b] = not (holds(lead, b, level) & (level < lead.limit[b]))
         m = 0
-        for b in range(action.size):  # without a branch, which nobody could predict
+        for b in range(action.size):  # branch-free, because failures are unpredictable
             lanes[unsigned(m)] = b
             m += failed[b]
         if not m:
             return
-        for j in range(_MEMO):  # the engine may have reset some of its numbers, for an arm that was replaced
+
+        for j in range(_MEMO):  # the engine may have reset parts of the cache, when it replaced an arm
             memo[0, j] = 0.0
         tries = rows[0]
         total = rows[1]
         n = rows[2]
-        own = rows[3]
+        arm_level = rows[3]
         largest = rows[4]
         second = rows[5]
         mark = rows[6]
@@ -267,16 +278,20 @@ def kernels_of(
         error = rows[8]
         slope = rows[9]
         proof = rows[10]
+
+        # Drop the failed marks.
         for i in range(m):
             lane = unsigned(lanes[i])
             a = unsigned(action[lane])
             if behind[0]:  # not in a service: a policy saves no marks, so the bounds that it saves must not use them
-                _catch_up(record, known, a, lane, lead.total[lane], lead.pulls[lane])
+                _store_record(record, known, a, lane, lead.total[lane], lead.pulls[lane])
                 anchor, rise = end_lead(lead, lane, level)
                 if lead.limit[lane] > -HUGE and 0.0 < rise < HUGE:
-                    _note(known, a, lane, 0.0, anchor + MARGIN, rise)
+                    _store_bounds(known, a, lane, 0.0, anchor + MARGIN, rise)
             lead.limit[lane] = -HUGE
             tries[i] = 0.0
+
+        # Propose a leader and a mark in each such lane. Accept the mark, or tighten the arm's bound and repeat.
         while m:
             for i in range(m):
                 lane = unsigned(lanes[i])
@@ -288,35 +303,39 @@ def kernels_of(
                 action[lane] = top
                 largest[i] = bound[unsigned(top)]
                 second[i] = below
+
             for i in range(m):
                 lane = unsigned(lanes[i])
                 a = unsigned(action[lane])
                 total[i], n[i] = lead.total[lane], lead.pulls[lane] = reward_sum[a, lane], pulls[a, lane]
-                own[i] = level if offset is None else level + offset[a, lane]
+                arm_level[i] = level if offset is None else level + offset[a, lane]
                 if offset is not None:
                     lead.offset[lane] = offset[a, lane]
-                high = largest[i] if largest[i] < 1.0 or n[i] == 0.0 else near(total[i], n[i], own[i])
+                high = largest[i] if largest[i] < 1.0 or n[i] == 0.0 else near(total[i], n[i], arm_level[i])
                 mark[i] = min(high, second[i] + _MARK * (high - second[i]))
+
             for i in range(m + -m % _VECTOR):
                 mark[i], needed[i], error[i], slope[i], proof[i] = compare(total[i], n[i], mark[i])
+
             undecided = 0
             for i in range(m):
                 lane = unsigned(lanes[i])
                 a = unsigned(action[lane])
                 above = second[i] + MARGIN
                 is_index = known.least[lane, a] == largest[i]
-                if is_index and not above < largest[i] < 1.0:  # as large as another, or never played
+                if is_index and not above < largest[i] < 1.0:  # tied, or never played
                     continue
-                if mark[i] > above and (slope[i] < 0.0 or (slope[i] > 0.0 and needed[i] + error[i] < own[i])):
-                    lead.mark[lane], lead.limit[lane] = mark[i], _others_stay_below(known, mark[i], a, lane)
+
+                if mark[i] > above and (slope[i] < 0.0 or (slope[i] > 0.0 and needed[i] + error[i] < arm_level[i])):
+                    lead.mark[lane], lead.limit[lane] = mark[i], _find_level_limit(known, mark[i], a, lane)
                     begin_lead(lead, lane, proof[i], error[i], slope[i])
                 elif not is_index:
-                    bounded = own[i] > 0.0 and 0.0 < slope[i] < HUGE
+                    bounded = arm_level[i] > 0.0 and 0.0 < slope[i] < HUGE
                     if bounded:
-                        excess = own[i] - needed[i] + error[i]
+                        excess = arm_level[i] - needed[i] + error[i]
                         rise = slope[i] * (1.0 + error[i])
                         now = mark[i] + (excess + abs(excess) * error[i]) * slope[i]
-                        _note(known, a, lane, 0.0, now + MARGIN - rise * level, rise)
+                        _store_bounds(known, a, lane, 0.0, now + MARGIN - rise * level, rise)
                     lanes[undecided] = lane
                     tries[undecided] = tries[i] + 1.0 if bounded else _COMPARISONS
                     undecided += 1
@@ -324,24 +343,25 @@ def kernels_of(
 
     @lean_kernel
     def learn(
-        record: Unnamed, known: Unnamed, leads: FloatArray, behind: IntArray, leader: IntArray, last: int,
+        record: PlainTuple, known: PlainTuple, leads: FloatArray, behind: IntArray, leader: IntArray, last: int,
         t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None,
     ) -> None:  # fmt: skip  # arguments in rows that belong together
-        """Absorb rewards. If the leaders are played up to a round ``last``, the record can wait until then.
+        """Learn from rewards. If only leaders are played up to round ``last``, the record is written in that round.
 
         Else ``last`` is 0, and a reward of another arm ends the mark. A leader with a mark has no bounds to lose.
         """
         known = Known(*known)
-        lead = named(leads)
+        lead = unpack_lead(leads)
         behind[0] = t < last
         for i in range(action.size):
             follow(lead, lane_of(i, lanes), reward[i])
+
         if t >= last:
             for i in range(action.size):
                 a = unsigned(action[i])
                 b = lane_of(i, lanes)
                 if last:
-                    _catch_up(record, known, a, b, lead.total[b], lead.pulls[b])
+                    _store_record(record, known, a, b, lead.total[b], lead.pulls[b])
                     continue
                 add_reward(record[0], record[1], record[2], a, b, reward[i])
                 if action[i] != leader[b] or lead.limit[b] == -HUGE:

@@ -30,9 +30,9 @@ __all__ = [
 
 @inline
 def stirling_rest(x: float) -> float:
-    """Remainder of Stirling's formula: ``log Gamma(x) - ((x - 1/2) log x - x + log(2 pi) / 2)``, for x >= 1.
+    """Return Stirling's remainder ``log Gamma(x) - ((x - 1/2) log x - x + log(2 pi) / 2)``, for x >= 1.
 
-    A series, where x is small at x + 8.
+    For small x, the series is evaluated at x + 8.
     """
     y = x if x > 16.0 else x + 8.0
     r = 1.0 / (y * y)
@@ -47,7 +47,7 @@ def stirling_rest(x: float) -> float:
 
 @inline
 def _near_stirling_rest(x: float) -> float:
-    """`stirling_rest` within 2e-7, without logarithms: the best polynomial of degree 4 in 1 / x."""
+    """Approximate `stirling_rest` within 2e-7, without logarithms, by the best polynomial of degree 4 in 1 / x."""
     return polynomial(1.0 / x, (0.000739982, -0.003044664, 3.2914e-05, 0.0833334, 0.0))
 
 
@@ -58,7 +58,7 @@ class Fraction(NamedTuple):
     below: float
     last_above: float
     last_below: float
-    before: float  # b + 2 m - 1, but for m = 0
+    before: float  # b + 2 m - 1, except for m = 0
     now: float  # b + 2 m + 1
 
 
@@ -83,14 +83,14 @@ def _next_term(fraction: Fraction, m: int, y: float, a: float, b: float) -> Frac
 
 @inline
 def _last_change(fraction: Fraction) -> tuple[float, float]:
-    """By which share the last term has changed the fraction, as a numerator and a denominator."""
+    """Return the relative change of the fraction from the last term, as a numerator and a denominator."""
     ratio = fraction.above * fraction.last_below
     return abs(ratio - fraction.last_above * fraction.below), ratio
 
 
 @inline
-def _tail_of(terms: Fraction, x: float, a: float, b: float, rest: float) -> tuple[float, float]:
-    """The tail is ``x^a y^b / (B(a, b) F)``, with y = 1 - x and the continued fraction F."""
+def _compute_tail(terms: Fraction, x: float, a: float, b: float, rest: float) -> tuple[float, float]:
+    """Return the log tail and the hazard. The tail is ``x^a y^b / (B(a, b) F)``, for y = 1 - x and the fraction F."""
     y = 1.0 - x
     n = a + b
     fraction = terms.above / terms.below
@@ -100,13 +100,13 @@ def _tail_of(terms: Fraction, x: float, a: float, b: float, rest: float) -> tupl
 
 @kernel
 def beta_tail(x: float, a: float, b: float, precision: float) -> tuple[float, float]:
-    """Log of the tail probability P(X > x) of X ~ Beta(a, b), and the hazard: density over tail probability.
+    """Return log P(X > x) for X ~ Beta(a, b), and the hazard: the density divided by that tail probability.
 
     Args:
         x: Point in (0, 1), not far below the mean: there the result is wrong.
         a: First parameter, at least 1.
         b: Second parameter, at least 1.
-        precision: Of a continued fraction, relative: it ends with a term that changes it by less.
+        precision: The continued fraction ends with the first term whose relative effect is smaller than this.
     """
     terms = _first_term(1.0 - x, a, b)
     for m in range(1, 100_000):
@@ -116,12 +116,12 @@ def beta_tail(x: float, a: float, b: float, precision: float) -> tuple[float, fl
             break
         if terms.below > 1e100:
             terms = Fraction(1e-100 * terms[0], 1e-100 * terms[1], 1e-100 * terms[2], 1e-100 * terms[3], *terms[4:])
-    return _tail_of(terms, x, a, b, stirling_rest(a + b) - stirling_rest(a) - stirling_rest(b))
+    return _compute_tail(terms, x, a, b, stirling_rest(a + b) - stirling_rest(a) - stirling_rest(b))
 
 
 @inline
 def far_beta_tail(x: float, a: float, b: float) -> tuple[float, float, float]:
-    """`beta_tail` from eight terms, and a bound on the errors of both logarithms. A loop over this is vectorised.
+    """Approximate `beta_tail` by eight terms, and bound the errors of both logarithms. Loops over this vectorise.
 
     From `far_from_mean` on, all further terms change less than the eighth. In the logarithm of the density, the product
     of tail and hazard, the error is 6e-7 at most.
@@ -130,21 +130,21 @@ def far_beta_tail(x: float, a: float, b: float) -> tuple[float, float, float]:
     for m in range(1, 9):
         terms = _next_term(terms, m, 1.0 - x, a, b)
     rest = _near_stirling_rest(a + b) - _near_stirling_rest(a) - _near_stirling_rest(b)
-    log_tail, hazard = _tail_of(terms, x, a, b, rest)
+    log_tail, hazard = _compute_tail(terms, x, a, b, rest)
     change, whole = _last_change(terms)
     return log_tail, hazard, 2.0 * change / abs(whole) + 1e-5
 
 
 @inline
 def far_from_mean(a: float, b: float) -> float:
-    """One standard deviation above the mean of Beta(a, b), or half the way to 1 if that is less."""
+    """Return the point one standard deviation above the mean of Beta(a, b), or half the way to 1 if that is less."""
     spread: float = np.sqrt(a * b / (a + b + 1.0))
     return (a + min(0.5 * b, spread)) / (a + b)
 
 
 @inline
 def near_beta_quantile(a: float, b: float, normal: float) -> float:
-    """About the quantile of Beta(a, b), from the ``normal`` one of the same level, by [2]."""
+    """Approximate a quantile of Beta(a, b) from the ``normal`` quantile of the same level, by [2]."""
     rate_a = 1.0 / (2.0 * a - 1.0)
     rate_b = 1.0 / (2.0 * b - 1.0)
     h = 2.0 / (rate_a + rate_b)
@@ -157,9 +157,9 @@ def near_beta_quantile(a: float, b: float, normal: float) -> float:
 
 @kernel
 def beta_upper_quantile(a: float, b: float, level: float, normal: float) -> tuple[float, float, float]:
-    """The x with P(X > x) = exp(-level) for X ~ Beta(a, b), and a line that bounds it at higher levels.
+    """Return the x with P(X > x) = exp(-level) for X ~ Beta(a, b), and a line that bounds x at higher levels.
 
-    Halley's method on the logarithm of the tail, which is concave, from `near_beta_quantile`.
+    Halley's method runs on the logarithm of the tail, which is concave, and starts at `near_beta_quantile`.
 
     Args:
         a: First parameter, at least 1.
@@ -174,16 +174,19 @@ def beta_upper_quantile(a: float, b: float, level: float, normal: float) -> tupl
     x = near_beta_quantile(a, b, normal)
     anchor = 0.0
     slope = 0.0
+
     for _ in range(100):
         x = x if x > 1e-15 else 1e-15
         x = x if x < 1.0 - 1e-15 else 1.0 - 1e-15
         log_tail, hazard = beta_tail(x, a, b, 1e-15)
         slope = 1.0 / hazard
         anchor = x + log_tail * slope
+
         newton = (log_tail + level) * slope
         bend = hazard + (a - 1.0) / x - (b - 1.0) / (1.0 - x)  # derivative of log(hazard), not negative
         factor = 1.0 + 0.5 * newton * bend
         step = newton / (factor if factor > 0.5 else 0.5)
+
         last = x
         x = x + step
         x = x if x < 1.0 else 0.5 * (1.0 + last)
@@ -238,7 +241,7 @@ def _ratio(x: float, polynomials: tuple[tuple[float, ...], tuple[float, ...]]) -
 
 @kernel
 def normal_upper_quantile(level: float) -> float:
-    """The z with P(Z > z) = exp(-level) for standard normal Z and a level above 0, by [3]; relative error 1e-15."""
+    """Return z with P(Z > z) = exp(-level), for standard normal Z and level > 0, by [3]; relative error 1e-15."""
     q = 0.5 - exp(-level)
     if -0.425 <= q <= 0.425:
         return q * _ratio(0.180625 - q * q, _CENTRE)

@@ -17,40 +17,40 @@ from bandits.protocol import BoolArray, FloatArray, Problem
 
 __all__ = [
     "NoiseLevel",
+    "build_reward_error",
     "need_unit_interval",
     "noise_or_unit_interval",
     "noise_scale",
     "reward_interval",
     "reward_scale",
     "twice_sub_gaussian",
-    "unsuitable",
     "warn_of_unknown_scale",
 ]
 
 
-def unsuitable(problem: Problem, needs: str, remedy: str = "") -> UnsupportedProblem:
-    """The refusal of rewards that are not what an agent needs, with a remedy of its own, and agents that suit them."""
-    return UnsupportedProblem(f"needs {needs}, got {_rewards(problem)}: {_advice(problem, remedy)}")
+def build_reward_error(problem: Problem, needs: str, remedy: str = "") -> UnsupportedProblem:
+    """Build the error for rewards that an agent cannot handle, with a remedy and the names of suitable agents."""
+    return UnsupportedProblem(f"needs {needs}, got {_describe_rewards(problem)}: {_suggest_remedy(problem, remedy)}")
 
 
 def warn_of_unknown_scale(problem: Problem, agent: object, remedy: str = "pass scale=") -> None:
     """Warn if the problem gives no scale to an agent that then takes 1, as released versions did."""
     if problem.noise_sd is None and problem.reward_range is None:
         warnings.warn(
-            f"{type(agent).__name__} assumes that rewards have the scale 1, got {_rewards(problem)}, and may explore "
-            f"far too little or too much: {_advice(problem, remedy)}",
+            f"{type(agent).__name__} assumes that rewards have the scale 1, got {_describe_rewards(problem)}, and "
+            f"may explore far too little or too much: {_suggest_remedy(problem, remedy)}",
             stacklevel=1,
         )
 
 
 def reward_interval(problem: Problem) -> tuple[float, float]:
-    """Interval that holds the rewards.
+    """Return the interval that holds the rewards.
 
     Raises:
-        UnsupportedProblem: They are unbounded.
+        UnsupportedProblem: The rewards are unbounded.
     """
     if problem.reward_range is None:
-        raise unsuitable(problem, "bounded rewards")
+        raise build_reward_error(problem, "bounded rewards")
     return problem.reward_range
 
 
@@ -58,39 +58,40 @@ def need_unit_interval(problem: Problem) -> None:
     """Refuse rewards that can lie outside [0, 1].
 
     Raises:
-        UnsupportedProblem: They can.
+        UnsupportedProblem: The rewards are unbounded, or their interval is not within [0, 1].
     """
     low, high = reward_interval(problem)
     if low < 0.0 or high > 1.0:
         raise UnsupportedProblem(
-            f"needs rewards in [0, 1], got [{low:g}, {high:g}]: {_advice(problem, 'rescale them')}"
+            f"needs rewards in [0, 1], got [{low:g}, {high:g}]: {_suggest_remedy(problem, 'rescale them')}"
         )
 
 
 def noise_or_unit_interval(problem: Problem) -> FloatArray | None:
-    """Noise level of each arm, shape (K,), where rewards are Gaussian; None where they lie in [0, 1].
+    """Return the noise level of each arm, shape (K,), where rewards are Gaussian; None where they lie in [0, 1].
 
     Raises:
-        UnsupportedProblem: They are neither.
+        UnsupportedProblem: The rewards are neither Gaussian nor in [0, 1].
     """
     if problem.noise_sd is not None:
         return problem.noise_sd
     if problem.reward_range == (0.0, 1.0):
         return None
     remedy = "rescale them" if problem.reward_range else ""
-    raise unsuitable(problem, "rewards in [0, 1] or Gaussian rewards of known noise", remedy)
+    raise build_reward_error(problem, "rewards in [0, 1] or Gaussian rewards of known noise", remedy)
 
 
 def reward_scale(problem: Problem, scale: float | None, agent: object = None) -> FloatArray:
-    """Scale of each arm's rewards, shape (K,): as given, else the noise level, else the interval's width, else 1.
+    """Return each arm's reward scale, (K,): as given, else the noise level, else the interval's width, else 1.
 
-    The last is a guess, of which the user of ``agent`` is warned.
+    The scale 1 is a guess, and causes a warning if ``agent`` is given.
     """
     checks.positive("scale", scale, optional=True)
     if scale is not None:
         return np.full(problem.n_arms, float(scale))
     if problem.noise_sd is not None:
         return problem.noise_sd
+
     if agent is not None:
         warn_of_unknown_scale(problem, agent)
     low, high = problem.reward_range or (0.0, 1.0)
@@ -98,55 +99,58 @@ def reward_scale(problem: Problem, scale: float | None, agent: object = None) ->
 
 
 def noise_scale(problem: Problem, scale: float | None) -> FloatArray:
-    """Sub-Gaussian constant of each arm (K,): as given, else the noise level, else half the interval's width."""
+    """Return each arm's sub-Gaussian constant, (K,): as given, else the noise level, else half the rewards' range."""
     if scale is not None:
         if not 0.0 < scale <= 1e75:
             raise ValueError(
                 f"scale must be positive and at most 1e75, got {scale}: it is the standard deviation of one reward"
             )
         return np.full(problem.n_arms, float(scale))
+
     if problem.noise_sd is not None:
         return np.asarray(problem.noise_sd, dtype=np.float64)
     if problem.reward_range is None:
-        raise unsuitable(problem, "Gaussian or bounded rewards", "pass scale=")
+        raise build_reward_error(problem, "Gaussian or bounded rewards", "pass scale=")
     low, high = problem.reward_range
     return np.full(problem.n_arms, 0.5 * (high - low))
 
 
 def twice_sub_gaussian(problem: Problem, scale: float | None) -> FloatArray:
-    """Scale of each arm, shape (K,): as given, else twice the known noise level, else the interval's width."""
+    """Return each arm's scale, (K,): as given, else twice the known noise level, else the interval's width."""
     checks.positive("scale", scale, "it is twice the rewards' sub-Gaussian constant", optional=True)
     return 2.0 * noise_scale(problem, None) if scale is None else np.full(problem.n_arms, float(scale))
 
 
-_USUAL = (0.99, 2.0)  # widths for clicks, clicks less a cost, and rewards between -1 and 1
+_USUAL_WIDTHS = (0.99, 2.0)  # widths for clicks, clicks less a cost, and rewards between -1 and 1
 
 
 class NoiseLevel:
-    """Noise level of the rewards, for agents with a model of them.
+    """Noise level of the rewards, for agents with a reward model.
 
-    It is ``scale``, else the largest that is known, else half the width of the rewards' interval. An interval wider
-    than 2 or narrower than 1, as for sales, says little of the noise. There every replication learns its own level from
-    the rewards so far:
+    The level is ``scale``, else the largest known noise level, else half the width of the rewards' interval. An
+    interval wider than 2 or narrower than 1, as for sales, says little of the noise. There every replication learns its
+    own level from the rewards so far:
 
         level^2 = min(variance + ridge mean^2, (width / 2)^2)
 
-    The model's prior has the variance ``level^2 / ridge``. So the last term makes it as wide as rewards are large, and
-    an agent tries arms of which it knows nothing. Until there is a reward other than 0, the level is half the width: no
-    reward in the interval has a larger standard deviation.
+    The model's prior has the variance ``level^2 / ridge``. So the last term makes the prior as wide as rewards are
+    large, and an agent tries arms of which it knows nothing. Until there is a reward other than 0, the level is half
+    the width: no reward in the interval has a larger standard deviation.
 
     Attributes:
         level: One number, or one for each replication, (B,), where it is learnt.
         learnt: Whether the level is learnt.
         ridge: Lambda of the model; the model sets it.
-        first, count, mean, squares: First reward of each replication, number and mean of all so far, and the sum of
+        first, count, mean, squares: First reward of each replication, number and mean of all rewards, and the sum of
             their squared distances from the mean, (B,).
     """
 
     def __init__(self, problem: Problem, scale: float | None, size: int) -> None:
         self.level: float | FloatArray = float(noise_scale(problem, scale).max())
         low, high = problem.reward_range or (0.0, 1.0)
-        self.learnt = scale is None and problem.noise_sd is None and not _USUAL[0] <= high - low <= _USUAL[1]
+        self.learnt = (
+            scale is None and problem.noise_sd is None and not _USUAL_WIDTHS[0] <= high - low <= _USUAL_WIDTHS[1]
+        )
         self.ridge = 1.0
         self._most = self.level
         if self.learnt:
@@ -154,7 +158,7 @@ class NoiseLevel:
             self.first, self.count, self.mean, self.squares = np.zeros((4, size))
 
     def centred(self, reward: FloatArray, seen: BoolArray) -> FloatArray:
-        """Rewards less the first one of their replication, for models that expect 0 of what they do not know."""
+        """Subtract each replication's first reward, for models whose prior mean is 0."""
         first = seen & (self.count == 0.0)
         self.first[first] = reward[first]
         return reward - self.first
@@ -171,7 +175,7 @@ class NoiseLevel:
         self._estimate(n)
 
     def see_all(self, rewards: FloatArray) -> None:
-        """Learn from the same rewards (n,) in every replication: as `see` for each, but for rounding."""
+        """Learn from the same rewards (n,) in every replication. Up to rounding, this equals `see` for each reward."""
         mean = math.fsum(rewards.tolist()) / len(rewards)
         error = mean - self.mean
         share = len(rewards) / (self.count + len(rewards))
@@ -181,12 +185,12 @@ class NoiseLevel:
         self._estimate(self.count)
 
     def _estimate(self, n: FloatArray) -> None:
-        assert not isinstance(self.level, float)  # it is learnt
+        assert not isinstance(self.level, float)  # a learnt level is an array
         square = np.minimum(self.squares / n + self.ridge * self.mean * self.mean, self._most * self._most)
         np.sqrt(square, out=self.level, where=square > 0.0)
 
 
-def _rewards(problem: Problem) -> str:
+def _describe_rewards(problem: Problem) -> str:
     if problem.reward_range is not None:
         return "rewards in [{:g}, {:g}]".format(*problem.reward_range)
     if problem.family is not None:
@@ -196,15 +200,15 @@ def _rewards(problem: Problem) -> str:
     return "rewards of unknown range" if problem.noise_sd is None else "Gaussian rewards"
 
 
-def _advice(problem: Problem, remedy: str) -> str:
-    """The remedy, if any, or else other agents; those ignore contexts, so there they are the last resort."""
+def _suggest_remedy(problem: Problem, remedy: str) -> str:
+    """Return the remedy and suitable agents. These agents ignore contexts, so with contexts they are a last resort."""
     if remedy and problem.context is not None:
         return remedy
-    return f"{remedy}{', or ' * bool(remedy)}use {_suitable(problem)}"
+    return f"{remedy}{', or ' * bool(remedy)}use {_name_suitable_agents(problem)}"
 
 
-def _suitable(problem: Problem) -> str:
-    """Agents that need to know no more of the rewards than the problem says."""
+def _name_suitable_agents(problem: Problem) -> str:
+    """Name agents that need no more information on the rewards than the problem gives."""
     if problem.family is not None:
         return "imed, kl_ucb or thompson_jeffreys"
     if problem.noise_sd is not None:

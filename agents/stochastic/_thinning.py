@@ -45,12 +45,12 @@ NEVER_WINS = (1.0, 2.0, -1.0, HUGE)  # a, b, mean and log B(a, b) of a variable 
 
 
 def log_beta(a: float, b: float) -> float:
-    """Logarithm of the Beta function for a, b > 0, from IEEE arithmetic alone: the same bits on any machine."""
+    """Return log B(a, b) for a, b > 0, from IEEE arithmetic alone: the same bits on any machine."""
     return _log_gamma(a) + _log_gamma(b) - _log_gamma(a + b)
 
 
 def _log_gamma(x: float) -> float:
-    """Stirling's series at x >= 10, to which a smaller x is raised by ``gamma(x) = gamma(x + 1) / x``."""
+    """Return log Gamma(x) by Stirling's series, after raising x to at least 10 by ``gamma(x) = gamma(x + 1) / x``."""
     product = 1.0
     while x < 10.0:
         product *= x
@@ -66,7 +66,8 @@ def draw_betas(
 ) -> None:
     """Draw x ~ Beta(a, b), from the gammas of slots 2 arm and 2 arm + 1, for the first ``n_pairs`` pairs.
 
-    pairs: lane and arm; shapes: a and b, (2, K, B); sample: x and 1 - x, which is not rounded to 0.
+    The rows of ``pairs`` are lane and arm, and ``shapes`` holds a and b, (2, K, B). The rows of ``sample`` receive x
+    and 1 - x, which is computed separately so that it does not round to 0.
     """
     lanes, arms = pairs[0], pairs[1]
     a, b = scratch[0], scratch[1]
@@ -74,6 +75,7 @@ def draw_betas(
     for i in range(n_pairs):
         a[i] = shapes[0, arms[i], lanes[i]]
         b[i] = shapes[1, arms[i], lanes[i]]
+
     for i in range(n_pairs):
         x[i], y[i] = gamma_first_trials(key, lanes[i], t, arms[i], a[i], b[i])
     for i in range(n_pairs):  # the few that were rejected, or whose shape is below 1
@@ -81,6 +83,7 @@ def draw_betas(
             x[i] = gamma_at(key, lanes[i], t, 2 * arms[i], a[i], 0 if a[i] < 1.0 else 1)
         if y[i] < 0.0:
             y[i] = gamma_at(key, lanes[i], t, 2 * arms[i] + 1, b[i], 0 if b[i] < 1.0 else 1)
+
     for i in range(n_pairs):
         total = x[i] + y[i]
         x[i] = x[i] / total if total > 0.0 else 0.5
@@ -88,7 +91,7 @@ def draw_betas(
 
 
 @kernel
-def reaches(
+def compute_reaches(
     key: Key,
     t: int,
     shapes: FloatArray,
@@ -102,7 +105,7 @@ def reaches(
 ) -> None:
     """Write reach (K, B), 0 for the leader and 1 for an arm to draw in full, and clear (B,), the product of 1 - reach.
 
-    lead: the leader's sample m and 1 - m, (2, B). The uniform of each lane, (B,), is drawn here, too.
+    ``lead`` holds the leader's sample m and 1 - m, (2, B). The uniform of each lane, (B,), is drawn here, too.
     """
     n_arms, size = reach.shape
     log_m, log_rest = scratch[0], scratch[1]
@@ -111,11 +114,12 @@ def reaches(
         log_rest[i] = log(lead[1, i])
         clear[i] = 1.0
         uniform[i] = uniform_of_round(key, i, t, UNIFORM_SERIES)
+
     for k in range(n_arms):
         for i in range(size):
             a, b = shapes[0, k, i], shapes[1, k, i]
             density = exp(a * log_m[i] + b * log_rest[i] - log_norm[k, i])  # f(m), times m (1 - m)
-            rate = (b - 1.0) * lead[0, i] - (a - 1.0) * lead[1, i]  # times the same
+            rate = (b - 1.0) * lead[0, i] - (a - 1.0) * lead[1, i]  # also times m (1 - m)
             q = density / rate if density < 0.5 * rate else 1.0
             q = 0.0 if leader[i] == k else q
             reach[k, i] = q
@@ -176,6 +180,7 @@ def try_candidates(
         b1[i] = shapes[1, arms[i], lanes[i]] - 1.0
         x[i] = lead[0, lanes[i]]
         y[i] = lead[1, lanes[i]]
+
     for i in range(n_pairs):
         u, v = uniform_pair(key, lanes[i], t, arms[i])
         rate = b1[i] / y[i] - a1[i] / x[i]
@@ -197,19 +202,20 @@ def keep_largest(pairs: IntArray, n_pairs: int, sample: FloatArray, action: IntA
 
 
 def race(
-    key: Key, shapes: FloatArray, mean: FloatArray, log_norm: FloatArray, room: Any, best: FloatArray,
+    key: Key, shapes: FloatArray, mean: FloatArray, log_norm: FloatArray, workspace: Any, best: FloatArray,
     t: int, action: IntArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Write the arm of the largest variable and its value.
 
-    It runs as Python, which has nothing more to compile, and as a kernel inside a compiled loop.
+    Outside the compiled loop this function runs as Python, which saves compiling it.
     """
-    leader, full, candidates, lead, reach, clear, uniform, scratch, sample = room
+    leader, full, candidates, lead, reach, clear, uniform, scratch, sample = workspace
     argmax(mean, action, best)
     copy_vector(action, leader[1])
     draw_betas(key, t, leader, action.size, shapes, scratch, lead)
     copy_vector(lead[0], best)
-    reaches(key, t, shapes, log_norm, action, lead, scratch, reach, clear, uniform)
+
+    compute_reaches(key, t, shapes, log_norm, action, lead, scratch, reach, clear, uniform)
     n_full, n_candidates = list_pairs(key, t, uniform, reach, clear, full, candidates)
     if n_full:
         draw_betas(key, t, full, n_full, shapes, scratch, sample)
@@ -226,9 +232,9 @@ class BetaRace:
     """Draws the arm of the largest of K Beta variables, in each of B lanes.
 
     Args:
-        stream: Where the random numbers come from.
-        problem: What is played. With sleeping arms, every variable is drawn. With `GrowingArms`, the caller must give
-            absent arms the values of `NEVER_WINS`.
+        stream: Source of the random numbers.
+        problem: Description of the problem. With sleeping arms, every variable is drawn. With `GrowingArms`, the caller
+            must give absent arms the values of `NEVER_WINS`.
         thinned: Use the thinning above, which needs every a, b >= 1; else draw every variable.
 
     Attributes:
@@ -242,18 +248,19 @@ class BetaRace:
         self._shape = (n_arms, size)
         self._problem = problem
         self.thinned = thinned and (problem.absent is None or isinstance(problem.absent, GrowingArms))
+
         self._scratch = np.empty((2, n_pairs))
         self._sample = np.empty((2, n_pairs))
         self._full = np.array([np.tile(np.arange(size), n_arms), np.repeat(np.arange(n_arms), size)])
         leader = np.array([np.arange(size), np.zeros(size, dtype=np.int64)])  # lane and arm
         pairs = leader, np.empty_like(self._full), np.empty_like(self._full)  # `race` overwrites them
-        of_lanes = np.empty((2, size)), np.empty(self._shape), np.empty(size), np.empty(size)
-        self._room = (*pairs, *of_lanes, self._scratch, self._sample)  # in the order of `race`
+        per_lane = np.empty((2, size)), np.empty(self._shape), np.empty(size), np.empty(size)
+        self._room = (*pairs, *per_lane, self._scratch, self._sample)  # in the order of `race`
         self._action = np.empty(size, dtype=np.int64)
         self.best = np.empty(size)
 
     def choose(self, t: int, shapes: FloatArray, mean: FloatArray, log_norm: FloatArray) -> IntArray:
-        """Arm of the largest variable.
+        """Draw the arm of the largest variable.
 
         Args:
             t: Round.
@@ -269,6 +276,7 @@ class BetaRace:
             function = _compiled_race if t is ROUND else race
             launch(function, key, shapes, mean, log_norm, self._room, self.best, t, self._action)
             return self._action
+
         draw_betas(key, t, self._full, self._full.shape[1], shapes, self._scratch, self._sample)
         sample = self._sample[0].reshape(self._shape)
         leave_out(self._problem, t, sample)

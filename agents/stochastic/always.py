@@ -38,8 +38,8 @@ class Always:
     def act(self, t: int, context: Any = None) -> IntArray:
         if self._arm is None and self._find is not None:
             self._arm = self._find(t).copy()
-        assert self._arm is not None  # one of the two is there
+        assert self._arm is not None  # the constructor requires an arm or a way to find it
         return self._arm
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        """Nothing to learn."""
+        """Ignore the feedback."""

@@ -1,12 +1,13 @@
 """The Bayes-optimal policy for two Bernoulli arms and a short horizon, by dynamic programming.
 
 With a Beta(a, b) prior on both means, the state after n plays is how often each arm was played and won. Its value is
-the number of wins that can still be expected. It is 0 after the last round, and before it that of the better arm:
+the number of wins that can still be expected. The value is 0 after the last round, and earlier it is the value of the
+better arm:
 
     win[k] (1 + value after arm k won) + (1 - win[k]) value after it lost
     win[k] = (a + wins[k]) / (a + b + plays[k])
 
-No agent has a higher mean reward over means that are drawn from the prior, which makes it a measure for the others.
+No agent has a higher mean reward over means that are drawn from the prior, which makes this policy a benchmark.
 Over T rounds there are T (T + 1) (T + 2) (T + 3) / 24 states: 21 million for 148 rounds.
 
 References:
@@ -32,7 +33,7 @@ from ._index import CountingPolicy
 
 __all__ = ["BayesOptimal"]
 
-LONGEST = 200  # rounds: a second and 70 MB, and as much again while it plans
+LONGEST = 200  # longest horizon: the plan takes a second and 70 MB, and twice that memory while planning
 
 
 class Plan(NamedTuple):
@@ -41,7 +42,7 @@ class Plan(NamedTuple):
     Attributes:
         value: Expected number of wins in all rounds.
         second: Whether the second arm is the better one: 0 or 1 for each state.
-        start: Where the states with n plays begin of which i were of the first arm, (T, T + 1).
+        start: ``start[n, i]`` is the position of the first state with n plays, i of them on the first arm; (T, T + 1).
     """
 
     value: float
@@ -111,7 +112,7 @@ class BayesOptimal(CountingPolicy):
         played = plays.sum(axis=0)
         if played.max() < len(self._start):
             self._action[:] = self._second[self._start[played, plays[0]] + wins[0] * (plays[1] + 1) + wins[1]]
-        else:  # more visitors came to a live service than it planned for
+        else:  # a service has had more requests than the planned horizon
             first, second = (self._prior[0] + self.reward_sum) / (sum(self._prior) + self.pulls)
             self._action[:] = second > first
         return self._action

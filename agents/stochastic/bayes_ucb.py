@@ -8,9 +8,10 @@ with a uniform prior on the mean of rewards in [0, 1], posterior Beta(1 + sum, 1
 Gaussian rewards of known noise, posterior N(mean, sd^2 / pulls). For Bernoulli rewards and c >= 5 the regret
 matches the Lai-Robbins bound ([1], Theorem 1); c = 0 is what [1] plays.
 
-`_leader` says how the largest quantile is found without computing all of them. The leader's is above a mark as long as
-its mean exceeds the mark with a large enough probability. A reward changes this probability by one term. The tail of a
-Beta distribution with parameters of at least 1 is log-concave, so quantiles are concave functions of the level.
+`_leader` says how the largest quantile is found without computing all of them. The leader's quantile is above a mark as
+long as its mean exceeds the mark with a large enough probability. A reward changes this probability by one term. The
+tail of a Beta distribution with parameters of at least 1 is log-concave, so quantiles are concave functions of the
+level.
 
 Differences from [1]: an arm that was never played comes first; non-binary rewards in [0, 1] count as fractions.
 
@@ -35,25 +36,25 @@ from bandits.registry import register_agent
 
 from ._index import IndexPolicy, Tie
 from ._kl import log_above
-from ._leader import Leaders, kernels_of, nothing_known
+from ._leader import Leaders, build_lazy_kernels, make_initial_bounds
 from ._quantiles import beta_upper_quantile, far_beta_tail, far_from_mean, near_beta_quantile, normal_upper_quantile
 from ._rewards import noise_or_unit_interval
 
 __all__ = ["BayesUCB"]
 
 _EXPIRES = 1024  # plays after which a mark is renewed, before rounding errors add up
-_ROUNDING = 1e-11  # more than they add up to in a tail probability
-_ERROR = 0.1  # of the logarithm of a tail probability that is compared, at most
-_FACTOR = 1e-6  # of the logarithm of a factor that all of a lead's probabilities share, at most
+_ROUNDING = 1e-11  # bound on the accumulated rounding error of a tail probability
+_ERROR = 0.1  # largest error of a log tail probability that is still compared
+_FACTOR = 1e-6  # largest error of the logarithm of a factor that all of a lead's probabilities share
 
 
 class Lead(NamedTuple):
     """State that certifies the leader of each lane, shapes (B,).
 
     Attributes:
-        mark, total, pulls, limit: See `kernels_of`.
+        mark, total, pulls, limit: See `build_lazy_kernels`.
         tail: Probability that the leader's mean exceeds the mark, or a little less.
-        doubt: How much less it is, at most.
+        doubt: Largest amount by which ``tail`` is too small.
         change: ``mark^a (1 - mark)^b / B(a, b)`` for the leader's posterior Beta(a, b).
     """
 
@@ -67,16 +68,16 @@ class Lead(NamedTuple):
 
 
 @inline
-def level_of(t: int, extra: float) -> float:
-    """Minus the logarithm of the probability above the quantile."""
+def compute_level(t: int, extra: float) -> float:
+    """Return the level: minus the logarithm of the probability above the quantile."""
     level: float = log(t) + extra
     return level if level > 1e-9 else 1e-9
 
 
 @kernel
 def beta_indices(reward_sum: FloatArray, pulls: FloatArray, extra: float, t: int, out: FloatArray) -> None:
-    """Posterior quantile of every arm, shapes (K, B)."""
-    level = level_of(t, extra)
+    """Write the posterior quantile of every arm, shapes (K, B)."""
+    level = compute_level(t, extra)
     z = normal_upper_quantile(level)
     for k in range(pulls.shape[0]):
         for b in range(pulls.shape[1]):
@@ -85,13 +86,13 @@ def beta_indices(reward_sum: FloatArray, pulls: FloatArray, extra: float, t: int
 
 
 @inline
-def _holds(lead: Lead, b: int, level: float) -> Any:
+def _lead_holds(lead: Lead, b: int, level: float) -> Any:
     return lead.tail[b] > exp(-level) * (1.0 + _FACTOR) + _ROUNDING
 
 
 @inline
-def _follow(lead: Lead, b: int, reward: float) -> None:
-    """Learn how likely the leader still exceeds the mark. Another reward than 0 and 1 ends the mark.
+def _update_lead(lead: Lead, b: int, reward: float) -> None:
+    """Update the probability that the leader exceeds the mark. A reward other than 0 and 1 invalidates the mark.
 
     ``P(X > x)`` for X ~ Beta(a, b) grows by ``change / a`` when a grows by 1, and falls by ``change / b`` when b does.
     """
@@ -107,12 +108,12 @@ def _follow(lead: Lead, b: int, reward: float) -> None:
 
 
 @inline
-def _near(total: float, pulls: float, level: float) -> float:
+def _approximate_index(total: float, pulls: float, level: float) -> float:
     return near_beta_quantile(1.0 + total, 1.0 + pulls - total, normal_upper_quantile(level))
 
 
 @inline
-def _compare(total: float, pulls: float, mark: float) -> tuple[float, float, float, float, float]:
+def _compare_with_mark(total: float, pulls: float, mark: float) -> tuple[float, float, float, float, float]:
     a = 1.0 + total
     b = 1.0 + pulls - total
     mark = max(mark, far_from_mean(a, b))
@@ -121,7 +122,7 @@ def _compare(total: float, pulls: float, mark: float) -> tuple[float, float, flo
 
 
 @inline
-def _index_of(total: float, pulls: float, level: float) -> tuple[float, float, float]:
+def _compute_index(total: float, pulls: float, level: float) -> tuple[float, float, float]:
     x, anchor, slope = beta_upper_quantile(1.0 + total, 1.0 + pulls - total, level, normal_upper_quantile(level))
     return x, anchor + slope * level, slope
 
@@ -135,7 +136,7 @@ def _begin_lead(lead: Lead, b: int, tail: float, error: float, slope: float) -> 
 
 @inline
 def _end_lead(lead: Lead, b: int, level: float) -> tuple[float, float]:
-    """The tangent is ``mark + (log(tail) + level) * tail / density``; each term takes the tail that makes it larger."""
+    """Bound the tangent ``mark + (log(tail) + level) * tail / density`` from above, term by term."""
     x = lead.mark[b]
     least = lead.tail[b] - _ROUNDING
     most = lead.tail[b] + lead.doubt[b] + _ROUNDING
@@ -144,15 +145,25 @@ def _end_lead(lead: Lead, b: int, level: float) -> tuple[float, float]:
     return x + log_tail * (least if log_tail < 0.0 else most) * per_density, most * per_density
 
 
-_act, _learn = kernels_of(Lead, level_of, _holds, _follow, _near, _compare, _index_of, _begin_lead, _end_lead)
+_act, _learn = build_lazy_kernels(
+    Lead,
+    compute_level,
+    _lead_holds,
+    _update_lead,
+    _approximate_index,
+    _compare_with_mark,
+    _compute_index,
+    _begin_lead,
+    _end_lead,
+)
 
 
 @kernel
 def gaussian_indices(
     mean: FloatArray, pulls: FloatArray, sd: FloatArray, extra: float, t: int, out: FloatArray
 ) -> None:
-    """Posterior quantile ``mean + sd z / sqrt(pulls)`` of every arm, shapes (K, B), sd is (K,)."""
-    z = normal_upper_quantile(level_of(t, extra))
+    """Write the posterior quantile ``mean + sd z / sqrt(pulls)`` of every arm, shapes (K, B), sd is (K,)."""
+    z = normal_upper_quantile(compute_level(t, extra))
     for k in range(mean.shape[0]):
         for b in range(mean.shape[1]):
             out[k, b] = mean[k, b] + sd[k] * z / np.sqrt(pulls[k, b])
@@ -177,7 +188,7 @@ class BayesUCB(IndexPolicy):
         self.sd = noise_or_unit_interval(problem)
         horizon = problem.horizon or 1
         self._extra = c * log(log(horizon)) if c > 0 and horizon > 2 else 0.0
-        self.known = nothing_known(*self.mean.shape)
+        self.known = make_initial_bounds(*self.mean.shape)
         self._leaders = Leaders(Lead, *self.mean.shape)
         if self.sd is None and tie == "first" and self._leaders.follow_arms(problem, self.known):
             self._needs_every_index = False
@@ -202,7 +213,7 @@ class BayesUCB(IndexPolicy):
             launch(_learn, *self._leaders.state(self), self._action, 0, t, action, reward, lanes)
 
     def round_kernels(self, last: int) -> RoundKernels | None:
-        """Return kernels that put off the leader's record until round ``last``, which a capture could not."""
+        """Return kernels that write the leader's statistics back only in round ``last``; captured kernels cannot."""
         if self.sd is not None:
             return self._kernels(self._largest(partial(gaussian_indices, self.mean, self.pulls, self.sd, self._extra)))
         state = self._leaders.state(self)

@@ -35,7 +35,7 @@ _TEMPERATURE = 0.1  # for means between 0 and 1
 
 @kernel
 def perturb(mean: FloatArray, width: FloatArray, exponential: FloatArray, out: FloatArray) -> None:
-    """``mean + width * z``, shapes (K, B): minus the logarithm of an exponential variable is a Gumbel variable."""
+    """Write ``mean + width * z``, (K, B), with the Gumbel variables ``z = -log(exponential)``."""
     for k in range(mean.shape[0]):
         for b in range(mean.shape[1]):
             out[k, b] = mean[k, b] - width[k, b] * log(exponential[k, b])

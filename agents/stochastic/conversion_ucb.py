@@ -1,6 +1,6 @@
 """UCB for delayed conversions, which may be censored after a window (Vernade, Cappe and Perchet, 2017).
 
-A play either converts, after an exponential delay, or it does not, which is never reported. Of a play n rounds ago a
+A play either converts, after an exponential delay, or it does not, which is never reported. For a play n rounds ago, a
 conversion would be known with probability ``tau(n) = 1 - exp(-(n + 1) / mean_delay)``, or ``tau(window)`` once the
 window has closed. With N[a] plays of an arm, S[a] conversions so far and ``seen[a] = sum of tau`` over its plays, the
 agent plays the arm with the largest
@@ -51,7 +51,7 @@ def count_plays(
 ) -> None:
     """Count a round: ``plays - hidden - closed`` is the sum of tau above, all (K, B).
 
-    closes: the arms whose window closes now, -1 for none, (B,); of each a share ``rest`` stays hidden for good.
+    ``closes`` (B,) has the arms whose window closes now, or -1. A share ``rest`` of such a play stays hidden for good.
     """
     for b in range(action.size):
         plays[action[b], b] += 1.0
@@ -69,7 +69,7 @@ def count_plays(
 def write_index(
     plays: FloatArray, hidden: FloatArray, closed: FloatArray, won: FloatArray, log_t: float, out: FloatArray
 ) -> None:
-    """The index above."""
+    """Write the index of every arm, (K, B), by the formula in the module's docstring."""
     for k in range(plays.shape[0]):
         for b in range(plays.shape[1]):
             n = plays[k, b]
@@ -97,10 +97,12 @@ class ConversionUCB(ScorePolicy):
         checks.at_least("window", window, 0, "it counts rounds", optional=True)
         if reward_interval(problem) != (0.0, 1.0):
             raise UnsupportedProblem("needs rewards in [0, 1]: a conversion is a reward of 1")
+
         super().__init__(problem, streams)
         shape = (problem.n_arms, streams.size)
         self._decay = math.exp(-1.0 / mean_delay) if mean_delay > 0 else 0.0
         self._rest = 0.0 if window is None else self._decay ** (window + 1)
+
         self.plays = zeros(shape)
         self.hidden = zeros(shape)
         self.closed = zeros(shape)
@@ -114,13 +116,13 @@ class ConversionUCB(ScorePolicy):
         return self.largest(t, self._index)
 
     def played(self, t: int, action: IntArray) -> None:
-        """Count the plays, and close the window of those that are old enough."""
+        """Count the plays, and close the window of the plays that are old enough."""
         self.last[t % len(self.last)] = action
         closes = self.last[(t + 1) % len(self.last)] if self._none is None else self._none
         count_plays(self.plays, self.hidden, self.closed, self._decay, action, closes, self._rest)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        """Count conversions; that a play has none says nothing new."""
+        """Count conversions. A reward of 0 carries no new information."""
         self.won[action, np.arange(action.size)] += feedback.reward
 
     def estimate_rewards(self, context: Any = None) -> FloatArray:

@@ -12,7 +12,7 @@ comes first. For rewards in [0, 1] and ``changes`` changes of the means up to ro
 
 makes the regret O(sqrt(changes T) log T) ([1], Section 4.1). ``scale`` is the width of the interval that holds the
 rewards, or twice the standard deviation of Gaussian ones (both are twice the sub-Gaussian constant). Unlike in [1], the
-discount does not depend on it, and so not on the unit of the rewards.
+discount does not depend on the scale, and so not on the unit of the rewards.
 
 Every arm's two sums are multiplied by gamma in every round, K products for one play: this is exact, and costs less
 than the K roots of the index. Rounding errors decay like the sums themselves, so they do not pile up.
@@ -52,7 +52,7 @@ __all__ = ["DUCB"]
 def indices(
     total: FloatArray, weight: FloatArray, rounds: FloatArray, scale: FloatArray, xi: float, out: FloatArray
 ) -> None:
-    """The index above, and HUGE for an arm that was never played: rounds (B,) is n."""
+    """Write the D-UCB index of every arm, and HUGE for unplayed arms; ``rounds`` (B,) is the formula's n."""
     root = np.empty(rounds.size)
     for b in range(rounds.size):
         root[b] = np.sqrt(xi * log(rounds[b] if rounds[b] > 1.0 else 1.0))
@@ -68,20 +68,22 @@ def learn(
     total: FloatArray, weight: FloatArray, rounds: FloatArray, latest: IntArray,
     gamma: float, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Multiply all sums by gamma for each round since the ``latest`` reward (B,), then count those of round t."""
+    """Multiply all sums by gamma for each round since the ``latest`` reward (B,), then add the rewards of round t."""
     factor = np.ones(rounds.size)
     for i in range(action.size):
         b = lane_of(i, lanes)
-        since = 1.0
+        discount = 1.0
         for _ in range(latest[b], t):
-            since *= gamma
+            discount *= gamma
         latest[b] = t
-        factor[b] *= since
-        rounds[b] = since * rounds[b] + 1.0
+        factor[b] *= discount
+        rounds[b] = discount * rounds[b] + 1.0
+
     for k in range(total.shape[0]):
         for b in range(total.shape[1]):
             total[k, b] *= factor[b]
             weight[k, b] *= factor[b]
+
     for i in range(action.size):
         a = unsigned(action[i])
         b = lane_of(i, lanes)
@@ -139,7 +141,7 @@ class DUCB(IndexPolicy):
 
 
 def discount_factor(problem: Problem, changes: int, gamma: float | None) -> float:
-    """Gamma as given, else ``1 - sqrt(changes / T) / 4``, which must be positive."""
+    """Return gamma as given, else ``1 - sqrt(changes / T) / 4``, which must be positive."""
     checks.at_least("changes", changes, 1, "for a stationary problem, use ucb1 or thompson_beta")
     checks.within("gamma", gamma, "(0, 1]", "leave it out for 1 - sqrt(changes / T) / 4", optional=True)
     if gamma is not None:

@@ -59,8 +59,8 @@ class DelayedThompson(IndexPolicy):
     def act(self, t: int, context: Any = None) -> IntArray:
         won = self.a + self.reward_sum
         plays = self.a + self.b + self.pulls
-        grown = 1.0 + self.outstanding.plays / plays
-        return self.largest(t, self._stream.betas(t, won * grown, (plays - won) * grown))
+        inflation = 1.0 + self.outstanding.plays / plays
+        return self.largest(t, self._stream.betas(t, won * inflation, (plays - won) * inflation))
 
     def played(self, t: int, action: IntArray) -> None:
         self.outstanding.played(t, action)

@@ -39,8 +39,8 @@ __all__ = ["DelayedUCB", "Outstanding"]
 
 
 @kernel
-def take_out(plays: FloatArray, older: FloatArray, action: IntArray, lanes: IntArray | None) -> None:
-    """Take out plays whose reward has arrived, the older ones first."""
+def remove_arrived(plays: FloatArray, older: FloatArray, action: IntArray, lanes: IntArray | None) -> None:
+    """Remove the plays whose reward has arrived from the outstanding plays, older plays first."""
     for i in range(action.size):
         a = unsigned(action[i])
         b = lane_of(i, lanes)
@@ -51,12 +51,12 @@ def take_out(plays: FloatArray, older: FloatArray, action: IntArray, lanes: IntA
 class Outstanding:
     """Plays whose reward has not arrived.
 
-    Every ``longest_delay`` rounds, plays that already waited the last time count as lost. So only plays of the last
-    ``2 longest_delay`` rounds are counted, and all among them whose reward is still on its way.
+    Every ``longest_delay`` rounds, the plays that were already outstanding at the previous check count as lost. So the
+    count covers only the last ``2 longest_delay`` rounds, and includes every play whose reward is still on its way.
 
     Args:
         shape: Numbers of arms and of replications, (K, B).
-        longest_delay: Rounds within which rewards arrive, if they do; None if none is ever lost.
+        longest_delay: Longest delay of rewards that arrive, in rounds. None if no reward is lost.
 
     Attributes:
         plays: Outstanding plays of each arm, (K, B).
@@ -77,14 +77,14 @@ class Outstanding:
 
     def arrived(self, action: IntArray, lanes: IntArray | None) -> None:
         """Take out plays whose reward has arrived: see `IndexPolicy.learn_each`."""
-        take_out(self.plays, self.older, action, lanes)
+        remove_arrived(self.plays, self.older, action, lanes)
 
 
 @kernel
 def write_index(
     mean: FloatArray, pulls: FloatArray, outstanding: FloatArray, scale: FloatArray, factor: float, out: FloatArray
 ) -> None:
-    """The index above; an arm whose rewards are all outstanding comes after those never played, fewest plays first."""
+    """Write every arm's index. Arms without a reward so far come first, in ascending order of their plays."""
     for k in range(mean.shape[0]):
         for b in range(mean.shape[1]):
             plays = pulls[k, b] + outstanding[k, b]
@@ -120,7 +120,7 @@ class DelayedUCB(IndexPolicy):
         self.c = c
         self.scale = reward_scale(problem, scale, self)
         self.outstanding = Outstanding(self.pulls.shape, longest_delay)
-        self._unplayed = 0  # the index itself puts them first
+        self._unplayed = 0  # the index itself puts unplayed arms first
 
     def index(self, t: int, out: FloatArray) -> None:
         write_index(self.mean, self.pulls, self.outstanding.plays, self.scale, math.sqrt(self.c * log(t)), out)

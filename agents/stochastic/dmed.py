@@ -38,7 +38,9 @@ __all__ = ["DMED"]
 
 
 @kernel
-def strike(waiting: FloatArray, log_pulls: FloatArray, pulls: FloatArray, plus: float, action: IntArray) -> None:
+def remove_from_list(
+    waiting: FloatArray, log_pulls: FloatArray, pulls: FloatArray, plus: float, action: IntArray
+) -> None:
     """Take the arm that was played off the list; keep log(pulls) for DMED+, 0 for DMED."""
     for b in range(action.size):
         waiting[action[b], b] = 0.0
@@ -56,6 +58,7 @@ def extend(
             joins = (waiting[k, b] == 0.0) & (evidence[k, b] + log_pulls[k, b] <= log_t)
             following[k, b] = 1.0 if joins else following[k, b]
             left[b] += waiting[k, b]
+
     for k in range(waiting.shape[0]):
         for b in range(left.size):
             empty = left[b] == 0.0
@@ -98,7 +101,7 @@ class DMED:
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         update_means(self.mean, self.pulls, self.reward_sum, action, self.evidence.statistic(feedback.reward))
         self.evidence.refresh(self.mean, action)
-        strike(self.waiting, self.log_pulls, self.pulls, self._plus, action)
+        remove_from_list(self.waiting, self.log_pulls, self.pulls, self._plus, action)
         self.evidence.against(self.mean, self.pulls, self._against)
         extend(self.waiting, self.following, self._against, self.log_pulls, log(t))
 

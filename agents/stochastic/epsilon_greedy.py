@@ -56,7 +56,7 @@ def decaying_epsilon(t: int, slope: float) -> float:
 
 @kernel
 def draw_and_explore(key: Key, epsilon: float, n_arms: int, t: int, action: IntArray) -> None:
-    """`explore` with the stream's ``uniform`` and ``integers``; an arm is drawn only where it is needed."""
+    """Run `explore` with the stream's ``uniform`` and ``integers``; an arm is drawn only where it is needed."""
     for b in range(action.size):
         if uniform_of_round(key, b, t, UNIFORM_SERIES) < epsilon:
             action[b] = int(uniform_of_round(key, b, t, INTEGER_SERIES) * n_arms)
@@ -75,11 +75,11 @@ def redraw_absent_arms(problem: Problem, stream: Stream, t: int, action: IntArra
 
 
 @kernel
-def track(
+def update_estimates(
     estimate: FloatArray, pulls: FloatArray, step_size: float, has_initial: bool,
     action: IntArray, reward: FloatArray, lanes: IntArray | None,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Move the estimate of the arm that was played towards its reward; all the way, if it has no value yet."""
+    """Move the played arm's estimate towards the reward. Without an initial value, the first reward is copied."""
     for i in range(action.size):
         a = unsigned(action[i])
         b = lane_of(i, lanes)
@@ -128,18 +128,20 @@ class EpsilonGreedy(IndexPolicy):
             checks.within("step_size", step_size, "(0, 1]", optional=True)
         if initial is not None and not np.isfinite(initial):
             raise ValueError(f"initial must be finite, got {initial}: leave it out to try each arm first")
+
         super().__init__(problem, streams, tie)
         self._step_size = step_size
         self._has_initial = initial is not None
         if initial is not None:
             self.mean[:] = initial
             self._unplayed = 0
+
         self._fixed = epsilon
         self._slope = c * problem.n_arms / (d * d) if decay and d is not None else None
         self._stream = streams.agent
 
     def epsilon(self, t: int) -> float:
-        """Probability to explore in round t."""
+        """Return the probability to explore in round t."""
         return self._fixed if self._slope is None else evaluate(decaying_epsilon, t, self._slope)
 
     def index(self, t: int, out: FloatArray) -> None:
@@ -159,10 +161,10 @@ class EpsilonGreedy(IndexPolicy):
         if self._step_size is None:
             super().learn_each(t, action, reward, lanes)
         else:
-            launch(track, self.mean, self.pulls, self._step_size, self._has_initial, action, reward, lanes)
+            launch(update_estimates, self.mean, self.pulls, self._step_size, self._has_initial, action, reward, lanes)
 
     def propensities(self, t: int) -> FloatArray:
-        """The probabilities (K, B) with which `act` has just chosen."""
+        """Return the probabilities (K, B) with which `act` has just chosen."""
         present = np.ones(self._index.shape, dtype=np.bool_)
         index = self._index
         if self._problem.absent is not None:

@@ -34,7 +34,7 @@ __all__ = ["ETC"]
 
 
 def rounds_per_arm(horizon: int, n_arms: int, sigma: float, gap: float | None) -> int:
-    """Length of the exploration phase per arm, between 1 and T / K rounded up."""
+    """Return the length of the exploration phase per arm, between 1 and T / K rounded up."""
     if gap is None:
         m = power(horizon / n_arms, 2.0 / 3.0) * (power(log(horizon), 1.0 / 3.0) if horizon > 1 else 1.0)
     else:
@@ -54,7 +54,7 @@ class ETC(IndexPolicy):
     """
 
     uses_horizon = True
-    leaves_out_arms = False  # it has committed to one
+    leaves_out_arms = False  # it commits to a single arm
 
     def __init__(
         self,
@@ -82,13 +82,14 @@ class ETC(IndexPolicy):
             ready = (self.committed < 0) & (self.pulls >= self.m).all(axis=0)  # rewards may be late or missing
             self.committed = np.where(ready, self.largest(t, self.mean), self.committed)
             self._explores = bool((self.committed < 0).any())
+
         if not self._explores:
             return self.committed
         self._action[:] = np.where(self.committed < 0, (t - 1) % n_arms, self.committed)
         return self._action
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
-        """Absorb the rewards of replications that explore."""
+        """Learn from the rewards of the replications that still explore."""
         if not self._explores:
             return
         explores = self.committed < 0

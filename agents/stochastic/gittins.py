@@ -7,11 +7,12 @@ With a sure reward r, a state with mean m is worth
 
     worth(r) = max(r / (1 - discount), m + discount (m worth(r after a success) + (1 - m) worth(r after a failure)))
 
-and the index is the r at which both are equal. A table has it, from 500 values of r. Its first half is used, for later
-rows look too few rounds ahead. Beyond these N plays little is left to learn: the index is the mean plus N / plays times
-its excess over the mean after N plays. After 2 N plays this excess is 12 to 17 % too small (discounts 0.99 and 0.999).
+and the index is the r at which both terms are equal. The index is tabulated from 500 values of r. Only the table's
+first half is used, because later rows look too few rounds ahead. Beyond these N plays little is left to learn: the
+index is the mean plus N / plays times its excess over the mean after N plays. After 2 N plays this excess is 12 to 17 %
+too small (discounts 0.99 and 0.999).
 
-In the long run it stops exploring, so that its regret is linear; the larger the discount, the later.
+In the long run the policy stops exploring, so that its regret is linear; the larger the discount, the later.
 
 References:
     [1] Gittins, "Bandit Processes and Dynamic Allocation Indices", J. of the Royal Statistical Society B 41 (1979).
@@ -33,36 +34,38 @@ from ._index import CountingPolicy
 
 __all__ = ["Gittins"]
 
-SURE = 500  # sure rewards, evenly spaced in [0, 1]
-MOST = 2000  # plays: the table takes 32 MB, and some seconds
+N_SURE_REWARDS = 500  # sure rewards, evenly spaced in [0, 1]
+MAX_PLAYS = 2000  # plays: the table takes 32 MB, and some seconds
 
 
 @kernel
 def fill_indices(a: float, b: float, discount: float, index: FloatArray) -> None:
     """Write the index after n plays and s successes into ``index[n, s]``."""
     most = index.shape[0]
-    worth = np.empty((most + 1, SURE + 1))  # by successes and sure reward, after n + 1 plays
+    worth = np.empty((most + 1, N_SURE_REWARDS + 1))  # by successes and sure reward, after n + 1 plays
     for s in range(most + 1):
-        for g in range(SURE + 1):
-            worth[s, g] = max(g / SURE, (a + s) / (a + b + most)) / (1.0 - discount)
-    go_on = np.empty(SURE + 1)  # what playing on is worth more than the sure reward: falls with it
+        for g in range(N_SURE_REWARDS + 1):
+            worth[s, g] = max(g / N_SURE_REWARDS, (a + s) / (a + b + most)) / (1.0 - discount)
+
+    advantage = np.empty(N_SURE_REWARDS + 1)  # of playing on over the sure reward; falls as that reward grows
     for n in range(most - 1, -1, -1):
         for s in range(n + 1):
             mean = (a + s) / (a + b + n)
-            for g in range(SURE + 1):
-                sure = g / SURE / (1.0 - discount)
-                go_on[g] = mean + discount * (mean * worth[s + 1, g] + (1.0 - mean) * worth[s, g]) - sure
-                worth[s, g] = sure + max(go_on[g], 0.0)
-            g = min(int(mean * SURE), SURE - 1)
-            while g < SURE - 1 and go_on[g + 1] > 0.0:
+            for g in range(N_SURE_REWARDS + 1):
+                sure = g / N_SURE_REWARDS / (1.0 - discount)
+                advantage[g] = mean + discount * (mean * worth[s + 1, g] + (1.0 - mean) * worth[s, g]) - sure
+                worth[s, g] = sure + max(advantage[g], 0.0)
+
+            g = min(int(mean * N_SURE_REWARDS), N_SURE_REWARDS - 1)
+            while g < N_SURE_REWARDS - 1 and advantage[g + 1] > 0.0:
                 g += 1
-            index[n, s] = (g + go_on[g] / (go_on[g] - go_on[g + 1])) / SURE
+            index[n, s] = (g + advantage[g] / (advantage[g] - advantage[g + 1])) / N_SURE_REWARDS
 
 
 @lru_cache(maxsize=4)
 def indices(a: float, b: float, discount: float) -> FloatArray:
-    """Index after n plays (row) and s successes (column)."""
-    most = min(int(10 / (1 - discount)) + 1, MOST)
+    """Return the index after n plays (row) and s successes (column)."""
+    most = min(int(10 / (1 - discount)) + 1, MAX_PLAYS)
     index = np.zeros((most, most))
     fill_indices(a, b, discount, index)
     return index
@@ -79,8 +82,8 @@ def look_up(reward_sum: FloatArray, pulls: FloatArray, a: float, b: float, table
                 out[k, lane] = table[n, s]
             else:
                 mean = (a + s) / (a + b + n)
-                like = min(max(int(mean * (a + b + last) - a + 0.5), 0), last)
-                out[k, lane] = mean + (table[last, like] - (a + like) / (a + b + last)) * last / n
+                nearest = min(max(int(mean * (a + b + last) - a + 0.5), 0), last)
+                out[k, lane] = mean + (table[last, nearest] - (a + nearest) / (a + b + last)) * last / n
 
 
 @register_agent("gittins", source="Gittins (1979)")

@@ -4,21 +4,21 @@ Plays the arm with the largest KL-UCB index of the rewards since the arm was las
 
     max { q : pulls[a] * kl(mean[a], q) <= budget(t - tau[a]) },    budget(n) = log(n) + 3 log(log(n))
 
-and every ``K / exploration`` rounds each arm once, so that changes of arms that look bad are noticed. After a play it
-asks whether two means explain the rewards of the arm better than one: the generalised likelihood ratio test
+and every ``K / exploration`` rounds each arm once, so that changes of arms that look bad are noticed. After a play the
+agent asks whether two means explain the rewards of the arm better than one: the generalised likelihood ratio test
 
     max over s of  s kl(mean of the first s, mean) + (n - s) kl(mean of the others, mean)  >=  log(3 n sqrt(n) / delta)
 
-of its n rewards. If they do, the arm is forgotten. The regret is of order ``sqrt(K changes T log T)``, without knowing
-by how much the means change [1].
+on the arm's n rewards. If the test fires, the arm is forgotten. The regret is of order ``sqrt(K changes T log T)``,
+without knowing by how much the means change [1].
 
-The authors' own code has the smaller budget ``log(n)`` [1], and that of [2] the larger ``3 log(n)``: from it come the
-regrets of 74 and 113 that [2] reports for its first two problems. With ``budget="thesis"`` we get 73 and 111.
+The authors' own code has the smaller budget ``log(n)`` [1], and the code of [2] the larger ``3 log(n)``, which gives
+the regrets of 74 and 113 that [2] reports for its first two problems. With ``budget="thesis"`` we get 73 and 111.
 
 Differences from [1]: the smaller threshold and the twentieth of the exploration that [2] recommends, and fewer tests.
-These are made at every ``every``-th reward of an arm, for splits s at multiples of a step, which is ``every`` for the
-first 128 splits. From then on it doubles whenever there are 128, so that the memory does not grow with the horizon
-(here derived).
+Tests are made at every ``every``-th reward of an arm, for splits s at multiples of a step, which is ``every`` for the
+first 128 splits. From then on the step doubles whenever there are 128 splits, so that the memory does not grow with the
+horizon (here derived).
 
 References:
     [1] Besson, Kaufmann, Maillard and Seznec, "Efficient Change-Point Detection for Tackling Piecewise-Stationary
@@ -40,11 +40,11 @@ from bandits.errors import UnsupportedProblem
 from bandits.numerics.kernels import HUGE, inline, kernel, lane_of, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import former_version, register_agent
+from bandits.registry import register_agent
 
 from ._index import IndexPolicy, Tie, add_reward
 from ._kl import negative_entropy
-from ._leader import MARGIN, Known, Unnamed, forget, nothing_known, start_anew, top_two
+from ._leader import MARGIN, Known, PlainTuple, forget, make_initial_bounds, reset_bounds, top_two
 from ._rewards import need_unit_interval
 from .kl_ucb import kl_ucb_index
 
@@ -64,7 +64,7 @@ class Detector(NamedTuple):
         sums, step: ``sums[a, j, b]`` is the sum of arm a's first ``(j + 1) step[a, b]`` rewards since it was forgotten.
         forgotten: Round in which each arm was forgotten, (K, B).
         every, log_delta: Rewards of an arm per test, and the logarithm of the probability of a false alarm.
-        everywhere: Whether a change of one arm makes the agent forget all.
+        everywhere: Whether a change of one arm makes the agent forget all arms.
     """
 
     sums: FloatArray
@@ -76,8 +76,8 @@ class Detector(NamedTuple):
 
 
 @inline
-def allowed(n: int, weight: float, extra: float) -> float:
-    """Budget after n rounds, ``weight log(n) + extra log(log(n))``, but at least 0."""
+def compute_budget(n: int, weight: float, extra: float) -> float:
+    """Return the budget after n rounds, ``weight log(n) + extra log(log(n))``, but at least 0."""
     level = log(n) if n > 1 else 0.0
     budget = weight * level + extra * log(level) if extra > 0.0 and level > 0.0 else weight * level
     return budget if budget > 0.0 else 0.0
@@ -87,11 +87,11 @@ def allowed(n: int, weight: float, extra: float) -> float:
 def indices(
     mean: FloatArray, pulls: FloatArray, forgotten: IntArray, weight: float, extra: float, t: int, out: FloatArray
 ) -> None:
-    """KL-UCB indices of arms that were ``forgotten`` in these rounds, shapes (K, B); `allowed` has the budget."""
+    """Write the KL-UCB indices, (K, B), with budgets that count from the round in which each arm was ``forgotten``."""
     for k in range(mean.shape[0]):
         for b in range(mean.shape[1]):
             n = pulls[k, b] if pulls[k, b] > 0.0 else 1.0
-            out[k, b] = kl_ucb_index(mean[k, b], n, allowed(t - forgotten[k, b], weight, extra))
+            out[k, b] = kl_ucb_index(mean[k, b], n, compute_budget(t - forgotten[k, b], weight, extra))
 
 
 @kernel
@@ -99,44 +99,51 @@ def choose(
     mean: FloatArray,
     pulls: FloatArray,
     forgotten: IntArray,
-    known: Unnamed,
+    known: PlainTuple,
     weight: float,
     extra: float,
     t: int,
     bound: FloatArray,
     action: IntArray,
 ) -> None:
-    """Arm with the largest index, the lowest of equals, shapes (K, B); bound is scratch (K,). See `_leader`.
+    """Find the arm with the largest index, the lowest of equals, lazily as in `_leader`.
+
+    The statistics are (K, B), and ``bound`` is scratch (K,).
 
     ``action``, (B,), holds the arms of the last round. Their indices changed, but mostly are the largest still.
     """
     known = Known(*known)
-    oldest = allowed(t, weight, extra)
+    oldest = compute_budget(t, weight, extra)
+
     for b in range(action.size):
         leader = unsigned(action[b])
         largest = 0.0
         for k in range(bound.size):
-            budget = allowed(t - forgotten[k, b], weight, extra) if forgotten[k, b] else oldest
+            budget = compute_budget(t - forgotten[k, b], weight, extra) if forgotten[k, b] else oldest
             bound[k] = known.anchor[b, k] + known.slope[b, k] * budget
             largest = bound[k] if bound[k] > largest and unsigned(k) != leader else largest
+
         p, n = mean[leader, b], pulls[leader, b]
         if n > 0.0 and largest < 1.0:
-            budget = allowed(t - forgotten[leader, b], weight, extra)
+            budget = compute_budget(t - forgotten[leader, b], weight, extra)
             divergence = negative_entropy(p) - p * log(largest) - (1.0 - p) * log(1.0 - largest)
             if p > largest or n * (divergence + MARGIN) < budget:
                 continue
+
         while True:
             a, second = top_two(bound)
             if known.least[b, a] > second + MARGIN or known.least[b, a] == bound[a]:
                 break
+
             p = mean[a, b]
             n = pulls[a, b]
-            budget = allowed(t - forgotten[a, b], weight, extra)
+            budget = compute_budget(t - forgotten[a, b], weight, extra)
             q = kl_ucb_index(p, n, budget)
             slope = q * (1.0 - q) / (n * (q - p)) if q > p else HUGE
             anchor = q - slope * budget + MARGIN
             since = forgotten[a, b]
-            for k in range(bound.size):  # all with this record: often many, where there are many arms
+
+            for k in range(bound.size):  # all arms with this record, of which there may be many
                 if k == a or (pulls[k, b] == n and mean[k, b] == p and forgotten[k, b] == since):  # p may be NaN
                     bound[k] = q
                     known.least[b, k] = q
@@ -147,13 +154,14 @@ def choose(
 
 @inline
 def has_changed(sums: FloatArray, step: int, a: int, b: int, total: float, n: float, threshold: float) -> bool:
-    """Whether two means explain n rewards better than one: ``sums[a, j, b]`` is that of the first (j + 1) step."""
+    """Test whether two means explain the n rewards of arm a better than one. `Detector` describes ``sums``."""
     mean = total / n
     spread = n * mean * (1.0 - mean)
     for j in range(sums.shape[1]):
         s = float((j + 1) * step)
         if s >= n or spread <= 0.0:
             break
+
         first = sums[a, unsigned(j), b]
         rest = total - sums[a, unsigned(j), b]
         gap = first * n - total * s
@@ -171,13 +179,13 @@ def learn(
     pulls: FloatArray,
     reward_sum: FloatArray,
     detector: Detector,
-    known: Unnamed,
+    known: PlainTuple,
     t: int,
     action: IntArray,
     reward: FloatArray,
     lanes: IntArray | None,
 ) -> int:
-    """Absorb rewards, and forget arms that have changed, or all arms ``everywhere``; return how often."""
+    """Learn from rewards, restart the arm (or all arms) after a detected change, and return the number of restarts."""
     known = Known(*known)
     n_splits = detector.sums.shape[1]
     restarts = 0
@@ -186,9 +194,11 @@ def learn(
         b = lane_of(i, lanes)
         add_reward(mean, pulls, reward_sum, a, b, reward[i])
         forget(known, a, b)
+
         n = int(pulls[a, b])
         if n % detector.every:
             continue
+
         threshold = log(3.0 * n * np.sqrt(n)) - detector.log_delta
         if has_changed(detector.sums, detector.step[a, b], a, b, reward_sum[a, b], pulls[a, b], threshold):
             restarts += 1
@@ -199,7 +209,7 @@ def learn(
                     reward_sum[k, b] = 0.0
                     detector.forgotten[k, b] = t
                     detector.step[k, b] = detector.every
-                    start_anew(known, k, b)
+                    reset_bounds(known, k, b)
         elif n % detector.step[a, b] == 0:
             detector.sums[a, unsigned(n // detector.step[a, b] - 1), b] = reward_sum[a, b]
             if n == n_splits * detector.step[a, b]:
@@ -225,7 +235,7 @@ class GLRKLUCB(IndexPolicy):
 
     Attributes:
         pulls, mean: Plays and empirical mean of each arm since it was forgotten, shape (K, B).
-        forgotten: Round in which it was forgotten, or 0, shape (K, B).
+        forgotten: Round in which each arm was forgotten, or 0, shape (K, B).
     """
 
     uses_horizon = True
@@ -251,36 +261,39 @@ class GLRKLUCB(IndexPolicy):
             )
         checks.at_least("changes", changes, 1, "for a stationary problem, use kl_ucb")
         checks.at_least("every", every, 1, "it counts rewards")
+
         super().__init__(problem, streams, tie)
         n = problem.n_arms
         horizon = problem.horizon or 1
         alarms = changes if restart == "all" else n * changes
         delta = 1.0 / math.sqrt(alarms * horizon) if delta is None else delta
-        usual = min(1.0, math.sqrt(alarms * log(horizon) / horizon) / 20.0)
-        share = usual if exploration is None else exploration
+        default_share = min(1.0, math.sqrt(alarms * log(horizon) / horizon) / 20.0)
+        share = default_share if exploration is None else exploration
         checks.within("delta", delta, "(0, 1]", "it is the probability of a false alarm")
         checks.within("exploration", share, "[0, 1]", "it is a share of the rounds")
+
         self._weights = _BUDGETS[budget]
         self.log_delta = math.log(delta)
         self.every = every
         self.everywhere = restart == "all"
         self.period = math.floor(n / share) if share > 0.0 else math.inf
+
         self.forgotten = np.zeros((n, streams.size), dtype=np.int64)
         self.sums = np.zeros((n, _SPLITS, streams.size))
         self.step = np.full((n, streams.size), every)
-        self.known = nothing_known(n, streams.size)
+        self.known = make_initial_bounds(n, streams.size)
         self._bound = np.empty(n)
 
     @property
-    def _by_lane(self) -> Unnamed:
-        """`Known` for kernels: the type of ``known`` changes with one arm or lane, which would compile them again."""
+    def _by_lane(self) -> PlainTuple:
+        """The bounds as (B, K) for kernels. The numba type of ``known`` would change with one arm or lane."""
         return tuple(bounds.T for bounds in self.known)
 
     def index(self, t: int, out: FloatArray) -> None:
         indices(self.mean, self.pulls, self.forgotten, *self._weights, t, out)
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        np.minimum(self.forgotten, t - 1, out=self.forgotten)  # in a service, old rewards count as rounds to come
+        np.minimum(self.forgotten, t - 1, out=self.forgotten)  # a service may have learnt old rewards as later rounds
         turn = (t - 1) % self.period
         if turn < self.mean.shape[0] and self._problem.absent is None:
             self._action.fill(turn)
@@ -301,21 +314,3 @@ class GLRKLUCB(IndexPolicy):
         )
         restarts = learn(self.mean, self.pulls, self.reward_sum, detector, self._by_lane, t, action, reward, lanes)
         self._unplayed |= restarts
-
-
-@former_version(1, last_release="0.1.0")
-class _Version1(GLRKLUCB):
-    """GLR-klUCB of 0.1.0: the budget of the code, twice the exploration, and K in both formulas with any restart."""
-
-    def __init__(
-        self, problem: Problem, streams: Streams, *, changes: int = 1, delta: float | None = None,
-        exploration: float | None = None, every: int = 10, restart: Literal["arm", "all"] = "arm", tie: Tie = "first",
-    ) -> None:  # fmt: skip  # those of GLRKLUCB, without budget
-        if (horizon := problem.horizon) is not None and (alarms := problem.n_arms * changes) > 0:
-            delta = 1.0 / math.sqrt(alarms * horizon) if delta is None else delta
-            usual = min(1.0, math.sqrt(alarms * log(horizon) / horizon) / 10.0)
-            exploration = usual if exploration is None else exploration
-        super().__init__(
-            problem, streams, changes=changes, delta=delta, exploration=exploration, every=every, restart=restart,
-            budget="code", tie=tie,
-        )  # fmt: skip  # arguments in rows

@@ -36,11 +36,12 @@ def write_improvements(width: FloatArray, tried: FloatArray, out: FloatArray) ->
     """Replace the means in ``out`` by the expected improvement, for these standard deviations: all are (K, B)."""
     best = np.empty(out.shape[1])
     for b in range(best.size):
-        of_tried, of_all = -HUGE, -HUGE
+        best_tried, best_overall = -HUGE, -HUGE
         for k in range(out.shape[0]):
-            of_all = max(of_all, out[k, b])
-            of_tried = max(of_tried, out[k, b]) if tried[k, b] > 0.0 else of_tried
-        best[b] = of_tried if of_tried > -HUGE else of_all
+            best_overall = max(best_overall, out[k, b])
+            best_tried = max(best_tried, out[k, b]) if tried[k, b] > 0.0 else best_tried
+        best[b] = best_tried if best_tried > -HUGE else best_overall
+
     for k in range(out.shape[0]):
         for b in range(best.size):
             sd = max(width[k, b], 1e-150)

@@ -21,13 +21,13 @@ from bandits.numerics.kernels import kernel
 from bandits.protocol import FloatArray
 from bandits.registry import register_agent
 
-from ._improvement import ImprovingPolicy, rise
+from ._improvement import ImprovingPolicy, compute_knowledge_gradient
 
 __all__ = ["GPKG"]
 
 
 @kernel
-def write_rises(root: FloatArray, noise: FloatArray, out: FloatArray) -> None:
+def write_gradients(root: FloatArray, noise: FloatArray, out: FloatArray) -> None:
     """Replace the means in ``out`` (K, B) by the knowledge gradient.
 
     ``root`` (K, K, B) is a square root of the covariance, and ``noise`` (K,) the standard deviation of a reward.
@@ -38,6 +38,7 @@ def write_rises(root: FloatArray, noise: FloatArray, out: FloatArray) -> None:
     slope = np.empty(n_arms)
     keep = np.empty(n_arms, np.int64)
     start = np.empty(n_arms)
+
     for b in range(out.shape[1]):
         for k in range(n_arms):
             means[k] = out[k, b]
@@ -51,7 +52,7 @@ def write_rises(root: FloatArray, noise: FloatArray, out: FloatArray) -> None:
                     covariance += root[i, j, b] * root[k, j, b]
                 height[i] = means[i]
                 slope[i] = covariance / np.sqrt(total)
-            out[k, b] = rise(height, slope, keep, start)
+            out[k, b] = compute_knowledge_gradient(height, slope, keep, start)
 
 
 @register_agent("gp_kg", source="Frazier, Powell and Dayanik (2009)")
@@ -59,4 +60,4 @@ class GPKG(ImprovingPolicy):
     """Knowledge gradient (KG): Bayesian optimisation with a Gaussian process and noisy rewards."""
 
     def score(self, t: int, out: FloatArray) -> None:
-        write_rises(self.root, self._noise, out)
+        write_gradients(self.root, self._noise, out)

@@ -8,17 +8,17 @@ doses, have similar means. So each reward tells something about all arms. Both a
 
 where mean, sd and covariance are those of the posterior. If the prior and the noise are right, the regret of GP-UCB is
 at most ``sqrt(C T beta gamma)`` with a probability of 1 - delta, for c = 1 and a number gamma that grows slowly with T
-([1], Theorem 1). With c = 1 it explores much; [1] divides beta by 5 in its experiments, which is c = 0.45.
+([1], Theorem 1). With c = 1 GP-UCB explores a lot; [1] divides beta by 5 in its experiments, which is c = 0.45.
 
-If ``length`` is too long, both can be sure of arms that they hardly played, and stay on a wrong one.
+If ``length`` is too long, both agents can be sure of arms that they hardly played, and stay on a wrong one.
 
-The covariance is kept as a square root S with ``S S' = covariance``. A reward of arm a changes it by Potter's update,
+The covariance is kept as a square root S with ``S S' = covariance``. A reward of arm a changes S by Potter's update,
 so that rounding never makes a variance negative:
 
     phi = S[a],  s = noise^2 + phi' phi,  gain = S phi / s
     mean += gain (r - mean[a]),    S -= gain phi' / (1 + noise / sqrt(s))
 
-A round takes time with the square of the number of arms: a reward changes what is known of every pair of them.
+The time of a round is quadratic in the number of arms, because a reward changes the covariance of every pair.
 
 References:
     [1] Srinivas, Krause, Kakade and Seeger, "Gaussian Process Optimization in the Bandit Setting", ICML 2010,
@@ -50,10 +50,10 @@ __all__ = ["GPUCB", "GPThompson"]
 
 
 @kernel
-def absorb(
+def update_posterior(
     root: FloatArray, mean: FloatArray, noise: FloatArray, action: IntArray, reward: FloatArray, seen: BoolArray
 ) -> None:
-    """Potter's update of root (K, K, B) and mean (K, B), where ``seen`` (B,) is true.
+    """Apply Potter's update to root (K, K, B) and mean (K, B), where ``seen`` (B,) is true.
 
     ``noise`` (K,) is the standard deviation of one reward of each arm.
     """
@@ -61,16 +61,19 @@ def absorb(
     phi = np.empty(mean.shape)
     gain = np.zeros(mean.shape)
     total = np.empty(action.size)
+
     for b in range(action.size):
         a = unsigned(action[b])
         total[b] = noise[a] * noise[a]
         for j in range(n_arms):
             phi[j, b] = root[a, j, b]
             total[b] += phi[j, b] * phi[j, b]
+
     for k in range(n_arms):
         for j in range(n_arms):
             for b in range(action.size):
                 gain[k, b] += root[k, j, b] * phi[j, b]
+
     for b in range(action.size):
         a = unsigned(action[b])
         s = total[b]
@@ -79,6 +82,7 @@ def absorb(
         for k in range(n_arms):
             mean[k, b] += weight * gain[k, b] * error if weight > 0.0 else 0.0
         total[b] = weight / (1.0 + noise[a] / np.sqrt(s)) if weight > 0.0 else 0.0
+
     for k in range(n_arms):
         for j in range(n_arms):
             for b in range(action.size):
@@ -101,7 +105,7 @@ def add_widths(root: FloatArray, factor: float, out: FloatArray) -> None:
 
 @kernel
 def add_draw(root: FloatArray, normals: FloatArray, out: FloatArray) -> None:
-    """Add ``root normals`` to out; both are (K, B)."""
+    """Add the product ``root @ normals`` to ``out``; ``normals`` and ``out`` are (K, B)."""
     for k in range(out.shape[0]):
         for j in range(out.shape[0]):
             for b in range(out.shape[1]):
@@ -111,8 +115,8 @@ def add_draw(root: FloatArray, normals: FloatArray, out: FloatArray) -> None:
 class SmoothPolicy(ScorePolicy):
     """The posterior of a Gaussian process over the arms.
 
-    Where the noise level is learnt, it is the spread of the prior too, whose center is the first reward. The posterior
-    is then that of the differences from this reward, and its covariance counts in units of the squared level.
+    A learnt noise level is also the spread of the prior, whose center is the first reward. The posterior then describes
+    the differences from that reward, and the covariance is in units of the squared level.
 
     Args:
         positions: Positions of the arms, such as prices. Default: the numbers they stand for, if any, or equal steps.
@@ -125,10 +129,10 @@ class SmoothPolicy(ScorePolicy):
 
     Attributes:
         mean: Mean of the posterior, shape (K, B).
-        root: A square root of its covariance, shape (K, K, B).
+        root: A square root of the posterior covariance, shape (K, K, B).
     """
 
-    noise: NoiseLevel | None = None  # only where it is learnt
+    noise: NoiseLevel | None = None  # None unless the noise level is learnt
     examples = ({"center": 0.5, "spread": 0.5},)
     knows_neighbours = True
     leaves_out_arms = True
@@ -154,30 +158,35 @@ class SmoothPolicy(ScorePolicy):
                 "needs a prior, because the rewards are unbounded: pass center= (the typical mean of an arm) "
                 "and spread= (the standard deviation of the means)"
             )
-        if center is None and spread is None and (noise := NoiseLevel(problem, scale, size)).learnt:
-            self.noise = noise
-            center = 0.0
-            spread = 1.0
-            scale = 1.0
+
+        if center is None and spread is None:
+            noise = NoiseLevel(problem, scale, size)
+            if noise.learnt:
+                self.noise = noise
+                center = 0.0
+                spread = 1.0
+                scale = 1.0
+
         low, high = problem.reward_range or (0.0, 0.0)
         center = 0.5 * (low + high) if center is None else center
         spread = 0.5 * (high - low) if spread is None else spread
         if not (0 < spread < math.inf and math.isfinite(center)):
             raise ValueError(f"center must be finite, and spread positive and finite, got {center} and {spread}")
+
         self._noise = noise_scale(problem, scale)
         self.mean = full((n_arms, size), center)
-        root = spread * root_of_correlations(positions_of(positions, problem), length)
+        root = spread * root_of_correlations(normalise_positions(positions, problem), length)
         self.root = empty((n_arms, n_arms, size))
         self.root[:] = root[..., None]
         self._scores = empty((n_arms, size))
 
     @staticmethod
     def state_size(problem: Problem) -> int:
-        """Bytes of ``root`` for each replication."""
+        """Return the bytes of ``root`` for each replication."""
         return 8 * problem.n_arms**2
 
     def score(self, t: int, out: FloatArray) -> None:
-        """Add to the means (K, B) what makes the agent explore."""
+        """Add the exploration term to the means in ``out``, (K, B)."""
         raise TypeError(f"{type(self).__name__} does not define score(t, out)")
 
     def act(self, t: int, context: Any = None) -> IntArray:
@@ -196,10 +205,10 @@ class SmoothPolicy(ScorePolicy):
         if self.noise is not None:
             reward = self.noise.centred(reward, seen)
             self.noise.see(reward, seen)
-        absorb(self.root, self.mean, self._noise, action, reward, seen)
+        update_posterior(self.root, self.mean, self._noise, action, reward, seen)
 
     def leading(self) -> IntArray:
-        """The arm that looks best so far, int64 (B,)."""
+        """Return the arm that looks best so far, int64 (B,)."""
         best: IntArray = self.mean.argmax(axis=0)
         return best
 
@@ -208,10 +217,11 @@ class SmoothPolicy(ScorePolicy):
         return self.mean + (0.0 if self.noise is None else self.noise.first)
 
 
-def positions_of(positions: Sequence[float] | Sequence[Sequence[float]] | None, problem: Problem) -> FloatArray:
-    """One row per arm, (K, n), each number as a share of the way from the lowest to the highest."""
+def normalise_positions(positions: Sequence[float] | Sequence[Sequence[float]] | None, problem: Problem) -> FloatArray:
+    """Return the arms' positions, (K, n), with each coordinate rescaled to [0, 1]."""
     if positions is None and problem.arm_values is None:
         return positions_in_a_row(problem.n_arms)
+
     try:
         numbers = np.array(problem.arm_values if positions is None else positions, dtype=np.float64)
     except ValueError:
@@ -221,6 +231,7 @@ def positions_of(positions: Sequence[float] | Sequence[Sequence[float]] | None, 
             f"positions must have one number, or one vector of equal length, for each of the {problem.n_arms} arms, "
             f"got {positions}"
         )
+
     rows = numbers.reshape(len(numbers), -1) - numbers.min(axis=0)
     widths = rows.max(axis=0)
     shares: FloatArray = rows / np.where(widths > 0.0, widths, 1.0)

@@ -28,11 +28,11 @@ __all__ = ["GradientBandit"]
 
 
 @kernel
-def climb(
+def take_gradient_step(
     cost: FloatArray, p: FloatArray, rate: float, centred: bool, baseline: FloatArray, n_rewards: FloatArray,
     action: IntArray, reward: FloatArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Change minus the preferences (K, B), then the mean reward and the number of rewards (B,)."""
+    """Take a gradient step on ``cost``, the negated preferences (K, B); then update baseline and count (B,)."""
     for b in range(action.size):
         advantage = reward[b] - baseline[b] if n_rewards[b] > 0.0 else 0.0
         step = rate * (advantage if centred else reward[b])
@@ -69,4 +69,6 @@ class GradientBandit(DrawnArm):
         exponential_weights(self.cost, 1.0, 0.0, self.p)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        climb(self.cost, self.p, self.rate, self._centred, self.baseline, self.count, action, feedback.reward)
+        take_gradient_step(
+            self.cost, self.p, self.rate, self._centred, self.baseline, self.count, action, feedback.reward
+        )

@@ -3,9 +3,9 @@
 ``_information.py`` has the method. Posteriors are Beta(a + successes, b + failures); a reward strictly between 0 and 1
 counts as a success with that probability.
 
-With ten arms whose means are uniform on (0, 1) it lost 19 +- 1 in 1,000 rounds, and Thompson sampling 28 +- 1. It pays
-with time: a round takes a hundred times as long. It grows with the square of the number of arms, because the method
-weighs what each arm would tell about every other one being the best.
+With ten arms whose means are uniform on (0, 1), IDS had a regret of 19 +- 1 in 1,000 rounds, and Thompson sampling
+28 +- 1. But a round takes a hundred times as long. The time is quadratic in the number of arms, because the method
+weighs what each arm would tell about every other arm being the best.
 
 References:
     [1] Russo and Van Roy, "Learning to Optimize via Information-Directed Sampling", Operations Research 66 (2018).

@@ -6,7 +6,8 @@ Plays the arm with the smallest index
 
 For Bernoulli rewards the regret matches the Lai-Robbins bound, with a finite-time bound of the form
 ``sum of gap / kl * log T + O(1)`` ([1], Theorem 3). The index uses no horizon, round or tuning. With Gaussian rewards
-of known noise, and exponential, gamma, Poisson or Pareto ones, it takes their divergence; [1] does not treat them.
+of known noise, and exponential, gamma, Poisson or Pareto rewards, the index uses that family's divergence; [1] does not
+treat these families.
 
 Differences from [1]: for non-binary rewards in [0, 1] it takes the Bernoulli divergence, which is smaller than the
 infimum over all distributions that [1] uses; the policy stays consistent but explores more.

@@ -14,7 +14,8 @@ for Bernoulli rewards ([1], Theorem 2), and that of KL-UCB++ is of order sqrt(K 
 Exponential, gamma, Poisson and Pareto rewards have their own divergence: see `_families`.
 
 `_leader` says how the largest Bernoulli index is found without computing all of them. An index is above a mark m as
-long as the *information* ``pulls[a] * kl(mean[a], m)`` is below the budget. It is a concave function of the budget.
+long as the *information* ``pulls[a] * kl(mean[a], m)`` is below the budget. The index is a concave function of the
+budget.
 
 References:
     [1] Garivier and Cappe, "The KL-UCB Algorithm for Bounded Stochastic Bandits and Beyond", COLT 2011.
@@ -39,7 +40,7 @@ from bandits.registry import register_agent
 from ._families import family_indices, family_of
 from ._index import IndexPolicy, Tie
 from ._kl import log_above, negative_entropy
-from ._leader import MARGIN, Leaders, kernels_of, nothing_known
+from ._leader import MARGIN, Leaders, build_lazy_kernels, make_initial_bounds
 from ._rewards import noise_or_unit_interval
 
 __all__ = ["KLUCB", "KLUCBPlus", "KLUCBPlusPlus"]
@@ -50,14 +51,14 @@ _STEPS = 200  # never reached: a dozen steps suffice
 
 @inline
 def common_budget(t: int, c: float) -> float:
-    """``log(t) + c log(log(t))``, without the second term where it would be negative."""
+    """Return ``log(t) + c log(log(t))``, without the second term where it would be negative."""
     log_t = log(t)
     return log_t + c * log(log_t) if c != 0.0 and log_t > 1.0 else log_t
 
 
 @inline
 def near_kl_ucb_index(mean: float, target: float) -> float:
-    """About the largest q with ``kl(mean, q) <= target``: the first terms of a series in ``sqrt(target)``."""
+    """Approximate the largest q with ``kl(mean, q) <= target`` by the first terms of a series in ``sqrt(target)``."""
     rest = 1.0 - mean
     bend = (1.0 + mean) / 3.0
     q: float = mean + (rest - mean) * target / 1.5 + np.sqrt((2.0 * mean * rest + bend * bend * target) * target)
@@ -69,36 +70,39 @@ def near_kl_ucb_index(mean: float, target: float) -> float:
 
 @inline
 def kl_ucb_index(mean: float, pulls: float, budget: float) -> float:
-    """Largest q in [mean, 1] with ``pulls * kl(mean, q) <= budget``, Bernoulli.
+    """Return the largest q in [mean, 1] with ``pulls * kl(mean, q) <= budget``, for the Bernoulli divergence.
 
-    Halley's method from `near_kl_ucb_index`.
+    Halley's method starts at `near_kl_ucb_index`.
     """
     target = (budget if budget > 0.0 else 0.0) / pulls
     rest = 1.0 - mean
     variance = mean * rest
     q = near_kl_ucb_index(mean, target)
     per_mean, per_rest = 1.0 / mean, 1.0 / rest
+
     for _ in range(_STEPS):
         q = q if q < _TOP else _TOP
         gap = q - mean
         if gap < 1e-150:
             return mean
+
         excess = -mean * log(q * per_mean) - rest * log((1.0 - q) * per_rest) - target
         if q == _TOP and excess < 0.0:
             return 1.0
         square = gap * gap
         step = excess * q * (1.0 - q) * gap / (square - 0.5 * excess * (square + variance))
-        enough = 3e-5 * gap * (1.0 - q) + 2.3e-16 * q  # the next is of the order of its third power
+        tolerance = 3e-5 * gap * (1.0 - q) + 2.3e-16 * q  # the next step is about the cube of this step
         q -= step
-        if -enough < step < enough:
+        if -tolerance < step < tolerance:
             break
+
     q = q if q > mean else mean
     return q if q < 1.0 else 1.0
 
 
 @kernel
 def bernoulli_indices(mean: FloatArray, pulls: FloatArray, offset: FloatArray, base: float, out: FloatArray) -> None:
-    """Index of every arm, shapes (K, B); the budget is ``base + offset``."""
+    """Write the index of every arm, shapes (K, B); the budget is ``base + offset``."""
     for k in range(mean.shape[0]):
         for b in range(mean.shape[1]):
             n = pulls[k, b] if pulls[k, b] > 0.0 else 1.0
@@ -106,10 +110,10 @@ def bernoulli_indices(mean: FloatArray, pulls: FloatArray, offset: FloatArray, b
 
 
 class Lead(NamedTuple):
-    """State that certifies the leader of each lane, shapes (B,): its index is above the mark, and no other.
+    """State that certifies the leader of each lane, shapes (B,): only the leader's index is above the mark.
 
     Attributes:
-        mark, total, pulls, offset, limit: See `kernels_of`.
+        mark, total, pulls, offset, limit: See `build_lazy_kernels`.
         spent: At least ``pulls * kl(mean, mark)`` of the leader; its index is above the mark if its budget is larger.
     """
 
@@ -122,23 +126,24 @@ class Lead(NamedTuple):
 
 
 @inline
-def _level_of(t: int, parameter: tuple[float, float]) -> float:
+def _compute_level(t: int, parameter: tuple[float, float]) -> float:
     c, base = parameter
     return base if base == base else common_budget(t, c)  # NaN in the compiled loop, which cannot ask the agent
 
 
 @inline
-def _holds(lead: Lead, b: int, base: float) -> Any:
+def _lead_holds(lead: Lead, b: int, base: float) -> Any:
     return (lead.spent[b] < base + lead.offset[b]) | (lead.total[b] > lead.mark[b] * lead.pulls[b])
 
 
 @inline
-def _follow(lead: Lead, b: int, won: float) -> None:
-    """Add to the leader's information what it grows by, or more.
+def _update_lead(lead: Lead, b: int, won: float) -> None:
+    """Add an upper bound on the growth of the leader's information from one reward.
 
-    For s successes and f failures, n in all, it is ``s log s + f log f - n log n - s log m - f log(1 - m)``. With a
-    success it grows by at most ``log((s + 1/2) / (n' m))``, where n' is the harmonic mean of n and n + 1: the integral
-    of log x over one unit is at most the logarithm of the middle, and at least the mean of those of the ends.
+    For s successes and f failures, n in all, the information is
+    ``s log s + f log f - n log n - s log m - f log(1 - m)``. With a success it grows by at most
+    ``log((s + 1/2) / (n' m))``, where n' is the harmonic mean of n and n + 1: the integral of log x over one unit is at
+    most the logarithm of the middle, and at least the mean of the logarithms of the ends.
     """
     s = lead.total[b]
     n = lead.pulls[b]
@@ -152,12 +157,12 @@ def _follow(lead: Lead, b: int, won: float) -> None:
 
 
 @inline
-def _near(total: float, pulls: float, budget: float) -> float:
+def _approximate_index(total: float, pulls: float, budget: float) -> float:
     return near_kl_ucb_index(total / pulls, (budget if budget > 0.0 else 0.0) / pulls)
 
 
 @inline
-def _compare(total: float, pulls: float, mark: float) -> tuple[float, float, float, float, float]:
+def _compare_with_mark(total: float, pulls: float, mark: float) -> tuple[float, float, float, float, float]:
     mark = mark if mark < _TOP else _TOP
     lost, expected = pulls - total, pulls * mark
     information = -total * log(expected / total) - lost * log(pulls * (1.0 - mark) / lost)
@@ -165,10 +170,10 @@ def _compare(total: float, pulls: float, mark: float) -> tuple[float, float, flo
 
 
 @inline
-def _index_of(total: float, pulls: float, budget: float) -> tuple[float, float, float]:
+def _compute_index(total: float, pulls: float, budget: float) -> tuple[float, float, float]:
     p = total / pulls
     q = kl_ucb_index(p, pulls, budget)
-    return q, q, q * (1.0 - q) / (pulls * (q - p)) if q > p else 0.0  # a budget that is not positive will never be
+    return q, q, q * (1.0 - q) / (pulls * (q - p)) if q > p else 0.0  # a budget <= 0 never becomes positive
 
 
 @inline
@@ -178,7 +183,7 @@ def _begin_lead(lead: Lead, b: int, information: float, error: float, slope: flo
 
 @inline
 def deviance_below(x: float, y: float) -> float:
-    """Lower bound on ``x log(x / y) + y - x``, x >= 0 and y > 0: six terms of its series in ``(x - y) / (x + y)``.
+    """Bound ``x log(x / y) + y - x`` from below, x >= 0 and y > 0, by six terms of a series in (x - y) / (x + y).
 
     The terms that follow are positive in pairs.
     """
@@ -189,7 +194,7 @@ def deviance_below(x: float, y: float) -> float:
 
 @inline
 def _end_lead(lead: Lead, b: int, base: float) -> tuple[float, float]:
-    """The tangent at the mark, or a little more."""
+    """Return the anchor and slope of a line slightly above the tangent at the mark."""
     s = lead.total[b]
     n = lead.pulls[b]
     mark = lead.mark[b]
@@ -199,14 +204,24 @@ def _end_lead(lead: Lead, b: int, base: float) -> tuple[float, float]:
     return mark + (offset - information) * slope, slope if base + offset > 0.0 else np.nan
 
 
-_act, _learn = kernels_of(Lead, _level_of, _holds, _follow, _near, _compare, _index_of, _begin_lead, _end_lead)
+_act, _learn = build_lazy_kernels(
+    Lead,
+    _compute_level,
+    _lead_holds,
+    _update_lead,
+    _approximate_index,
+    _compare_with_mark,
+    _compute_index,
+    _begin_lead,
+    _end_lead,
+)
 
 
 @kernel
 def gaussian_indices(
     mean: FloatArray, pulls: FloatArray, offset: FloatArray, base: float, sd: FloatArray, out: FloatArray
 ) -> None:
-    """``mean + sd sqrt(2 budget / pulls)`` for every arm, shapes (K, B), sd is (K,)."""
+    """Write ``mean + sd sqrt(2 budget / pulls)`` for every arm, shapes (K, B), sd is (K,)."""
     for k in range(mean.shape[0]):
         for b in range(mean.shape[1]):
             budget = base + offset[k, b]
@@ -214,7 +229,7 @@ def gaussian_indices(
 
 
 @kernel
-def _gaussian_write(
+def _write_gaussian_indices(
     mean: FloatArray, pulls: FloatArray, offset: FloatArray, c: float, sd: FloatArray, t: int, out: FloatArray
 ) -> None:
     gaussian_indices(mean, pulls, offset, common_budget(t, c), sd, out)
@@ -235,8 +250,9 @@ class KLUCB(IndexPolicy):
         self.c = c
         self._family = family_of(problem)
         self.sd = None if self._family else noise_or_unit_interval(problem)
-        self.offset = np.zeros_like(self.mean)  # what the budget of an arm has beyond the common part
-        self.known = nothing_known(*self.mean.shape)
+
+        self.offset = np.zeros_like(self.mean)  # each arm's budget minus the common part
+        self.known = make_initial_bounds(*self.mean.shape)
         self._leaders = Leaders(Lead, *self.mean.shape)
         if self._family:
             self._needs_every_index = True
@@ -244,7 +260,7 @@ class KLUCB(IndexPolicy):
             self._needs_every_index = False
 
     def base(self, t: int) -> float:
-        """Part of the budget that depends on the round only."""
+        """Return the part of the budget that depends on the round only."""
         return common_budget(t, self.c)
 
     def index(self, t: int, out: FloatArray) -> None:
@@ -272,9 +288,9 @@ class KLUCB(IndexPolicy):
         self.refresh_offset(action, lanes)
 
     def round_kernels(self, last: int) -> RoundKernels | None:
-        """Return kernels that put off the leader's record until round ``last``, which a capture could not."""
+        """Return kernels that write the leader's statistics back only in round ``last``; captured kernels cannot."""
         if self.sd is not None:
-            write = partial(_gaussian_write, self.mean, self.pulls, self.offset, self.c, self.sd)
+            write = partial(_write_gaussian_indices, self.mean, self.pulls, self.offset, self.c, self.sd)
             return self._kernels(self._largest(write))
         state = self._leaders.state(self)
         act = partial(_act, *state, self.offset, self._leaders.scratch, (float(self.c), np.nan))
@@ -292,7 +308,7 @@ class KLUCB(IndexPolicy):
 
 @kernel
 def minus_log_pulls(offset: FloatArray, pulls: FloatArray, action: IntArray, lanes: IntArray | None) -> None:
-    """Offset of KL-UCB+: ``-log(pulls)`` on the arm that was played."""
+    """Set the played arm's offset for KL-UCB+: ``-log(pulls)``."""
     for i in range(action.size):
         a = unsigned(action[i])
         b = lane_of(i, lanes)
@@ -317,7 +333,7 @@ class KLUCBPlus(KLUCB):
 
 @inline
 def plus_plus_budget(share: float, pulls: float) -> float:
-    """``log+(y (1 + log+(y)^2))`` with ``y = share / pulls``; share is T / K."""
+    """Return ``log+(y (1 + log+(y)^2))`` with ``y = share / pulls``; share is T / K."""
     y = share / pulls
     log_y = log(y) if y > 1.0 else 0.0
     budget = log(y * (1.0 + log_y * log_y))
@@ -328,7 +344,7 @@ def plus_plus_budget(share: float, pulls: float) -> float:
 def plus_plus_offset(
     offset: FloatArray, pulls: FloatArray, action: IntArray, share: float, lanes: IntArray | None
 ) -> None:
-    """Offset of KL-UCB++ on the arm that was played; -HUGE stands for a budget of 0."""
+    """Set the played arm's offset for KL-UCB++; -HUGE stands for a budget of 0."""
     for i in range(action.size):
         a = unsigned(action[i])
         b = lane_of(i, lanes)
@@ -353,7 +369,7 @@ class KLUCBPlusPlus(KLUCB):
         self.share = problem.horizon / problem.n_arms
 
     def base(self, t: int) -> float:
-        """Nothing: the budget depends on the pulls only."""
+        """Return 0: the budget depends on the pulls only."""
         return 0.0
 
     def refresh_offset(self, action: IntArray, lanes: IntArray | None) -> None:

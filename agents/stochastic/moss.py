@@ -36,7 +36,7 @@ __all__ = ["MOSS"]
 
 @inline
 def moss_bonus(log_ratio: float, rate: float, scale: float) -> float:
-    """``scale * sqrt(max(0, log(T / (K pulls))) / pulls)``; ``rate`` is 1 / pulls."""
+    """Return ``scale * sqrt(max(0, log(T / (K pulls))) / pulls)``; ``rate`` is 1 / pulls."""
     return scale * np.sqrt((log_ratio if log_ratio > 0.0 else 0.0) * rate)  # type: ignore[no-any-return]  # numba sees a number, mypy an Any
 
 
@@ -44,7 +44,7 @@ def moss_bonus(log_ratio: float, rate: float, scale: float) -> float:
 def anytime_indices(
     mean: FloatArray, rate: FloatArray, log_share: FloatArray, scale: FloatArray, t: int, out: FloatArray
 ) -> None:
-    """Index of every arm; log_share is log(K pulls), shapes (K, B), scale is (K,)."""
+    """Write the index of every arm; log_share is log(K pulls), shapes (K, B), scale is (K,)."""
     log_t = log(t)
     for k in range(mean.shape[0]):
         for b in range(mean.shape[1]):

@@ -1,12 +1,13 @@
 """RB-SDA, the random-block sub-sampling duelling algorithm (Baudry, Kaufmann and Maillard, 2020).
 
-It plays in phases. The leader is the arm with the most pulls. Every arm with fewer pulls, n, challenges it: it wins if
-its mean is at least that of a random block of n consecutive rewards of the leader. A phase plays each winner once, or
-else the leader. With forced exploration, an arm with fewer than ``sqrt(log(phase))`` pulls wins anyway.
+The agent plays in phases. The leader is the arm with the most pulls. Every arm with fewer pulls, n, challenges the
+leader, and wins if its mean is at least that of a random block of n consecutive rewards of the leader. A phase plays
+each winner once, or else the leader. With forced exploration, an arm with fewer than ``sqrt(log(phase))`` pulls wins
+anyway.
 
-It needs no family, range or scale of the rewards. Its regret matches the Lai-Robbins bound in every one-parameter
+RB-SDA needs no family, range or scale of the rewards. Its regret matches the Lai-Robbins bound in every one-parameter
 exponential family; for Bernoulli, Gaussian and Poisson arms also without forced exploration ([1]; cited from memory).
-It keeps every reward: up to 32 bytes per round and replication.
+The agent keeps every reward: up to 32 bytes per round and replication.
 
 Differences from the code of [1]: the winners of a phase play in the order of the arms, the leader's last block can be
 drawn too, and of leaders with equal pulls and means the first counts.
@@ -46,15 +47,15 @@ class State(NamedTuple):
 
 
 @inline
-def _page(n: int) -> int:
-    """``floor(log2(n))``: an arm's page p holds its sums after 2^p to 2^(p + 1) - 1 rewards."""
+def _find_page(n: int) -> int:
+    """Return ``floor(log2(n))``: an arm's page p holds its sums after 2^p to 2^(p + 1) - 1 rewards."""
     return int(np.float64(n).view(np.int64) >> 52) - 1023
 
 
 @inline
-def _sum_of(n: int, sums: FloatArray, pages: IntArray, a: int, b: int) -> float:
-    """Sum of the first n rewards of arm a in lane b."""
-    return sums[pages[_page(n), a, b] + n - (1 << _page(n)), b] if n > 0 else 0.0
+def _get_prefix_sum(n: int, sums: FloatArray, pages: IntArray, a: int, b: int) -> float:
+    """Return the sum of the first n rewards of arm a in lane b."""
+    return sums[pages[_find_page(n), a, b] + n - (1 << _find_page(n)), b] if n > 0 else 0.0
 
 
 @inline
@@ -63,18 +64,20 @@ def _duel(state: State, key: Key, forced: bool, b: int) -> None:
     pulls = state.pulls
     total = state.total
     phase = state.phase[b]
+
     leader = 0
     for k in range(1, len(pulls)):
         if pulls[k, b] > pulls[leader, b] or (pulls[k, b] == pulls[leader, b] and total[k, b] > total[leader, b]):
             leader = k
+
     least = np.sqrt(log(phase)) if forced else 0.0
     challenged = False
     for k in range(len(pulls)):
         n = pulls[k, b]
         if n < pulls[leader, b]:
             start = int(uniform_at(key, b, phase, k) * (pulls[leader, b] - n + 1))
-            before = _sum_of(start, state.sums, state.pages, leader, b)
-            after = _sum_of(start + n, state.sums, state.pages, leader, b)
+            before = _get_prefix_sum(start, state.sums, state.pages, leader, b)
+            after = _get_prefix_sum(start + n, state.sums, state.pages, leader, b)
             rounding = 1e-15 * n * (abs(before) + abs(after))  # so that equal rewards tie
             if n < least or total[k, b] >= after - before - rounding:
                 state.waiting[k, b] = 1.0
@@ -86,20 +89,22 @@ def _duel(state: State, key: Key, forced: bool, b: int) -> None:
 def _learn(
     state: State, key: Key, forced: bool, action: IntArray, reward: FloatArray, lanes: IntArray, first: int
 ) -> int:
-    """Absorb the rewards from ``first`` on. Return the first for which ``sums`` has no room, or their number."""
+    """Learn from the rewards from ``first`` on, until ``sums`` is full; return the position of the next reward."""
     for i in range(first, action.size):
         a, b = action[i], lanes[i]
         n = state.pulls[a, b] + 1
-        page = _page(n)
+        page = _find_page(n)
         if n == 1 << page:
             if state.used[b] + n > len(state.sums):
                 return i
             state.pages[page, a, b] = state.used[b]
             state.used[b] += n
+
         state.pulls[a, b] = n
         state.waiting[a, b] = 0.0
         state.total[a, b] += reward[i]
         state.sums[state.pages[page, a, b] + n - (1 << page), b] = state.total[a, b]
+
         left = 0.0
         for k in range(len(state.pulls)):
             left += state.waiting[k, b]
@@ -118,7 +123,7 @@ class RBSDA:
 
     Attributes:
         pulls, reward_sum: Number and sum of each arm's rewards, (K, B).
-        sums: The sum of an arm's rewards after each of them, in pages that double in length, (n, B).
+        sums: The cumulative sums of each arm's rewards, in pages that double in length, (n, B).
         pages, used: First row of each page in ``sums``, (32, K, B), and the rows that pages take, (B,).
         waiting: 1 for the arms that the current phase has yet to play, else 0, (K, B).
         phase: Number of the current phase, (B,).
@@ -138,6 +143,7 @@ class RBSDA:
         self.used = zeros(size, np.int64)
         self.waiting = np.ones(shape)
         self.phase = np.ones(size, dtype=np.int64)
+
         self._stream = streams.agent
         self._forced = forced
         self._lanes = np.arange(size)
@@ -146,7 +152,7 @@ class RBSDA:
 
     @staticmethod
     def state_size(problem: Problem) -> int:
-        """The pages, and as much again as keeps a batch at 256 replications or fewer: ``sums`` grows."""
+        """Return the bytes of ``pages``, plus a margin that limits a batch to 256 replications, as ``sums`` grows."""
         return 256 * problem.n_arms + 2048
 
     def act(self, t: int, context: Any = None) -> IntArray:
@@ -171,8 +177,13 @@ class RBSDA:
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
         if lanes is None:
             lanes = self._lanes
+
         done = 0
-        while (done := _learn(self._state, self._stream.key, self._forced, action, reward, lanes, done)) < action.size:
+        while True:
+            done = _learn(self._state, self._stream.key, self._forced, action, reward, lanes, done)
+            if done >= action.size:
+                return
+
             grown = zeros((2 * len(self.sums), self._lanes.size))
             grown[: len(self.sums)] = self.sums
             self.sums = grown

@@ -16,9 +16,9 @@ The rewards of the window are kept in a ring: 16 bytes per round of the window a
 is subtracted from a running sum, whose rounding error starts again from 0 whenever an arm leaves the window altogether.
 
 Differences from [1]: the window does not grow with the width of the interval, so that it is the same whatever the unit
-of the rewards, and not too short for all arms where there is little noise. It is rounded up and kept between 2 and T. A
-delayed reward counts from the round in which it arrives. The window ends with the latest reward, so it is never empty,
-and holds at most ``window`` plays.
+of the rewards, and not too short for all arms where there is little noise. The window is rounded up and kept between 2
+and T. A delayed reward counts from the round in which it arrives. The window ends with the latest reward, so it is
+never empty, and holds at most ``window`` plays.
 
 References:
     [1] Garivier and Moulines, "On Upper-Confidence Bound Policies for Switching Bandit Problems", ALT 2011,
@@ -51,7 +51,7 @@ class Ring(NamedTuple):
     """The plays in the window, as a ring buffer of n rows for each lane.
 
     Attributes:
-        arms, rewards, rounds: The arm, its reward, and the round in which that arrived, (n, B).
+        arms, rewards, rounds: The arm, its reward, and the round in which the reward arrived, (n, B).
         oldest, held: The row of the oldest play, and the number of plays, (B,).
     """
 
@@ -74,13 +74,14 @@ def learn(
     reward: FloatArray,
     lanes: IntArray | None,
 ) -> None:
-    """Absorb rewards that arrive in round t, each after those of its lane that leave the window."""
+    """Add the rewards that arrive in round t, after removing the plays that leave each lane's window."""
     rows = ring.arms.shape[0]
     for i in range(action.size):
         a = unsigned(action[i])
         b = lane_of(i, lanes)
         first = ring.oldest[b]
         n = ring.held[b]
+
         while n == rows or (n > 0 and ring.rounds[unsigned(first), b] <= t - window):
             old = unsigned(ring.arms[unsigned(first), b])
             pulls[old, b] -= 1.0
@@ -88,6 +89,7 @@ def learn(
             mean[old, b] = total[old, b] / max(pulls[old, b], 1.0)
             first = first + 1 if first + 1 < rows else 0
             n -= 1
+
         free = unsigned(first + n if first + n < rows else first + n - rows)
         ring.arms[free, b] = action[i]
         ring.rewards[free, b] = reward[i]
@@ -135,11 +137,13 @@ class SWUCB(FormulaPolicy):
         checks.at_least("window", window, 2, "leave it out for 2 sqrt(T log(T) / changes)", optional=True)
         checks.at_least("changes", changes, 1, "for a stationary problem, use ucb1")
         checks.positive("xi", xi, "0.6 is the usual choice")
+
         self.xi = xi
         self.scale = twice_sub_gaussian(problem, scale)
         self.window = window_length(problem, changes) if window is None else window
         super().__init__(problem, streams, tie, {"xi": float(xi), "window": float(self.window)})
         self._scale = self.scale
+
         rows = min(self.window, problem.horizon or self.window)
         self.total = np.zeros_like(self.mean)
         self.arms, self.rounds = np.zeros((2, rows, streams.size), dtype=np.int32)
@@ -152,7 +156,7 @@ class SWUCB(FormulaPolicy):
 
 
 def window_length(problem: Problem, changes: int) -> int:
-    """``2 sqrt(T log(T) / changes)``, rounded up, between 2 and T."""
+    """Return ``2 sqrt(T log(T) / changes)``, rounded up, between 2 and T."""
     horizon = known_horizon(problem, "to choose the window", "pass window=")
     length = math.ceil(2.0 * math.sqrt(horizon * log(horizon) / changes))
     return max(2, min(length, horizon))

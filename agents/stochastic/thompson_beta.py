@@ -45,11 +45,11 @@ __all__ = ["ThompsonBeta"]
 
 @kernel
 def all_binary(reward: FloatArray) -> bool:
-    """Whether every reward is 0 or 1."""
-    others = 0
+    """Return whether every reward is 0 or 1."""
+    has_fraction = 0
     for i in range(reward.size):
-        others |= (reward[i] != 0.0) & (reward[i] != 1.0)
-    return others == 0
+        has_fraction |= (reward[i] != 0.0) & (reward[i] != 1.0)
+    return has_fraction == 0
 
 
 @kernel
@@ -71,7 +71,8 @@ def absorb(
         shapes[0, k, b] += success[i]
         shapes[1, k, b] += 1.0 - success[i]
         mean[k, b] = shapes[0, k, b] / (total + 1.0)
-    for i in range(action.size):  # a loop of its own is vectorised
+
+    for i in range(action.size):  # a separate loop, so that it is vectorised
         ratio[i] = log(ratio[i])
     for i in range(action.size):
         log_norm[unsigned(action[i]), lane_of(i, lanes)] += ratio[i]
@@ -79,7 +80,7 @@ def absorb(
 
 @kernel
 def draw_successes(key: Key, t: int, reward: FloatArray, out: FloatArray) -> None:
-    """`Stream.bernoulli` of one reward in each replication, (B,). Rewards of 0 and 1 need no draw."""
+    """Draw `Stream.bernoulli` for one reward in each replication, (B,). Rewards of 0 and 1 need no draw."""
     copy_vector(reward, out)
     if all_binary(reward):
         return
@@ -125,12 +126,14 @@ class ThompsonBeta(CapturedKernels):
     ) -> None:
         check_prior(a, b)
         need_unit_interval(problem)
+
         shape = (problem.n_arms, streams.size)
         self.shapes = np.empty((2, *shape))
         self.shapes[0] = a
         self.shapes[1] = b
         self.mean = np.full(shape, a / (a + b))
         self.log_norm = np.full(shape, log_beta(a, b))
+
         self._stream = streams.agent
         self._race = BetaRace(streams.agent, problem, thinned=sampler == "thinned" and min(a, b) >= 1.0)
         if isinstance(problem.absent, GrowingArms):

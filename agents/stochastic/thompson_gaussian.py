@@ -40,11 +40,12 @@ __all__ = ["ThompsonGaussian"]
 def choose(
     key: Key, mean: FloatArray, width: FloatArray, normals: FloatArray, best: FloatArray, t: int, action: IntArray
 ) -> None:
-    """Argmax of ``mean + width * normal``; arms that were never played come first. normals is scratch (2, B)."""
+    """Write the argmax of ``mean + width * normal``; unplayed arms come first. ``normals`` is scratch (2, B)."""
     n_arms, size = mean.shape
     for b in range(size):
         best[b] = -np.inf
         action[b] = 0
+
     for k in range(n_arms):
         if k % 2 == 0:
             for b in range(size):

@@ -25,7 +25,7 @@ from bandits.registry import register_agent
 
 from ._families import family_of
 from ._index import IndexPolicy
-from ._rewards import unsuitable
+from ._rewards import build_reward_error
 
 __all__ = ["ThompsonJeffreys"]
 
@@ -35,8 +35,9 @@ class ThompsonJeffreys(IndexPolicy):
     """Thompson sampling for exponential, gamma, Poisson and Pareto rewards, with the Jeffreys prior."""
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
-        if (family := family_of(problem)) is None:
-            raise unsuitable(problem, "exponential, gamma, Poisson or Pareto rewards")
+        family = family_of(problem)
+        if family is None:
+            raise build_reward_error(problem, "exponential, gamma, Poisson or Pareto rewards")
         super().__init__(problem, streams)
         self._family = family
         self._stream = streams.agent
@@ -45,7 +46,7 @@ class ThompsonJeffreys(IndexPolicy):
         """Write a sample of every arm's posterior."""
         n = np.maximum(self.pulls, 1.0)
         shape = self._family.shape
-        # beyond a shape of 1e12, the largest that can be drawn, a posterior is as wide as there: a millionth
+        # 1e12 is the largest shape that can be drawn; larger shapes keep its relative width of a millionth
         shapes = np.clip(n * shape if shape else self.reward_sum + 0.5, 0.01, None)
         drawn = np.minimum(shapes, 1e12)
         gammas = np.maximum(self._stream.gammas(t, drawn) * (shapes / drawn), 1e-40)

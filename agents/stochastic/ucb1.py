@@ -34,18 +34,18 @@ from ._rewards import reward_scale
 
 __all__ = ["UCB1"]
 
-MAX_TABLE = 2**20  # entries of the table of roots; the few arms played more often compute theirs
+MAX_TABLE = 2**20  # entries of the table of roots; for more pulls, the root is computed
 
 
 @inline
 def exploration_factor(t: int, c: float) -> float:
-    """The part of the bonus that all arms share."""
+    """Return the part of the bonus that all arms share."""
     return math.sqrt(c * log(t))
 
 
 @kernel
 def write_index(mean: FloatArray, width: FloatArray, scale: FloatArray, factor: float, out: FloatArray) -> None:
-    """``mean + factor * scale * width``, where width is 1 / sqrt(pulls): (K, B), scale is (K,)."""
+    """Write ``mean + factor * scale * width``, where width is 1 / sqrt(pulls): (K, B), scale is (K,)."""
     for k in range(mean.shape[0]):
         factor_k = factor * scale[k]
         for b in range(mean.shape[1]):
@@ -56,16 +56,18 @@ def write_index(mean: FloatArray, width: FloatArray, scale: FloatArray, factor: 
 def choose(
     mean: FloatArray, width: FloatArray, scale: FloatArray, factor: float, action: IntArray, best: FloatArray
 ) -> None:
-    """`write_index` and argmax in one pass, the lowest arm winning a tie.
+    """Run `write_index` and argmax in one pass, the lowest arm winning a tie.
 
-    Three arms at a time: ``action`` and the scratch row ``best`` (B,) are read and written a third as often.
+    The loop takes three arms at a time, so that ``action`` and the scratch ``best`` (B,) are accessed a third as often.
     """
     n_arms = mean.shape[0]
     by_three = n_arms - (n_arms - 1) % 3
+
     factor0 = factor * scale[0]
     for b in range(action.size):
         best[b] = mean[0, b] + factor0 * width[0, b]
         action[b] = 0
+
     for k in range(1, by_three, 3):
         factor0 = factor * scale[k]
         factor1 = factor * scale[k + 1]
@@ -84,6 +86,7 @@ def choose(
             better = index > leader
             best[b] = index if better else leader
             action[b] = k + 2 if better else arm
+
     for k in range(by_three, n_arms):
         factor0 = factor * scale[k]
         for b in range(action.size):
@@ -167,7 +170,7 @@ def _get_root_table() -> FloatArray:
 
 
 def inverse_roots(size: int) -> FloatArray:
-    """``1 / sqrt(n)`` for n = 0 .. size - 1, with 0 for n = 0: a look-up costs less than a root and a division."""
+    """Tabulate ``1 / sqrt(n)`` for n < size, with 0 for n = 0: a look-up costs less than a root and a division."""
     table = np.zeros(size)
     table[1:] = 1.0 / np.sqrt(np.arange(1.0, size))
     return table

@@ -10,12 +10,14 @@ from scipy.integrate import quad
 from scipy.stats import norm
 
 from bandits import Feedback, Policy, Problem, Streams, agent
-from bandits.agents.stochastic._improvement import expected, rise
+from bandits.agents.stochastic._improvement import compute_knowledge_gradient, expected
 
 
 def risen(a, b):
     size = len(a)
-    return rise(np.array(a, dtype=float), np.array(b, dtype=float), np.empty(size, dtype=np.int64), np.empty(size))
+    return compute_knowledge_gradient(
+        np.array(a, dtype=float), np.array(b, dtype=float), np.empty(size, dtype=np.int64), np.empty(size)
+    )
 
 
 def test_the_rise_of_two_lines_is_the_one_by_hand():

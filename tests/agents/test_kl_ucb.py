@@ -9,7 +9,7 @@ import pytest
 from bandits import Feedback, Problem, Streams
 from bandits.agents import GLRKLUCB, KLUCB, BayesUCB, KLUCBPlus, KLUCBPlusPlus
 from bandits.agents.stochastic import _leader
-from bandits.agents.stochastic.bayes_ucb import level_of
+from bandits.agents.stochastic.bayes_ucb import compute_level
 
 module = importlib.import_module(KLUCB.__module__)
 
@@ -80,7 +80,7 @@ def test_arms_with_the_same_record_share_one_index(monkeypatch):
     monkeypatch.setattr(_leader, "top_two", lambda bound: looks.append(bound) or top_two(bound))
     for compiler in ("lean_kernel", "inline"):
         monkeypatch.setattr(_leader, compiler, lambda function: function)
-    act, _ = _leader.kernels_of(
+    act, _ = _leader.build_lazy_kernels(
         module.Lead, lambda t, parameter: 6.0, lambda *lead: False, None, lambda *record: 0.5,
         lambda *record: (0.5, 0.0, 0.0, np.nan, 0.0), lambda *record: computed.append(record) or (0.9, 0.9, 0.1),
         None, None,
@@ -107,7 +107,7 @@ def test_no_index_is_above_its_bound(cls, as_kernels, means):
             kernels.act(t, kernels.action)
             assert (kernels.action == action).all()
         plain.index(t, index)
-        level = level_of(t, 0.0) if cls is BayesUCB else plain.base(t)
+        level = compute_level(t, 0.0) if cls is BayesUCB else plain.base(t)
         for _, anchor, slope in (plain.known, twin.known):
             assert (index <= anchor + slope * level).all(), t
         if as_kernels:
