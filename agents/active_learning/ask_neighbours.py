@@ -1,12 +1,12 @@
 """Nearest-neighbour search of a pool: a simple baseline that queries items near earlier finds.
 
-Of the items of a pool, such as the predictions of a classifier, some bring a reward, such as an error that is found.
+Some items of a pool, such as the predictions of a classifier, bring a reward, such as an error that is found.
 The agent takes the item with the largest
 
     heat[k] + luck * u[k],    heat[k] = sum of reward - against (1 - reward)
 
 where the sum goes over all items so far that have k among their nearest, and u is uniform on (0, 1) in every round. So
-it begins at random, and avoids regions that brought nothing.
+the agent begins at random, and avoids regions that brought nothing.
 """
 
 from __future__ import annotations

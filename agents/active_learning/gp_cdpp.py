@@ -1,13 +1,13 @@
 """GP-CDPP (Nguyen and Nguyen, 2023): failure pattern discovery, by querying likely errors that are diverse.
 
 A Gaussian process says how likely each unchecked item is to be an error. Its kernel compares the features x of two
-items, and how their groups, such as what a classifier takes them for, lie in the two main directions: means mu and
-covariances S.
+items, and how their groups, such as a classifier's predicted classes, lie in the first two principal components: means
+mu and covariances S.
 
     K[i, j] = exp(-|x_i - x_j|^2 / (2 h^2)) exp(-(|mu_i - mu_j|^2 + |S_i - S_j|^2) / (2 g^2))
 
 Errors count as 100, right predictions and the items of finished patterns as -100. With the mean m and the covariance C
-that follow for unchecked items, and the mean before as the next prior, it takes items that make det L large:
+that follow for unchecked items, and each mean as the next prior mean, the agent takes items that make det L large:
 
     L = theta C + (1 - theta) diag(v),    v = a + C (a (1 - a) (1 - 2 a)) / 2,    a = 1 / (1 + exp(-m))
 
@@ -30,14 +30,14 @@ from bandits.applications.active_learning.patterns import groups_of, links_betwe
 from bandits.numerics.arrays import zeros
 from bandits.numerics.correlations import positions_in_a_row
 from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from ..stochastic._rewards import need_unit_interval
 
 __all__ = ["GPCDPP"]
 
-ERROR, FINISHED = 100.0, 10  # what an error counts, and how many linked ones finish a pattern
+ERROR, FINISHED = 100.0, 10  # the target value of an error, and how many linked errors finish a pattern
 SHARP = 2e-12  # delta^2 of [1], from which the widths of the kernel follow
 
 
@@ -61,39 +61,44 @@ class GPCDPP:
         checks.within("theta", theta, "[0, 1]")
         checks.at_least("neighbours", neighbours, 1)
         need_unit_interval(problem)
+
         values = positions_in_a_row(problem.n_arms) if problem.arm_values is None else problem.arm_values
         x = np.asarray(values, dtype=np.float64).reshape(problem.n_arms, -1)
         x = (x - x.mean(axis=0)) / np.where(x.std(axis=0) > 0, x.std(axis=0), 1.0)
-        self._kernel = _similarity(x)
+        self._kernel = _compute_similarity(x)
         if problem.arm_groups is not None and len(np.unique(problem.arm_groups)) > 1:
-            self._kernel = self._kernel * _similarity(_group_moments(x, problem.arm_groups))
+            self._kernel = self._kernel * _compute_similarity(_group_moments(x, problem.arm_groups))
+
         self.theta = theta
         self._links = links_between(x, neighbours)
         self._problem = problem
         self._stream = streams.ties
         self.known, self.mean = zeros((2, problem.n_arms, streams.size))  # 1 for an error, -1 for none; m
-        self.used = zeros(streams.size)  # how many labels m counts: it moves once for all that came together
+        self.used = zeros(streams.size)  # labels that m reflects; labels that arrive together update m once
         self._open: list[Any] = [None] * streams.size  # unchecked items, and L: made when they are needed
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        """Add an item to those that wait for their labels."""
-        luck = self._stream.uniforms(t, len(self.known))
+        """Choose the next item to query, given the items whose labels are pending."""
+        tie_breaks = self._stream.uniforms(t, len(self.known))
         size = self.known.shape[1]
-        away = np.zeros(self.known.shape, dtype=np.bool_)
+        absent = np.zeros(self.known.shape, dtype=np.bool_)
         if self._problem.absent is not None:
-            away |= self._problem.absent(t)
+            absent |= self._problem.absent(t)
+
         action = np.empty(size, dtype=np.int64)
         for b in range(size):
             if (self.known[:, b] != 0.0).sum() != self.used[b]:
                 self._learn(b)
-            score = self.mean[:, b].copy()  # of an item that was checked, and can be taken again
-            items, matrix = self._open[b] = self._open[b] or self._matrix(b)
-            if len(items) and not away[items, b].all():
-                waits = away[items, b]
+
+            score = self.mean[:, b].copy()  # the fallback if only checked items are available
+            items, matrix = self._open[b] = self._open[b] or self._build_dpp_matrix(b)
+            if len(items) and not absent[items, b].all():
+                pending = absent[items, b]
                 score[:] = -np.inf
-                score[items] = _gains(matrix, waits)
-            score = np.where(away[:, b], -np.inf, score)
-            action[b] = np.where(score >= score.max() - 1e-9, luck[:, b], -1.0).argmax()
+                score[items] = _compute_gains(matrix, pending)
+
+            score = np.where(absent[:, b], -np.inf, score)
+            action[b] = np.where(score >= score.max() - 1e-9, tie_breaks[:, b], -1.0).argmax()
         return action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
@@ -104,44 +109,45 @@ class GPCDPP:
         self.known[action, lanes] = np.where(reward > 0.5, 1.0, -1.0)
 
     def _learn(self, b: int) -> None:
-        """Move the mean of unchecked items."""
+        """Update the posterior mean of the unchecked items in lane b."""
         checked = self.known[:, b] != 0.0
         labels = ERROR * self.known[:, b]
         for group in groups_of(self._links, self.known[:, b] > 0.0):
             labels[group] = -ERROR if len(group) >= FINISHED else ERROR
-        weights = np.linalg.solve(self._checked(checked), (labels - self.mean[:, b])[checked])
+        weights = np.linalg.solve(self._build_gram(checked), (labels - self.mean[:, b])[checked])
         self.mean[~checked, b] += (self._kernel[np.ix_(~checked, checked)] * weights).sum(axis=1)
         self.used[b] = checked.sum()
         self._open[b] = None
 
-    def _checked(self, checked: Any) -> FloatArray:
+    def _build_gram(self, checked: BoolArray) -> FloatArray:
         return self._kernel[np.ix_(checked, checked)] + 1e-8 * np.eye(int(checked.sum()))
 
-    def _matrix(self, b: int) -> tuple[IntArray, FloatArray]:
-        """Unchecked items, and L for them."""
+    def _build_dpp_matrix(self, b: int) -> tuple[IntArray, FloatArray]:
+        """Return the unchecked items of lane b, and their matrix L."""
         checked = self.known[:, b] != 0.0
         across = self._kernel[np.ix_(checked, ~checked)]
         m = self.mean[~checked, b]
         covariance = self._kernel[np.ix_(~checked, ~checked)]
         if checked.any():
-            covariance = covariance - across.T @ np.linalg.solve(self._checked(checked), across)
+            covariance = covariance - across.T @ np.linalg.solve(self._build_gram(checked), across)
+
         a = 1 / (1 + np.exp(-np.clip(m, -500, 500)))
         v = a + covariance @ (a * (1 - a) * (1 - 2 * a)) / 2
         return np.flatnonzero(~checked), self.theta * covariance + (1 - self.theta) * np.diag(np.where(v > 0, v, a))
 
 
-def _gains(matrix: FloatArray, waits: Any) -> FloatArray:
-    """By how much each item multiplies the determinant of L among those that wait."""
-    if not waits.any():
+def _compute_gains(matrix: FloatArray, pending: BoolArray) -> FloatArray:
+    """Return the factor by which each item would multiply the determinant of L on the pending items."""
+    if not pending.any():
         return np.diag(matrix).copy()
-    across = matrix[waits]
-    among = across[:, waits] + 1e-10 * np.eye(int(waits.sum()))
+    across = matrix[pending]
+    among = across[:, pending] + 1e-10 * np.eye(int(pending.sum()))
     gains: FloatArray = np.diag(matrix) - (across * np.linalg.solve(among, across)).sum(axis=0)
     return gains
 
 
-def _similarity(points: FloatArray) -> FloatArray:
-    """A Gaussian kernel whose width follows from the mean distance."""
+def _compute_similarity(points: FloatArray) -> FloatArray:
+    """Return a Gaussian kernel whose width follows from the mean distance."""
     from scipy.spatial.distance import cdist
 
     squares = cdist(points, points, "sqeuclidean")
@@ -152,12 +158,12 @@ def _similarity(points: FloatArray) -> FloatArray:
 
 
 def _group_moments(x: FloatArray, groups: IntArray) -> FloatArray:
-    """Mean and covariance of each item's group in the two main directions, (K, 6)."""
+    """Return the mean and covariance of each item's group in the two main directions, (K, 6)."""
     centred = x - x.mean(axis=0)
-    main = centred @ np.linalg.svd(centred, full_matrices=False)[2][:2].T
-    out = np.empty((len(x), main.shape[1] * (1 + main.shape[1])))
+    projected = centred @ np.linalg.svd(centred, full_matrices=False)[2][:2].T
+    out = np.empty((len(x), projected.shape[1] * (1 + projected.shape[1])))
     for group in np.unique(groups):
-        mine = main[groups == group]
-        away = mine - mine.mean(axis=0)
-        out[groups == group] = np.append(mine.mean(axis=0), away.T @ away / len(mine))
+        members = projected[groups == group]
+        deviations = members - members.mean(axis=0)
+        out[groups == group] = np.append(members.mean(axis=0), deviations.T @ deviations / len(members))
     return out

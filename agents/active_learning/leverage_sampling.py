@@ -6,7 +6,7 @@ squares with the weights ``1 / probability``, so that no part of the pool counts
 
 There must be more labels than the polynomial has terms, which are (n + degree)! / (n! degree!) for n features.
 
-Difference from the source: it uses the labels that it has before the horizon, too, in a random order.
+Difference from the source: the agent also predicts before the horizon, from labels that are queried in a random order.
 
 References:
     Shimizu, Cheng, Musco and Weare, "Improved Active Learning via Dependent Leverage Score Sampling", ICLR 2024.
@@ -65,15 +65,17 @@ class LeverageSampling:
         points = problem.arm_values.reshape(problem.n_arms, -1)
         if degree < 1 or comb(points.shape[1] + degree, degree) > MOST_TERMS:
             raise ValueError(f"degree must be at least 1, and give at most {MOST_TERMS:,} terms, got {degree}")
+
         self._terms = polynomials(points, degree)
         n_labels = min(problem.horizon, problem.n_arms)
         leverage = leverages(self._terms)
         self._chance = chances(leverage if scores == "leverage" else np.ones(len(points)), n_labels)
+
         order = tree_order(points)
-        luck = streams.agent.uniforms(1, 2 * problem.n_arms)
+        uniforms = streams.agent.uniforms(1, 2 * problem.n_arms)
         self._items = np.zeros((problem.horizon, streams.size), dtype=np.int64)
         for b in range(streams.size):
-            for_draw, for_order = np.split(luck[:, b], 2)
+            for_draw, for_order = np.split(uniforms[:, b], 2)
             if draw == "volume":
                 drawn = volume(self._terms, n_labels, for_draw)
             elif draw == "independent":
@@ -83,6 +85,7 @@ class LeverageSampling:
             drawn = drawn[np.argsort(for_order[drawn], kind="stable")]
             if len(drawn):  # independent draws can be too few: then some are asked again
                 self._items[:, b] = np.resize(drawn, problem.horizon)
+
         if draw == "volume":
             self._chance = leverage
         self.labels, self.known = zeros((2, problem.n_arms, streams.size))
@@ -97,7 +100,7 @@ class LeverageSampling:
         self.known[action, lane] = 1.0
 
     def estimate(self) -> FloatArray:
-        """Predicted labels of all items, (K, B)."""
+        """Return the predicted labels of all items, (K, B)."""
         out = np.zeros(self.labels.shape)
         for b in range(out.shape[1]):
             items = np.flatnonzero(self.known[:, b])

@@ -1,7 +1,7 @@
 """Base of adversarial agents: sampling from a distribution over arms, and importance-weighted loss estimates.
 
-They choose a distribution p over the arms from estimated cumulative losses, where ``loss = 1 - reward``, draw the arm
-from p, and estimate the loss of an arm by dividing what they saw by the probability of seeing it.
+These agents choose a distribution p over the arms from estimated cumulative losses, where ``loss = 1 - reward``, draw
+the arm from p, and estimate the loss of an arm by dividing what they saw by the probability of seeing it.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ __all__ = ["DrawnArm", "LossEstimator", "default_rate", "draw", "exponential_wei
 
 @kernel
 def least_loss(loss_sum: FloatArray) -> FloatArray:
-    """The smallest of each lane: (K, B) to (B,)."""
+    """Return the smallest cumulative loss of each lane: (K, B) to (B,)."""
     least: FloatArray = loss_sum[0].copy()
     for k in range(1, loss_sum.shape[0]):
         for b in range(least.size):
@@ -33,7 +33,7 @@ def least_loss(loss_sum: FloatArray) -> FloatArray:
 
 @kernel
 def exponential_weights(loss_sum: FloatArray, rate: float, mixing: float, p: FloatArray) -> None:
-    """``p = (1 - mixing) softmax(-rate loss_sum) + mixing / K``, shapes (K, B)."""
+    """Write ``p = (1 - mixing) softmax(-rate loss_sum) + mixing / K``, shapes (K, B)."""
     n_arms, size = loss_sum.shape
     least = least_loss(loss_sum)
     total = np.zeros(size)
@@ -42,6 +42,7 @@ def exponential_weights(loss_sum: FloatArray, rate: float, mixing: float, p: Flo
             weight = exp(-rate * (loss_sum[k, b] - least[b]))
             p[k, b] = weight
             total[b] += weight
+
     for b in range(size):
         total[b] = (1.0 - mixing) / total[b]
     for k in range(n_arms):
@@ -51,7 +52,7 @@ def exponential_weights(loss_sum: FloatArray, rate: float, mixing: float, p: Flo
 
 @kernel
 def draw(p: FloatArray, uniform: FloatArray, action: IntArray) -> None:
-    """Inverse distribution function, arms in order: the last one of positive p to begin at or below u * sum(p)."""
+    """Draw by the inverse CDF: the last arm with p > 0 whose interval begins at or below ``uniform * sum(p)``."""
     n_arms, size = p.shape
     target, below = np.zeros(size), np.zeros(size)
     action.fill(0)
@@ -60,6 +61,7 @@ def draw(p: FloatArray, uniform: FloatArray, action: IntArray) -> None:
             target[b] += p[k, b]
     for b in range(size):
         target[b] *= uniform[b]
+
     for k in range(n_arms):
         for b in range(size):
             here = (p[k, b] > 0.0) & (below[b] <= target[b])
@@ -107,7 +109,7 @@ class LossEstimator(DrawnArm):
 
     Attributes:
         loss_sum: Estimated cumulative losses, shape (K, B).
-        bias: What is added to p in the importance weights.
+        bias: Constant that is added to p in the importance weights.
     """
 
     bias = 0.0
@@ -122,7 +124,7 @@ class LossEstimator(DrawnArm):
 
 
 def default_rate(problem: Problem, eta: float | None) -> float:
-    """Learning rate: as given, else ``sqrt(2 log(K) / (T K))``."""
+    """Return the learning rate: as given, else ``sqrt(2 log(K) / (T K))``."""
     checks.positive("eta", eta, "leave it out for sqrt(2 log(K) / (T K))", optional=True)
     if eta is not None:
         return eta

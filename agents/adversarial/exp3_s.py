@@ -84,6 +84,7 @@ class EXP3S(DrawnArm):
         if problem.horizon is None and (gamma is None or alpha is None):
             raise UnsupportedProblem("needs the horizon for its default parameters, got none: pass gamma= and alpha=")
         need_unit_interval(problem)
+
         super().__init__(problem, streams)
         n_arms = problem.n_arms
         horizon = problem.horizon or 1

@@ -46,15 +46,17 @@ _MOST_STEPS = 50
 
 @kernel
 def solve(loss_sum: FloatArray, eta: float, z: FloatArray, p: FloatArray) -> None:
-    """Write p and z from the z of the round before."""
+    """Solve for z by Newton's method, from the previous round's z, and write the probabilities p."""
     n_arms, size = loss_sum.shape
     least = least_loss(loss_sum)
     total = np.empty(size)
     slope = np.empty(size)
     moving = np.ones(size)
+
     for k in range(n_arms):
         for b in range(size):
             p[k, b] = 0.5 * eta * (loss_sum[k, b] - least[b])  # g, for now
+
     for _ in range(_MOST_STEPS):
         for b in range(size):
             total[b] = -1.0
@@ -72,6 +74,7 @@ def solve(loss_sum: FloatArray, eta: float, z: FloatArray, p: FloatArray) -> Non
             n_moving += moving[b] > 0.0
         if n_moving == 0:
             break
+
     for k in range(n_arms):
         for b in range(size):
             root = 1.0 / (p[k, b] + z[b])
@@ -106,7 +109,7 @@ class TsallisINF(LossEstimator):
         self.z = np.full(streams.size, float(np.sqrt(problem.n_arms)))
 
     def eta(self, t: int) -> float:
-        """Learning rate of round t."""
+        """Return the learning rate of round t."""
         return (2.0 if self.estimator == "importance" else 4.0) / float(np.sqrt(t))
 
     def distribution(self, t: int) -> None:

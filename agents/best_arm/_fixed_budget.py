@@ -24,7 +24,7 @@ def sample_budget(problem: Problem, budget: int | None) -> int:
     """Return the budget that was given, or else the horizon.
 
     Raises:
-        UnsupportedProblem: There is neither.
+        UnsupportedProblem: Neither a budget nor a horizon is given.
     """
     if budget is not None:
         return budget
@@ -69,17 +69,17 @@ class FixedBudget(Identifier):
         return np.where(self.pulls > 0, self.mean, -HUGE)
 
     def largest(self, scores: FloatArray) -> IntArray:
-        """Return the arm with the largest score (K, B); of equal ones, the first in ``order``."""
+        """Return the arm with the largest score (K, B); ties go to the first in ``order``."""
         place = np.take_along_axis(scores, self.order, axis=0).argmax(axis=0)
         arm: IntArray = np.take_along_axis(self.order, place[None], axis=0)[0]
         return arm
 
     def leading(self) -> IntArray:
-        """The arm with the largest posterior mean, (B,)."""
+        """Return the arm with the largest posterior mean, (B,)."""
         return self.largest(self.posterior_means())
 
     def answer(self) -> IntArray:
-        """The leading arm once the budget is spent; -1 before."""
+        """Return the leading arm once the budget is spent; -1 before."""
         if self.round >= self.budget and self.recommended[0] < 0:
             self.recommended[:] = self.leading()
         return self.recommended

@@ -24,11 +24,11 @@ __all__ = [
     "Identifier",
     "Threshold",
     "check_delta",
+    "count_samples",
     "evidence_between",
     "evidence_needed",
-    "leader_of",
+    "find_leader",
     "practical_evidence",
-    "samples_so_far",
 ]
 
 Threshold = Literal["practical", "proved"]
@@ -36,12 +36,12 @@ Threshold = Literal["practical", "proved"]
 
 @inline
 def practical_evidence(samples: float, delta: float) -> float:
-    """Evidence with which agents stop in practice: ``log((1 + log(samples)) / delta)``, for samples of all arms."""
+    """Return the practical stopping threshold ``log((1 + log(samples)) / delta)``, for the samples of all arms."""
     return log((1.0 + log(samples)) / delta)
 
 
 def evidence_needed(threshold: Threshold, t: int, n_arms: int, delta: float) -> float:
-    """Evidence with which an agent stops after t samples."""
+    """Return the evidence with which an agent stops after t samples."""
     if threshold == "proved":
         return log(2.0 * t * max(n_arms - 1, 1) / delta)
     return practical_evidence(float(t), delta)
@@ -49,9 +49,9 @@ def evidence_needed(threshold: Threshold, t: int, n_arms: int, delta: float) -> 
 
 @inline
 def evidence_between(p: float, n: float, q: float, u: float, sd: float) -> float:
-    """Evidence that two arms differ, if n rewards have the mean p and u the mean q; 0 while either has none.
+    """Return the evidence that two arms differ, from n rewards of mean p and u rewards of mean q.
 
-    It is ``n kl(p, m) + u kl(q, m)``, with m the mean of all their rewards.
+    The evidence is ``n kl(p, m) + u kl(q, m)``, with m the pooled mean. It is 0 while either arm has no reward.
     """
     if n * u == 0.0:
         return 0.0
@@ -60,8 +60,8 @@ def evidence_between(p: float, n: float, q: float, u: float, sd: float) -> float
 
 
 @inline
-def leader_of(mean: FloatArray, b: int) -> int:
-    """Arm with the largest mean in lane b, the lowest of equals."""
+def find_leader(mean: FloatArray, b: int) -> int:
+    """Return the arm with the largest mean in lane b, the lowest of equals."""
     best = 0
     for k in range(1, mean.shape[0]):
         best = k if mean[k, b] > mean[best, b] else best
@@ -69,8 +69,8 @@ def leader_of(mean: FloatArray, b: int) -> int:
 
 
 @inline
-def samples_so_far(pulls: FloatArray, b: int) -> float:
-    """Number of rewards of all arms in lane b."""
+def count_samples(pulls: FloatArray, b: int) -> float:
+    """Return the number of rewards of all arms in lane b."""
     samples = 0.0
     for k in range(pulls.shape[0]):
         samples += pulls[k, b]
@@ -78,12 +78,12 @@ def samples_so_far(pulls: FloatArray, b: int) -> float:
 
 
 @kernel
-def decide(mean: FloatArray, pulls: FloatArray, sd: float, needed: float, answer: IntArray) -> None:
-    """Answer where the evidence between the leader and every other arm is more than is needed."""
+def apply_stopping_rule(mean: FloatArray, pulls: FloatArray, sd: float, needed: float, answer: IntArray) -> None:
+    """Recommend the leader in the lanes where the evidence against every other arm exceeds ``needed``."""
     for b in range(answer.size):
         if answer[b] >= 0:
             continue
-        best = leader_of(mean, b)
+        best = find_leader(mean, b)
         least = np.inf
         for k in range(mean.shape[0]):
             if k != best:
@@ -118,7 +118,7 @@ class Identifier(Family):
         return self.recommended
 
     def leading(self) -> IntArray:
-        """The arm that looks best so far, (B,): the one with the largest mean reward."""
+        """Return the arm that looks best so far, (B,): the one with the largest mean reward."""
         best: IntArray = np.where(self.pulls > 0, self.mean, -np.inf).argmax(axis=0)
         return best
 
@@ -146,21 +146,21 @@ class FixedConfidence(Identifier):
         self._sd = common_noise(problem)
 
     def stop_if_clear(self, t: int) -> None:
-        """Answer by Chernoff's stopping rule, after t samples: `track_and_stop` has the formulas."""
+        """Apply Chernoff's stopping rule, after t samples: `track_and_stop` has the formulas."""
         needed = evidence_needed(self.threshold, t, self.n_arms, self.delta)
-        decide(self.mean, self.pulls, self._sd, needed, self.recommended)
+        apply_stopping_rule(self.mean, self.pulls, self._sd, needed, self.recommended)
 
 
 def check_delta(delta: float) -> None:
-    """Refuse what is no probability of an error."""
+    """Check that delta is a probability strictly between 0 and 1."""
     checks.within("delta", delta, "(0, 1)", "it is the probability of a wrong recommendation")
 
 
 def common_noise(problem: Problem) -> float:
-    """Noise level of Gaussian rewards, 0 for rewards in [0, 1].
+    """Return the noise level of Gaussian rewards, 0 for rewards in [0, 1].
 
     Raises:
-        UnsupportedProblem: They are neither, or the noise differs between arms.
+        UnsupportedProblem: The rewards are neither Gaussian nor in [0, 1], or the noise differs between arms.
     """
     sd = noise_or_unit_interval(problem)
     if sd is None:

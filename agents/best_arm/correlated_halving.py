@@ -38,25 +38,30 @@ __all__ = ["CorrelatedHalving"]
 
 
 def item_schedule(n_arms: int, budget: int, n_items: int) -> list[tuple[int, int]]:
-    """Arms and new items of every phase that has some, for a budget of at least ``n_arms``."""
+    """Return the numbers of arms and new items of each phase with new items, for a budget of at least ``n_arms``."""
     sizes = [math.ceil(n_arms / 2**phase) for phase in range(math.ceil(math.log2(n_arms)))]
 
-    def seen_with(share: int) -> list[int]:
+    def count_items(share: int) -> list[int]:
         return [min(max(total, 1), n_items) for total in accumulate(share // size for size in sizes)]
 
-    def phases(seen: list[int]) -> list[tuple[int, int]]:
+    def list_phases(seen: list[int]) -> list[tuple[int, int]]:
         return [
             (size, now - before) for size, now, before in zip(sizes, seen, [0, *seen], strict=False) if now > before
         ]
 
-    def cost(seen: list[int]) -> int:
-        return sum(size * new for size, new in phases(seen))
+    def compute_cost(seen: list[int]) -> int:
+        return sum(size * new for size, new in list_phases(seen))
 
-    seen = seen_with(bisect_right(range(budget + 1), budget, key=lambda share: cost(seen_with(share))) - 1)
-    for r in range(len(sizes)):  # what rounding has left goes to the earliest phases that it pays for
-        while seen[r] < n_items and cost(more := seen[:r] + [max(n, seen[r] + 1) for n in seen[r:]]) <= budget:
-            seen = more
-    return phases(seen)
+    share = bisect_right(range(budget + 1), budget, key=lambda share: compute_cost(count_items(share))) - 1
+    seen = count_items(share)
+
+    for r in range(len(sizes)):  # the budget left by rounding goes to the earliest phases that it can pay for
+        while seen[r] < n_items:
+            extended = seen[:r] + [max(n, seen[r] + 1) for n in seen[r:]]
+            if compute_cost(extended) > budget:
+                break
+            seen = extended
+    return list_phases(seen)
 
 
 @register_agent("correlated_halving", source="after Baharav and Tse (2019)")
@@ -82,38 +87,40 @@ class CorrelatedHalving(Identifier):
             raise UnsupportedProblem(
                 f"needs a budget of at least one sample for each of {problem.n_arms} arms, got {budget}"
             )
+
         super().__init__(problem, streams)
         phases = item_schedule(problem.n_arms, budget, problem.n_items or budget)
         self.phases = [size * new for size, new in phases]
         self._sizes = [size for size, _ in phases] + [1]
         self._starts = [0, *accumulate(self.phases)]
         self.order = streams.ties.permutation(0, problem.n_arms)
-        self._lot = np.argsort(self.order, axis=0)  # of equal arms, that with the lower lot wins
+        self._lot = np.argsort(self.order, axis=0)  # ties go to the arm with the lower lot
         self.phase = 0
         self.round = 0
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        if (phase := bisect_right(self._starts, t - 1) - 1) > self.phase:  # rewards may be late: what is there counts
-            self.order[: self._sizes[self.phase]] = self._ranked()
+        phase = bisect_right(self._starts, t - 1) - 1
+        if phase > self.phase:  # with delays, only the rewards that have arrived count
+            self.order[: self._sizes[self.phase]] = self._rank_survivors()
         self.phase = phase
         self.round = t
         self._action[:] = self.order[(t - 1 - self._starts[phase]) % self._sizes[phase]]
         return self._action
 
     def answer(self) -> IntArray:
-        """The best arm of the last phase once that is over; -1 before."""
+        """Return the best arm of the last phase once that is over; -1 before."""
         if self.round >= self._starts[-1] and self.recommended[0] < 0:
             self.recommended[:] = self.leading()
         return self.recommended
 
     def leading(self) -> IntArray:
-        """The survivor that looks best so far, (B,)."""
-        best: IntArray = self._ranked()[0]
+        """Return the survivor that looks best so far, (B,)."""
+        best: IntArray = self._rank_survivors()[0]
         return best
 
-    def _ranked(self) -> IntArray:
-        """The survivors by their means, the best first, (S, B); an arm without a reward comes last."""
-        left = self.order[: self._sizes[self.phase]]
-        means = np.take_along_axis(np.where(self.pulls > 0, self.mean, -np.inf), left, axis=0)
-        ranks = np.lexsort((np.take_along_axis(self._lot, left, axis=0), -means), axis=0)
-        return np.take_along_axis(left, ranks, axis=0)
+    def _rank_survivors(self) -> IntArray:
+        """Return the survivors by their means, the best first, (S, B); an arm without a reward comes last."""
+        survivors = self.order[: self._sizes[self.phase]]
+        means = np.take_along_axis(np.where(self.pulls > 0, self.mean, -np.inf), survivors, axis=0)
+        ranks = np.lexsort((np.take_along_axis(self._lot, survivors, axis=0), -means), axis=0)
+        return np.take_along_axis(survivors, ranks, axis=0)

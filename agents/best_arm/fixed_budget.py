@@ -50,12 +50,16 @@ class FixedBudgetSampler(FixedBudget):
 
 
 def _build_sampler(sampler: Spec, problem: Problem, streams: Streams, budget: int) -> Any:
-    """Construct the agent, whose horizon is the budget, if it needs nothing that `FixedBudgetSampler` does not get."""
-    can = lookup("agent", sampler.name).abilities
-    if can.is_oracle or "observations" in can.learns_from or (problem.context is not None and not can.ignores_context):
+    """Construct the sampling agent with the budget as its horizon. Refuse an agent that needs more than rewards."""
+    abilities = lookup("agent", sampler.name).abilities
+    if (
+        abilities.is_oracle
+        or "observations" in abilities.learns_from
+        or (problem.context is not None and not abilities.ignores_context)
+    ):
         raise UnsupportedProblem(f"the sampler must learn from rewards alone, such as ucb1, got {sampler.label}")
     player = build_for(sampler, problem_for(sampler, problem, budget), streams)
-    if supports(player, SupportsPendingPlays) or can.remembers:
+    if supports(player, SupportsPendingPlays) or abilities.remembers:
         raise UnsupportedProblem(
             f"the sampler {sampler.label} keeps a record of each pull until its reward comes, which fixed_budget does "
             "not support: use another, such as ucb1 or top_two_thompson"

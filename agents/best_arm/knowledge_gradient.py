@@ -1,7 +1,7 @@
 """The knowledge gradient for independent arms (Frazier, Powell and Dayanik, 2008), with a fixed budget.
 
-It pulls the arm whose next reward is expected to raise the largest posterior mean most. If that reward changes the
-posterior mean m[k] by s[k] Z, with a standard normal Z, this is the arm with the largest
+The agent pulls the arm whose next reward is expected to raise the largest posterior mean most. If that reward changes
+the posterior mean m[k] by s[k] Z, with a standard normal Z, this is the arm with the largest
 
     s[k] E max(0, Z - |m[k] - max over j != k of m[j]| / s[k]).
 
@@ -25,9 +25,9 @@ from bandits.numerics.kernels import HUGE, kernel, log
 from bandits.protocol import FloatArray, IntArray
 from bandits.registry import register_agent
 
-from ..stochastic._improvement import log_expected
+from ..stochastic._improvement import compute_log_expected_excess
 from ._fixed_budget import FixedBudget
-from ._identify import leader_of
+from ._identify import find_leader
 
 __all__ = ["KnowledgeGradient"]
 
@@ -36,7 +36,7 @@ __all__ = ["KnowledgeGradient"]
 def write_log_gradients(mean: FloatArray, change: FloatArray, out: FloatArray) -> None:
     """Write the logarithm of each arm's knowledge gradient, from the means m and the changes s, all (K, B)."""
     for b in range(mean.shape[1]):
-        best = leader_of(mean, b)
+        best = find_leader(mean, b)
         second = -HUGE
         for k in range(mean.shape[0]):
             if k != best:
@@ -46,7 +46,7 @@ def write_log_gradients(mean: FloatArray, change: FloatArray, out: FloatArray) -
             if change[k, b] == 0.0 or min(rival, mean[k, b]) == -HUGE:  # nothing to learn, or nothing to compare with
                 out[k, b] = -HUGE
             else:
-                out[k, b] = log(change[k, b]) + log_expected(abs(mean[k, b] - rival) / change[k, b])
+                out[k, b] = log(change[k, b]) + compute_log_expected_excess(abs(mean[k, b] - rival) / change[k, b])
 
 
 @register_agent("knowledge_gradient", source="Frazier, Powell and Dayanik (2008)")

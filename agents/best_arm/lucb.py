@@ -1,7 +1,7 @@
 """LUCB (Kalyanakrishnan et al., 2012) and KL-LUCB (Kaufmann and Kalyanakrishnan, 2013).
 
 After each arm was played once, every step plays two arms: the leader, with the largest mean, and of the others the one
-with the largest upper confidence bound. It stops when that bound is less than epsilon above the leader's lower one.
+with the largest upper confidence bound. LUCB stops when that bound is less than epsilon above the leader's lower bound.
 
     LUCB      mean +- scale sqrt(evidence / (2 pulls)),         evidence = log(5 K t^4 / (4 delta)),  t counts steps
     KL-LUCB   the q with pulls kl(mean, q) = evidence,          evidence = log(pi^2 K pulls^2 / (6 delta))
@@ -34,7 +34,7 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from ..stochastic.kl_ucb import kl_ucb_index
-from ._identify import FixedConfidence, Threshold, leader_of, practical_evidence, samples_so_far
+from ._identify import FixedConfidence, Threshold, count_samples, find_leader, practical_evidence
 
 __all__ = ["KLLUCB", "LUCB"]
 
@@ -49,7 +49,7 @@ class Rule(NamedTuple):
 
 @kernel
 def next_of_pair(pulls: FloatArray, pair: IntArray, action: IntArray) -> None:
-    """First arm of the pair (2, B) that waits, -1 being none; before the first pair the arm played least."""
+    """Play the next arm of the pair (2, B), where -1 marks a played arm; without a pair, the least played arm."""
     for b in range(action.size):
         action[b] = pair[0, b] if pair[0, b] >= 0 else pair[1, b]
         if action[b] < 0:
@@ -59,7 +59,7 @@ def next_of_pair(pulls: FloatArray, pair: IntArray, action: IntArray) -> None:
 
 
 @inline
-def complete(pulls: FloatArray, b: int, played: int, pair: IntArray) -> bool:
+def advance_pair(pulls: FloatArray, b: int, played: int, pair: IntArray) -> bool:
     """Strike the arm that was played off the pair; True if the pair is complete, and every arm was played."""
     if pair[0, b] == played:
         pair[0, b] = -1
@@ -83,23 +83,26 @@ def choose_pair(
     pair: IntArray,
     answer: IntArray,
 ) -> None:
-    """Choose the next pair of LUCB, or answer, where the last one is complete."""
+    """Choose the next pair of LUCB, or recommend an arm, in the lanes whose last pair is complete."""
     factor = 1.25 * mean.shape[0] / rule.delta
     for b in range(answer.size):
-        if answer[b] >= 0 or not complete(pulls, b, action[b], pair):
+        if answer[b] >= 0 or not advance_pair(pulls, b, action[b], pair):
             continue
+
         steps[b] += 1.0
         t = steps[b]
         proved = log(factor * t * t * t * t)
-        evidence = practical_evidence(samples_so_far(pulls, b), rule.delta) if rule.practical else proved
+        evidence = practical_evidence(count_samples(pulls, b), rule.delta) if rule.practical else proved
         spread = scale * np.sqrt(0.5 * evidence)
-        best = leader_of(mean, b)
+
+        best = find_leader(mean, b)
         rival = -1
         top = -np.inf
         for k in range(mean.shape[0]):
             bound = mean[k, b] + spread / np.sqrt(pulls[k, b])
             if k != best and bound > top:
                 rival, top = k, bound
+
         pair[0, b] = best
         pair[1, b] = rival
         answer[b] = best if top - mean[best, b] + spread / np.sqrt(pulls[best, b]) < rule.epsilon else -1
@@ -107,7 +110,7 @@ def choose_pair(
 
 @inline
 def bounds(mean: float, pulls: float, evidence: float, sd: float) -> tuple[float, float]:
-    """The least and the largest q with ``pulls kl(mean, q) <= evidence``."""
+    """Return the least and the largest q with ``pulls kl(mean, q) <= evidence``."""
     if sd > 0.0:
         width = sd * np.sqrt(2.0 * evidence / pulls)
         return mean - width, mean + width
@@ -126,19 +129,21 @@ def choose_pair_by_bounds(
     pair: IntArray,
     answer: IntArray,
 ) -> None:
-    """Choose the pair from each arm's bounds: proved ones change where it is played, the others with every sample."""
+    """Choose the next pair from KL bounds. Proved bounds change when an arm is played, practical bounds always."""
     factor = math.pi**2 / 6.0 * mean.shape[0] / rule.delta
     for b in range(answer.size):
         if not rule.practical:
             a = unsigned(action[b])
             lower[a, b], upper[a, b] = bounds(mean[a, b], pulls[a, b], log(factor * pulls[a, b] * pulls[a, b]), sd)
-        if answer[b] >= 0 or not complete(pulls, b, action[b], pair):
+        if answer[b] >= 0 or not advance_pair(pulls, b, action[b], pair):
             continue
+
         if rule.practical:
-            evidence = practical_evidence(samples_so_far(pulls, b), rule.delta)
+            evidence = practical_evidence(count_samples(pulls, b), rule.delta)
             for k in range(mean.shape[0]):
                 lower[k, b], upper[k, b] = bounds(mean[k, b], pulls[k, b], evidence, sd)
-        best = leader_of(mean, b)
+
+        best = find_leader(mean, b)
         rival = -1
         for k in range(mean.shape[0]):
             rival = k if k != best and (rival < 0 or upper[k, b] > upper[rival, b]) else rival
@@ -180,7 +185,7 @@ class LUCB(FixedConfidence):
             self.step(action)
 
     def step(self, action: IntArray) -> None:
-        """Choose the next pairs, or answer."""
+        """Choose the next pairs, or recommend an arm."""
         scale = 2.0 * self._sd or 1.0
         choose_pair(self.mean, self.pulls, self.steps, self._rule, scale, action, self.pair, self.recommended)
 

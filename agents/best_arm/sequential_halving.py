@@ -37,11 +37,12 @@ __all__ = ["SequentialHalving", "schedule"]
 
 
 def schedule(n_arms: int, budget: int) -> list[tuple[int, int]]:
-    """Arms and plays of each in every phase."""
+    """Return, for every phase, the number of arms and the plays of each arm."""
     n_phases = math.ceil(math.log2(n_arms))
     sizes = [math.ceil(n_arms / 2**phase) for phase in range(n_phases)]
     if budget >= n_arms * n_phases:
         return [(size, budget // (size * n_phases)) for size in sizes]
+
     phases = []
     for phase, size in enumerate(sizes):
         plays = max(1, budget // (size * (n_phases - phase)))
@@ -72,23 +73,25 @@ class SequentialHalving(Identifier):
         least = sum(size for size, _ in phases)
         if budget < least:
             raise UnsupportedProblem(f"needs at least {least} samples for {problem.n_arms} arms, got {budget}")
+
         super().__init__(problem, streams)
         self.mean[:] = -HUGE  # an arm whose rewards are all late or lost comes last
         self.keep_samples = keep_samples
         self.phases = [s * n for s, n in phases]
         self._sizes = [s for s, _ in phases]
         self._ends = np.cumsum(self.phases)
-        self.order = np.tile(np.arange(problem.n_arms)[:, None], (1, streams.size))  # those left come first
+        self.order = np.tile(np.arange(problem.n_arms)[:, None], (1, streams.size))  # survivors come first
         self.phase = 0
         self.round = 0
 
     def act(self, t: int, context: Any = None) -> IntArray:
         phase = int(np.searchsorted(self._ends, t))
-        if phase > self.phase:  # rewards may be late or missing: what is there counts
+        if phase > self.phase:  # with delayed or lost rewards, only those that have arrived count
             self.answer()  # before the samples of the last phase are gone
             self._halve(self._sizes[self.phase])
         self.phase = phase
         self.round = t
+
         turn = 0
         if phase < len(self._sizes):
             start = int(self._ends[phase - 1]) if phase else 0
@@ -97,21 +100,21 @@ class SequentialHalving(Identifier):
         return self._action
 
     def answer(self) -> IntArray:
-        """The best arm of the last phase once that is over; -1 before."""
+        """Return the best arm of the last phase once that is over; -1 before."""
         if self._sizes and self.round >= self._ends[-1] and self.recommended[0] < 0:
             means = np.take_along_axis(self.mean, self.order[: self._sizes[-1]], axis=0)
             self.recommended[:] = np.take_along_axis(self.order, means.argmax(axis=0)[None], axis=0)[0]
         return self.recommended
 
     def leading(self) -> IntArray:
-        """The arm that looks best so far, (B,): of those that are left, or of all before the first phase ends."""
-        left = self.order[: self._sizes[self.phase]] if self.phase < len(self._sizes) else self.order[:1]
-        means = np.take_along_axis(np.where(self.pulls > 0, self.mean, -np.inf), left, axis=0)
-        best: IntArray = np.take_along_axis(left, means.argmax(axis=0)[None], axis=0)[0]
+        """Return the surviving arm that looks best so far, (B,)."""
+        survivors = self.order[: self._sizes[self.phase]] if self.phase < len(self._sizes) else self.order[:1]
+        means = np.take_along_axis(np.where(self.pulls > 0, self.mean, -np.inf), survivors, axis=0)
+        best: IntArray = np.take_along_axis(survivors, means.argmax(axis=0)[None], axis=0)[0]
         return best
 
     def _halve(self, left: int) -> None:
-        """Sort the arms of a phase by their means, and begin the next one."""
+        """Sort the arms of a phase by their means, and begin the next phase."""
         means = np.take_along_axis(self.mean, self.order[:left], axis=0)
         self.order[:left] = np.take_along_axis(self.order[:left], np.argsort(-means, axis=0, kind="stable"), axis=0)
         if not self.keep_samples:

@@ -6,7 +6,7 @@ When every active arm was played n times, arm i is dropped if
 
 and the last arm is the answer. ``scale`` is 1 for rewards in [0, 1] and twice the noise level of Gaussian ones. With
 c = 4 the answer is wrong with probability at most delta, by Hoeffding's inequality for all arms and all n together.
-Where rewards are delayed or missing, arms have unequal numbers of them, and n is the least. With
+Where rewards are delayed or missing, arms have unequal numbers of rewards, and n is the least. With
 ``threshold="practical"``, the logarithm is ``log((1 + log(samples)) / delta)``, as for `track_and_stop`: without proof.
 
 Differences from [1]: its beta, with n in place of 2 n, is larger by sqrt(2), and takes about twice as many samples.
@@ -35,7 +35,7 @@ __all__ = ["SuccessiveElimination"]
 
 @kernel
 def next_in_turn(pulls: FloatArray, active: FloatArray, action: IntArray) -> None:
-    """Active arm with the fewest pulls, the lowest of equals: pulls and active are (K, B)."""
+    """Choose the active arm with the fewest pulls, the lowest of equals; ``pulls`` and ``active`` are (K, B)."""
     fewest = np.empty(action.size)
     for b in range(action.size):
         action[b] = 0
@@ -52,7 +52,7 @@ def eliminate(
     mean: FloatArray, pulls: FloatArray, active: FloatArray, last: IntArray,
     c: float, delta: float, practical: bool, scale: float, answer: IntArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Drop arms where the ``last`` arm (B,) has completed the round of all active ones."""
+    """Eliminate arms in the lanes where the ``last`` arm (B,) has completed a pass over all active arms."""
     factor = c * mean.shape[0] / delta
     for b in range(answer.size):
         n = pulls[last[b], b]
@@ -65,6 +65,7 @@ def eliminate(
             best = mean[k, b] if active[k, b] > 0.0 and mean[k, b] > best else best
         if not complete or answer[b] >= 0:
             continue
+
         evidence = practical_evidence(samples, delta) if practical else log(factor * n * n)
         width = 2.0 * scale * np.sqrt(evidence / (2.0 * n))
         left, first = 0, 0

@@ -5,9 +5,9 @@ Else its challenger is played, the arm a with the least evidence against it,
 
     pulls[leader] kl(mean[leader], m) + pulls[a] kl(mean[a], m),    m the mean of all rewards of both.
 
-(0 if a has the larger mean.) It stops by the rule of `track_and_stop`. [1] draws new samples until another arm leads,
-which takes longer and longer; the challenger of [2], T3C, is what these draws tend to. With beta = 1/2 the number of
-samples is at most twice the optimum as delta goes to 0 ([2], Theorem 2, for Gaussian arms).
+(0 if a has the larger mean.) The agent stops by the rule of `track_and_stop`. [1] draws new samples until another arm
+leads, which takes longer and longer; the challenger of [2], T3C, is what these draws tend to. With beta = 1/2 the
+number of samples is at most twice the optimum as delta goes to 0 ([2], Theorem 2, for Gaussian arms).
 
 References:
     [1] Russo, "Simple Bayesian Algorithms for Best Arm Identification", COLT 2016.
@@ -38,6 +38,7 @@ def challenge(mean: FloatArray, pulls: FloatArray, sd: float, coin: FloatArray, 
     for b in range(action.size):
         if coin[b] < beta:
             continue
+
         leader = action[b]
         rival = -1
         least = np.inf

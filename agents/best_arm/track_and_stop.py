@@ -5,7 +5,7 @@ With t samples so far and the optimal weights w of `bandits.theory.best_arm` at 
 - the one with the fewest pulls, if it has fewer than sqrt(t) - K / 2;
 - else the one with the largest ``t w[a] - pulls[a]`` (D-tracking).
 
-It stops when the evidence that the leader b is the best, over every other arm a
+The agent stops when the evidence that the leader b is the best, over every other arm a
 
     Z[a] = pulls[b] kl(mean[b], m) + pulls[a] kl(mean[a], m),    m the mean of all rewards of both,
 
@@ -29,7 +29,7 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 from bandits.theory.best_arm import optimal_weights
 
-from ._identify import FixedConfidence, Threshold, evidence_needed, samples_so_far
+from ._identify import FixedConfidence, Threshold, count_samples, evidence_needed
 
 __all__ = ["Threshold", "TrackAndStop", "evidence_needed"]
 
@@ -38,10 +38,10 @@ _PRECISION = 1e-4  # of the weights; one more sample moves the estimates by more
 
 @kernel
 def track(pulls: FloatArray, weights: FloatArray, action: IntArray) -> None:
-    """The arm that was played too little: pulls and weights are (K, B)."""
+    """Choose an arm by forced exploration or D-tracking; ``pulls`` and ``weights`` are (K, B)."""
     n_arms = pulls.shape[0]
     for b in range(action.size):
-        samples = samples_so_far(pulls, b)  # not t: with late rewards, arms of small weight would hardly be played
+        samples = count_samples(pulls, b)  # not t: with late rewards, arms of small weight would hardly be played
         fewest = 0
         behind = 0
         forced = np.sqrt(samples) - 0.5 * n_arms

@@ -13,16 +13,16 @@ from ..stochastic._rewards import need_unit_interval
 
 __all__ = ["AWAY", "ListPolicy"]
 
-AWAY = -1e300  # the value of an arm that is not there: worse than any sum of others
+AWAY = -1e300  # the value of a sleeping arm: worse than any sum of other values
 
 
 class ListPolicy:
     """Learns from every arm of the slate that was observed.
 
     Attributes:
-        mean: Mean of what each arm showed, (K, B).
-        seen: How often it was observed, (K, B).
-        total: Sum of what it showed, (K, B).
+        mean: Mean of each arm's observed outcomes, (K, B).
+        seen: How often each arm was observed, (K, B).
+        total: Sum of each arm's observed outcomes, (K, B).
     """
 
     plays_lists = True
@@ -40,7 +40,7 @@ class ListPolicy:
         self.mean, self.seen, self.total = np.zeros((3, problem.n_arms, streams.size))
 
     def _best(self, t: int, values: FloatArray) -> IntArray:
-        """The list to play if the arms had these values, of those that are there: (K, B) to (M, B)."""
+        """Return the best slate of available arms for these values: (K, B) to (M, B)."""
         if self._problem.absent is not None:
             values = np.where(self._problem.absent(t), AWAY, values)
         return self._problem.best_list(values)

@@ -4,8 +4,8 @@ Shows the M items with the largest
 
     mean[k] + sqrt(1.5 log(t - 1) / seen[k])
 
-the largest first, and before them those that were never observed. An item is observed if it stands at or above the
-click: those below give no feedback.
+in descending order, after any items that were never observed. An item is observed if it stands at or above the
+click: items below the click give no feedback.
 
 References:
     [1] Kveton, Szepesvari, Wen and Ashkan, "Cascading Bandits: Learning to Rank in the Cascade Model", ICML 2015,

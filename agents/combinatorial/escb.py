@@ -1,4 +1,4 @@
-"""ESCB (Combes et al., 2015): a confidence bound for each slate, not the sum of those of its arms.
+"""ESCB (Combes et al., 2015): a confidence bound for each slate, not the sum of the arms' bounds.
 
 Plays the slate with the largest
 
@@ -31,12 +31,15 @@ from ._lists import AWAY, ListPolicy
 
 __all__ = ["ESCB"]
 
-MOST = 20_000  # lists
+MAX_SLATES = 20_000  # largest number of slates that are enumerated
 
 
 @kernel
 def choose(mean: FloatArray, rate: FloatArray, factor: float, lists: IntArray, out: IntArray) -> None:
-    """The list with the largest ``sum of mean + sqrt(factor * sum of rate)``: (K, B) both, lists are (S, M)."""
+    """Write the slate of ``lists`` (S, M) with the largest ``sum of mean + sqrt(factor * sum of rate)``.
+
+    ``mean`` and ``rate`` are (K, B).
+    """
     for b in range(mean.shape[1]):
         largest, best = -np.inf, 0
         for s in range(lists.shape[0]):
@@ -64,18 +67,20 @@ class ESCB(ListPolicy):
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 1.0) -> None:
         checks.positive("c", c, "with c <= 0 ESCB never explores")
         super().__init__(problem, streams)
-        places = problem.n_places or 1
-        if problem.lists is None and (n_lists := math.comb(problem.n_arms, places)) > MOST:
-            raise UnsupportedProblem(f"can enumerate at most {MOST:,} slates, got {n_lists:,}: use cts")
-        every = combinations(range(problem.n_arms), places)
+        slate_size = problem.n_places or 1
+        n_lists = math.comb(problem.n_arms, slate_size)
+        if problem.lists is None and n_lists > MAX_SLATES:
+            raise UnsupportedProblem(f"can enumerate at most {MAX_SLATES:,} slates, got {n_lists:,}: use cts")
+        all_slates = combinations(range(problem.n_arms), slate_size)
+
         self.c = c
-        self._lists = np.array([*every]) if problem.lists is None else problem.lists
-        self._action = np.zeros((places, streams.size), dtype=np.int64)
+        self._lists = np.array([*all_slates]) if problem.lists is None else problem.lists
+        self._action = np.zeros((slate_size, streams.size), dtype=np.int64)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         rate = np.where(self.seen > 0.0, 1.0 / np.maximum(self.seen, 1.0), HUGE)
-        away = None if self._problem.absent is None else self._problem.absent(t)
-        mean = self.mean if away is None else np.where(away, AWAY, self.mean)
+        absent = None if self._problem.absent is None else self._problem.absent(t)
+        mean = self.mean if absent is None else np.where(absent, AWAY, self.mean)
         choose(mean, rate, 0.5 * self.c * log(max(t, 2)), self._lists, self._action)
         return self._action
 

@@ -1,13 +1,13 @@
 """MNL-UCB (Agrawal et al., 2019): assortment selection under the multinomial logit (MNL) choice model.
 
 A customer buys at most one of the items shown. The agent shows the same assortment until a customer buys nothing, which
-ends an epoch. The number of sales of item k in an epoch then has the mean v[k], its attraction, whatever stood beside
-it. With v its mean over the n epochs that had it, it shows the assortment with the largest expected revenue if each had
-the attraction
+ends an epoch. The number of sales of item k in an epoch then has the mean v[k], the item's attraction, whatever else
+was offered. The agent estimates v[k] from the n epochs that offered item k. It shows the assortment with the largest
+expected revenue under the optimistic attractions
 
     min(1, v[k] + sqrt(v[k] x) + x),   x = c log(sqrt(K) epoch + 1) / n
 
-and 1 as long as no epoch had it.
+or 1 for an item that no epoch has offered.
 
 Provenance: the formulas are from the code [2], which has c = 48.
 
@@ -37,8 +37,8 @@ __all__ = ["MNLUCB"]
 
 
 @kernel
-def highest_attractions(sold: FloatArray, epochs: FloatArray, epoch: FloatArray, c: float, out: FloatArray) -> None:
-    """The most that each article may attract, (K, B), from its sales and epochs (K, B), and the number of all (B,)."""
+def write_attraction_bounds(sold: FloatArray, epochs: FloatArray, epoch: FloatArray, c: float, out: FloatArray) -> None:
+    """Write upper bounds on the attractions, (K, B), from each item's sales and epochs, and the ``epoch`` (B,)."""
     for b in range(epoch.size):
         factor = c * log(np.sqrt(float(len(out))) * epoch[b] + 1.0)
         for k in range(len(out)):
@@ -58,7 +58,7 @@ class MNLUCB(ListPolicy):
 
     Attributes:
         epochs: How many epochs have ended with each item in the assortment, (K, B).
-        epoch: How many have ended, and this one, (B,).
+        epoch: Number of the current epoch, from 1, (B,).
         goes_on: Whether there was a purchase in the last round, so that the epoch goes on, (B,).
         offered: The assortment of the last round, (M, B).
     """
@@ -76,21 +76,22 @@ class MNLUCB(ListPolicy):
         self.offered = np.full((problem.n_places or 1, streams.size), -1)
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        most = np.empty_like(self.total)
-        highest_attractions(self.total, self.epochs, self.epoch, self.c, most)
+        attractions = np.empty_like(self.total)
+        write_attraction_bounds(self.total, self.epochs, self.epoch, self.c, attractions)
         goes_on = self.goes_on
         if self._problem.absent is not None:
-            away = np.broadcast_to(self._problem.absent(t), most.shape)
-            most[away] = 0.0
-            goes_on = goes_on & ~(np.take_along_axis(away, self.offered, axis=0) & (self.offered >= 0)).any(axis=0)
-        return np.where(goes_on, self.offered, best_assortment(most, self._prices, len(self.offered)))
+            absent = np.broadcast_to(self._problem.absent(t), attractions.shape)
+            attractions[absent] = 0.0
+            goes_on = goes_on & ~(np.take_along_axis(absent, self.offered, axis=0) & (self.offered >= 0)).any(axis=0)
+        return np.where(goes_on, self.offered, best_assortment(attractions, self._prices, len(self.offered)))
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        """Learn what was bought from a list (M, B), or that nothing was."""
+        """Learn which item of the assortment (M, B) was bought, if any."""
         arm, bought, lane = feedback.seen(action)
         visited, sold = np.zeros((2, self.epoch.size), dtype=np.bool_)
         visited[lane] = True
         sold[lane[bought > 0.0]] = True
+
         super().update(t, action, feedback)
         self.epochs[arm, lane] += ~sold[lane]
         self.epoch += visited & ~sold

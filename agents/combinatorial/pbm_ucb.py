@@ -5,7 +5,7 @@ with the largest
 
     s / m + sqrt(n / m) sqrt(c log(t) / (2 m))
 
-the largest first, and before them those that were never shown.
+in descending order, after any items that were never shown.
 
 References:
     [1] Lagree, Vernade and Cappe, "Multiple-Play Bandits in the Position-Based Model", NeurIPS 2016.
@@ -58,9 +58,9 @@ class PBMUCB(ListPolicy):
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         super().update(t, action, feedback)
-        assert feedback.observations is not None  # lists have them
-        place, lane = np.nonzero(~np.isnan(feedback.observations))
-        self.looked[action[place, lane], lane] += self._looks[place]
+        assert feedback.observations is not None  # slate environments always report observations
+        position, lane = np.nonzero(~np.isnan(feedback.observations))
+        self.looked[action[position, lane], lane] += self._looks[position]
 
     def estimate_rewards(self, context: Any = None) -> FloatArray:
         """Return each arm's mean outcome if it is examined, (K, B)."""

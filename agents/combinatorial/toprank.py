@@ -6,8 +6,8 @@ clicked and the other was not. Once
 
     S >= sqrt(2 N log(3.43 T sqrt(N)))
 
-i is better than j for good. The first block has those that no other is better than, the second those that only items of
-the first are better than, and so on.
+i counts as better than j for good. The first block has the items that no other item beats, the second block the items
+that only the first block beats, and so on.
 
 References:
     [1] Lattimore, Kveton, Li and Szepesvari, "TopRank: A Practical Algorithm for Online Stochastic Ranking", NeurIPS
@@ -38,32 +38,33 @@ __all__ = ["TopRank"]
 def compare(
     clicks: FloatArray, horizon: float, lead: FloatArray, count: FloatArray, better: BoolArray, block: IntArray
 ) -> None:
-    """Compare the clicks (K, B) of a round within blocks (K, B), and form new ones; the others are (K, K, B)."""
+    """Compare a round's clicks (K, B) within blocks (K, B), and update the blocks. Other arrays are (K, K, B)."""
     n_arms = clicks.shape[0]
     for b in range(clicks.shape[1]):
-        news = False
+        has_changed = False
         for i in range(n_arms):
             for j in range(n_arms):
-                more = clicks[i, b] - clicks[j, b]
-                if more != 0.0 and block[i, b] == block[j, b]:
-                    lead[i, j, b] += more
-                    count[i, j, b] += abs(more)
+                difference = clicks[i, b] - clicks[j, b]
+                if difference != 0.0 and block[i, b] == block[j, b]:
+                    lead[i, j, b] += difference
+                    count[i, j, b] += abs(difference)
                     n = count[i, j, b]
-                    if more > 0.0 and lead[i, j, b] >= np.sqrt(2.0 * n * log(3.43 * horizon * np.sqrt(n))):
+                    if difference > 0.0 and lead[i, j, b] >= np.sqrt(2.0 * n * log(3.43 * horizon * np.sqrt(n))):
                         better[i, j, b] = True
-                        news = True
-        if news:
+                        has_changed = True
+        if has_changed:
             form_blocks(better, block, b)
 
 
 @kernel
 def form_blocks(better: BoolArray, block: IntArray, b: int) -> None:
-    """Peel off, again and again, the articles that none of the rest is better than."""
+    """Form blocks by repeatedly peeling off the items that no remaining item beats."""
     n_arms = block.shape[0]
     level = 0
     left = block.shape[0]
     for k in range(n_arms):
         block[k, b] = n_arms  # in no block yet
+
     while left > 0:
         before = left
         for j in range(n_arms):
@@ -74,7 +75,7 @@ def form_blocks(better: BoolArray, block: IntArray, b: int) -> None:
                 if not beaten:
                     block[j, b] = level
                     left -= 1
-        if left == before:  # a circle, which is as good as impossible: they stay together
+        if left == before:  # a cycle, which is very unlikely: the remaining items share a block
             for k in range(n_arms):
                 block[k, b] = min(block[k, b], level)
             left = 0
@@ -87,7 +88,7 @@ class TopRank(ListPolicy):
 
     Attributes:
         lead, count: How many more clicks one item has had than another, and how often they differed, (K, K, B).
-        better: Whether one is better than another, (K, K, B).
+        better: Whether one item is better than another, (K, K, B).
         block: The block of each item, from 0 on, (K, B).
     """
 
@@ -110,7 +111,7 @@ class TopRank(ListPolicy):
         return self._best(t, -self.block - self._stream.uniforms(t, len(self.block)))
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        """Learn from a list (M, B); articles that nobody has seen were not clicked."""
+        """Learn from the clicks on a slate (M, B); unobserved items count as not clicked."""
         clicks = np.zeros(self.seen.shape)
         arm, shown, lane = feedback.seen(action)
         clicks[arm, lane] = shown

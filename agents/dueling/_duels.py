@@ -17,7 +17,7 @@ __all__ = ["Duellist", "against", "count_duel", "upper"]
 
 @inline
 def count_duel(wins: FloatArray, i: int, j: int, b: int, reward: float) -> None:
-    """Count who won; a duel of an option with itself tells nothing."""
+    """Count the outcome of one duel; a duel of an option with itself tells nothing."""
     if i != j:
         wins[i, j, b] += reward
         wins[j, i, b] += 1.0 - reward
@@ -25,7 +25,7 @@ def count_duel(wins: FloatArray, i: int, j: int, b: int, reward: float) -> None:
 
 @kernel
 def count_wins(wins: FloatArray, action: IntArray, reward: FloatArray, lanes: IntArray | None) -> None:
-    """Count who won each duel."""
+    """Count the outcome of each duel."""
     n = wins.shape[0]
     for k in range(action.size):
         count_duel(wins, action[k] // n, action[k] % n, lane_of(k, lanes), reward[k])
@@ -33,14 +33,14 @@ def count_wins(wins: FloatArray, action: IntArray, reward: FloatArray, lanes: In
 
 @inline
 def upper(won: float, lost: float, budget: float) -> float:
-    """Largest plausible probability to win, ``won / n + sqrt(budget / n)`` after n duels; 2 before the first."""
+    """Return the upper bound ``won / n + sqrt(budget / n)`` on a win probability after n duels; 2 for n = 0."""
     n = won + lost
     return (won + np.sqrt(budget * n)) / n if n > 0.0 else 2.0
 
 
 @inline
 def against(won: float, lost: float) -> float:
-    """Evidence against an option from its duels with another: ``n kl(won / n, 1/2)``, and 0 if it won more of them."""
+    """Return the evidence against an option from duels with one rival: ``n kl(won / n, 1/2)``, or 0 if it leads."""
     n = won + lost
     if won >= lost:
         return 0.0
@@ -52,8 +52,8 @@ class Duellist:
 
     Attributes:
         n_options: Number of options N.
-        wins: How often the option of the row was preferred to that of the column, shape (N, N, B); one replication's
-            lie together, which makes a round up to twice as fast.
+        wins: How often the row's option was preferred to the column's, shape (N, N, B). Each replication is contiguous
+            in memory, which makes a round up to twice as fast.
     """
 
     learns_from = ("preference",)

@@ -31,9 +31,10 @@ def choose_champion(wins: FloatArray, budget: float, sample: FloatArray, tie: Fl
     """Choose the option that beats the most others in the sample, of those that may beat the most: (B,).
 
     Args:
-        wins: Who won how often, shape (N, N, B).
+        wins: Pairwise win counts, shape (N, N, B).
         budget: ``alpha log(t)``.
-        sample: Chance of the first option of each pair, in the order (0, 1), (0, 2), ..: shape (N (N - 1) / 2, B).
+        sample: Sampled win probability of the first option of each pair, in the order (0, 1), (0, 2), ..: shape
+            (N (N - 1) / 2, B).
         tie: Uniform numbers, shape (N, B).
     """
     n = wins.shape[0]
@@ -43,6 +44,7 @@ def choose_champion(wins: FloatArray, budget: float, sample: FloatArray, tie: Fl
         for i in range(n):
             beaten[0, i] = 0.0
             beaten[1, i] = tie[i, b]
+
         pair, most = 0, 0.0
         for i in range(n):
             for j in range(i + 1, n):
@@ -52,6 +54,7 @@ def choose_champion(wins: FloatArray, budget: float, sample: FloatArray, tie: Fl
                 beaten[1, i if sample[pair, b] > 0.5 else j] += 1.0
                 pair += 1
             most = max(most, beaten[0, i])
+
         champion[b] = -1
         for i in range(n):
             if beaten[0, i] == most and (champion[b] < 0 or beaten[1, i] > beaten[1, champion[b]]):
@@ -63,16 +66,16 @@ def choose_champion(wins: FloatArray, budget: float, sample: FloatArray, tie: Fl
 def choose_challenger(
     wins: FloatArray, budget: float, sample: FloatArray, champion: IntArray, action: IntArray
 ) -> None:
-    """Choose who has the largest chance against the champion; samples of these chances have the shape (N, B)."""
+    """Choose the option with the largest sampled probability, (N, B), of beating the champion."""
     n = wins.shape[0]
     for b in range(action.size):
         first = champion[b]
         challenger = first
-        chance = 0.5
+        largest = 0.5
         for i in range(n):
-            if i != first and upper(wins[first, i, b], wins[i, first, b], budget) >= 0.5 and sample[i, b] > chance:
+            if i != first and upper(wins[first, i, b], wins[i, first, b], budget) >= 0.5 and sample[i, b] > largest:
                 challenger = i
-                chance = sample[i, b]
+                largest = sample[i, b]
         action[b] = first * n + challenger
 
 

@@ -7,7 +7,7 @@ goes on the first option, and the rest on the second (Laplace's rule). After n d
 
 Twice the part below p = 1/2 is what a bet on losses of the first option alone would have made. If that option is at
 least as good as the other, this reaches ``(N - 1) / delta`` with probability at most ``delta / (N - 1)``, however
-long they go on (Ville's inequality). Where it does, the option is dropped. So the Condorcet winner is dropped with
+long the duels go on (Ville's inequality). Where it does, the option is dropped. So the Condorcet winner is dropped with
 probability at most delta. The part above 1/2 is at most ``exp(-(n + 1) kl(won / (n + 1), 1/2))`` of the whole
 (Chernoff's bound).
 
@@ -40,7 +40,7 @@ LOG_2 = 0.6931471805599453
 
 @kernel
 def count_asked(asked: FloatArray, action: IntArray) -> None:
-    """Count the duels that somebody was asked to judge: asked is (N, N, B)."""
+    """Count the duels that were requested, whether or not they are decided; ``asked`` is (N, N, B)."""
     n = asked.shape[0]
     for b in range(action.size):
         i, j = action[b] // n, action[b] % n
@@ -67,7 +67,8 @@ def choose_pair(
                 worst = money[i, j, b] if lost and money[i, j, b] > worst else worst
             if active[i, b] > 0.0 and worst < least:
                 leader, least = i, worst
-        fewest, action[b] = np.inf, leader * n + leader  # where no other is left
+
+        fewest, action[b] = np.inf, leader * n + leader  # the default if only the leader is left
         for i in range(n):
             for j in range(n):
                 duels = max(asked[i, j, b], wins[i, j, b] + wins[j, i, b])
@@ -82,7 +83,7 @@ def bet(
     wins: FloatArray, money: FloatArray, active: FloatArray, enough: float,
     action: IntArray, reward: FloatArray, lanes: IntArray | None, answer: IntArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Learn from duels, drop an option that clearly loses, and answer where one is left.
+    """Learn from duels, drop an option that clearly loses, and recommend the last remaining option.
 
     ``enough`` is the logarithm of the money that drops an option.
     """
@@ -93,18 +94,21 @@ def bet(
         b = lane_of(k, lanes)
         if i == j:
             continue
+
         stake = (wins[i, j, b] + 1.0) / (wins[i, j, b] + wins[j, i, b] + 2.0)
         money[i, j, b] += log(2.0 * (reward[k] * stake + (1.0 - reward[k]) * (1.0 - stake)))
         money[j, i, b] = money[i, j, b]
         count_duel(wins, i, j, b, reward[k])
+
         loser = i if wins[i, j, b] < wins[j, i, b] else j
         won = min(wins[i, j, b], wins[j, i, b])
         lost = max(wins[i, j, b], wins[j, i, b])
-        both = active[i, b] * active[j, b] > 0.0  # so one option is always left, whatever people say
+        both = active[i, b] * active[j, b] > 0.0  # so that one option always remains
         if both and money[i, j, b] >= enough - LOG_2 and won < lost:
             other_side = exp(-against(won, lost + 1.0))
             if money[i, j, b] + log(2.0 - 2.0 * other_side) >= enough:
                 active[loser, b] = 0.0
+
         left, last = 0, 0
         for option in range(n):
             left += 1 if active[option, b] > 0.0 else 0
@@ -146,7 +150,7 @@ class DuelingElimination(Duellist):
         return self.recommended
 
     def leading(self) -> IntArray:
-        """The option that looks best so far, as the arm that compares it with itself, (B,)."""
+        """Return the option that looks best so far, as the arm that compares it with itself, (B,)."""
         against_it = np.where(self.wins < self.wins.swapaxes(0, 1), self.money, 0.0).max(axis=1)
         best: IntArray = np.where(self.active > 0, against_it, np.inf).argmin(axis=0)
         return best * self.n_options + best
@@ -156,7 +160,7 @@ class DuelingElimination(Duellist):
         return self._action
 
     def played(self, t: int, action: IntArray) -> None:
-        """Count a duel whose winner is not known yet, so that many people at once are not all asked the same."""
+        """Count a pending duel, so that concurrent requests do not all get the same pair."""
         count_asked(self.asked, action)
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:

@@ -5,10 +5,10 @@ The evidence against an option is the divergence of its lost duels from a fair c
     evidence[i] = sum over j with share[i, j] <= 1/2 of   n[i, j] kl(share[i, j], 1/2)
 
 where ``share[i, j]`` is the share of the n duels that i won against j. Option i stays in play while its evidence
-exceeds the least by no more than ``log(t) + c N^1.01``. Those in play take turns. Its opponent is the option with the
-least evidence (possibly itself) if that one beats it or none does; otherwise, the one that beats it most clearly.
-First, every pair is compared once. The regret per log T is that of comparing each option with the best one ([1],
-Theorem 3).
+exceeds the least by no more than ``log(t) + c N^1.01``. The options in play take turns. An option's opponent is the
+option with the least evidence (possibly itself) if that one beats it or none does; otherwise, the one that beats it
+most clearly. First, every pair is compared once. The regret per log T is that of comparing each option with the best
+one ([1], Theorem 3).
 
 References:
     [1] Komiyama, Honda, Kashima and Nakagawa, "Regret Lower Bound and Optimal Algorithm in Dueling Bandit Problem",
@@ -48,6 +48,7 @@ def choose_pair(wins: FloatArray, evidence: FloatArray, waiting: FloatArray, act
         if unseen >= 0:
             action[b] = unseen
             continue
+
         rival = best
         least = 2.0
         beaten = False
@@ -57,6 +58,7 @@ def choose_pair(wins: FloatArray, evidence: FloatArray, waiting: FloatArray, act
                 beaten |= share <= 0.5
                 if share < least:
                     rival, least = j, share
+
         best_wins = best != first and wins[first, best, b] <= wins[best, first, b]
         action[b] = first * n + (best if best_wins or not beaten else rival)
 
@@ -66,9 +68,9 @@ def take_turns(
     wins: FloatArray, evidence: FloatArray, waiting: FloatArray, coming: FloatArray, budget: float,
     action: IntArray, reward: FloatArray, lanes: IntArray | None,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Count who won, and update the evidence against the two options, and who is in play.
+    """Count each duel, and update the evidence against both options and the set of options in play.
 
-    ``budget`` is how much more evidence there may be against an option than the least.
+    An option stays in play while its evidence exceeds the least evidence by at most ``budget``.
     """
     n = wins.shape[0]
     for k in range(action.size):
@@ -80,6 +82,7 @@ def take_turns(
             evidence[i, b] = 0.0
             for j in range(n):
                 evidence[i, b] += against(wins[i, j, b], wins[j, i, b])
+
         waiting[first, b] = 0.0
         least = np.inf
         left = 0.0
@@ -89,6 +92,7 @@ def take_turns(
             if evidence[i, b] <= least + budget and waiting[i, b] == 0.0:
                 coming[i, b] = 1.0
             left += waiting[i, b]
+
         if left == 0.0:
             for i in range(n):
                 waiting[i, b] = coming[i, b]

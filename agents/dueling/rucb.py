@@ -5,8 +5,9 @@ An option is a candidate if it may win half of its duels with each of the others
     won / n + sqrt(alpha log(t) / n)  >=  1/2      for all others, after n duels with each
 
 The champion is a candidate, drawn at random. Once there was only one candidate, that option is the favourite for as
-long as it is one, and is drawn with probability 1/2. Without candidates, the champion is any option. Its challenger is
-the option with the largest upper bound of winning against it. So the best option is soon compared with itself.
+long as it is a candidate, and is drawn with probability 1/2. Without candidates, the champion is any option. Its
+challenger is the option with the largest upper bound of winning against it. So the best option is soon compared with
+itself.
 
 References:
     [1] Zoghi, Whiteson, Munos and de Rijke, "Relative Upper Confidence Bound for the K-Armed Dueling Bandit Problem",
@@ -35,7 +36,7 @@ def choose_pair(wins: FloatArray, budget: float, favourite: IntArray, tie: Float
     """Choose champion and challenger.
 
     Args:
-        wins: Who won how often, shape (N, N, B).
+        wins: Pairwise win counts, shape (N, N, B).
         budget: ``alpha log(t)``.
         favourite: The only candidate of an earlier round, -1 if there is none, shape (B,); brought up to date.
         tie: Uniform numbers, shape (2 N + 1, B).
@@ -45,10 +46,10 @@ def choose_pair(wins: FloatArray, budget: float, favourite: IntArray, tie: Float
     for b in range(action.size):
         candidates = 0
         champion = -1
-        anyone = 0
+        random_option = 0
         is_favourite = False
         for i in range(n):
-            anyone = i if tie[i, b] > tie[anyone, b] else anyone
+            random_option = i if tie[i, b] > tie[random_option, b] else random_option
             possible = True
             for j in range(n):
                 possible &= i == j or upper(wins[i, j, b], wins[j, i, b], budget) >= 0.5
@@ -57,18 +58,20 @@ def choose_pair(wins: FloatArray, budget: float, favourite: IntArray, tie: Float
                 is_favourite |= i == favourite[b]
                 if i != favourite[b] and (champion < 0 or tie[i, b] > tie[champion, b]):
                     champion = i
+
         if not is_favourite:
             favourite[b] = champion if candidates == 1 else -1
         elif candidates == 1 or tie[2 * n, b] < 0.5:
             champion = favourite[b]
-        champion = champion if candidates > 0 else anyone
+        champion = champion if candidates > 0 else random_option
+
         challenger = champion
         largest = 0.5
         for j in range(n):
             if j != champion:
                 bound = upper(wins[j, champion, b], wins[champion, j, b], budget)
-                even = bound == largest and (challenger == champion or tie[n + j, b] > tie[n + challenger, b])
-                if bound > largest or even:
+                wins_tie = bound == largest and (challenger == champion or tie[n + j, b] > tie[n + challenger, b])
+                if bound > largest or wins_tie:
                     challenger, largest = j, bound
         action[b] = champion * n + challenger
 

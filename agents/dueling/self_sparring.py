@@ -29,7 +29,7 @@ __all__ = ["SelfSparring"]
 def count_all(
     won: FloatArray, lost: FloatArray, rate: float, action: IntArray, reward: FloatArray, lanes: IntArray | None
 ) -> None:
-    """Count what each option has won and lost, against whomever; both have the shape (N, B)."""
+    """Count each option's wins and losses against all opponents; both arrays are (N, B)."""
     n = won.shape[0]
     for k in range(action.size):
         i = action[k] // n
@@ -50,7 +50,7 @@ class SelfSparring(Duellist):
 
     Attributes:
         won: Duels that each option has won, times the rate, shape (N, B).
-        lost: The same for those that it has lost.
+        lost: Duels that each option has lost, times the rate, shape (N, B).
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, rate: float = 1.0) -> None:

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from bandits import checks
 from bandits.neural.agents import TorchAgent
 
-from ._tabular import episode_of
+from ._tabular import require_episodes
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -31,8 +31,8 @@ class Outcomes(NamedTuple):
     next_time: Tensor
 
 
-def of_action(outputs: Tensor, action: Tensor) -> Tensor:
-    """Select from outputs (B, M, n, K, outputs) those of the actions (B, n)."""
+def select_outputs(outputs: Tensor, action: Tensor) -> Tensor:
+    """Select the outputs of the actions (B, n) from the outputs of all actions, (B, M, n, K, outputs)."""
     size, members, n, _, width = outputs.shape
     return outputs.gather(3, action[:, None, :, None, None].expand(size, members, n, 1, width))[:, :, :, 0]
 
@@ -51,7 +51,7 @@ class DeepQAgent(TorchAgent):
 
     Attributes:
         online: The Q-networks. They map states and times (B, n, ...) to (B, M, n, K, outputs).
-        target: Their copy, at most ``target_every`` rounds old.
+        target: A copy of the Q-networks, at most ``target_every`` rounds old.
         memory: The replay buffer.
         pending: The last round, which enters the buffer once its next state is known.
         running: Whether the episode of each replication was still running in that round, (B,).
@@ -86,7 +86,8 @@ class DeepQAgent(TorchAgent):
         self.train_every = checks.count("train_every", train_every, 1)
         self.target_every = checks.count("target_every", target_every, 1)
         self.mask_probability = checks.within("mask_probability", mask_probability, "(0, 1]")
-        states, self.episode = episode_of(problem)
+
+        states, self.episode = require_episodes(problem)
         self._has_vectors = states.shape is not None
         super().__init__(problem, streams)
         import torch
@@ -97,13 +98,14 @@ class DeepQAgent(TorchAgent):
         self.online = self.networks("q", build, members)
         self.target = self.online.frozen()
         self.descent = self.optimiser(self.online, lr=lr)
+
         index = torch.tensor(0)
         state = torch.zeros(self.n_features - 1) if self._has_vectors else index
-        a_round = {"step": index, "state": state, "action": index, "reward": torch.tensor(0.0)}
-        self.pending = {name: torch.stack([example] * self.size).to(self.device) for name, example in a_round.items()}
+        fields = {"step": index, "state": state, "action": index, "reward": torch.tensor(0.0)}
+        self.pending = {name: torch.stack([example] * self.size).to(self.device) for name, example in fields.items()}
         self.running = torch.zeros(self.size, dtype=torch.bool, device=self.device)
         mask = torch.zeros(members, dtype=torch.bool)
-        self.memory = self.replay(capacity, **a_round, next_state=state, goes_on=torch.tensor(True), mask=mask)
+        self.memory = self.replay(capacity, **fields, next_state=state, goes_on=torch.tensor(True), mask=mask)
 
     def policy(self, t: int, outputs: Tensor) -> Tensor:
         """Return the actions (B,) of round t, from the outputs (B, M, K, outputs) in its state."""
@@ -133,11 +135,13 @@ class DeepQAgent(TorchAgent):
             where = None if self.running.all() else self.running
             mask = self.noise(t, "mask").uniform(self.members) < self.mask_probability
             self.memory.add(where, **self.pending, next_state=state, goes_on=running, mask=mask)
-            rounds = self.memory.count + 1  # of running episodes
+            rounds = self.memory.count + 1  # rounds of running episodes
             if t % self.train_every == 0:
                 self._train(t, where)
-            if (due := self.running & (rounds % self.target_every == 0)).any():
+            due = self.running & (rounds % self.target_every == 0)
+            if due.any():
                 self.target.follow(self.online, where=due)
+
         step = action.new_full(action.shape, (t - 1) % self.episode)
         self.pending = {"step": step, "state": state, "action": action, "reward": reward}
         self.running = running
@@ -159,6 +163,7 @@ class DeepQAgent(TorchAgent):
             targets = self.targets(
                 t, Outcomes(batch["reward"], discount, batch["next_state"], next_step / self.episode)
             )
+
         outputs = self.online(batch["state"], batch["step"] / self.episode)
-        losses = self.loss(of_action(outputs, batch["action"]), targets)
+        losses = self.loss(select_outputs(outputs, batch["action"]), targets)
         self.descent.step((losses * batch["mask"].mT).mean(-1), where)

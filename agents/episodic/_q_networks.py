@@ -14,7 +14,7 @@ class QNetwork(nn.Module):
     With finite states, fresh outputs have a standard deviation near 0.2, for any number of states and hidden units.
 
     Args:
-        states: Their description. A finite state is given as its number, and a vector without its last entry.
+        states: Description of the states. A finite state is given as its number, and a vector without its last entry.
         n_arms: Number of actions K.
         hidden: Number of hidden units.
         outputs: Outputs for each action.
@@ -30,6 +30,7 @@ class QNetwork(nn.Module):
         self.of_time = nn.Parameter(torch.zeros(hidden))
         self.head = nn.Linear(hidden, n_arms * outputs)
         self.n_arms = n_arms
+
         if states.shape is None:
             nn.init.normal_(self.of_state.weight, std=0.3)
         nn.init.normal_(self.head.weight, std=hidden**-0.5)

@@ -16,27 +16,27 @@ from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
 
 from ..stochastic._rewards import reward_interval
 
-__all__ = ["Planner", "episode_of", "find_state", "plan_ahead", "states_of"]
+__all__ = ["Planner", "find_state", "plan_ahead", "require_episodes", "require_finite_states"]
 
 
-def episode_of(problem: Problem) -> tuple[Context, int]:
+def require_episodes(problem: Problem) -> tuple[Context, int]:
     """Return the description of the states, and the rounds of an episode.
 
     Raises:
-        UnsupportedProblem: There are none.
+        UnsupportedProblem: The problem has no episodes or no states.
     """
     if problem.episode is None or not isinstance(problem.context, Context):
         raise UnsupportedProblem("needs an episodic environment with states: use one such as river_swim")
     return problem.context, problem.episode
 
 
-def states_of(problem: Problem) -> tuple[int, int]:
+def require_finite_states(problem: Problem) -> tuple[int, int]:
     """Return the number of states, and the rounds of an episode.
 
     Raises:
-        UnsupportedProblem: There are none, or the states are vectors.
+        UnsupportedProblem: The problem has no episodes or no states, or the states are vectors.
     """
-    context, episode = episode_of(problem)
+    context, episode = require_episodes(problem)
     if context.shape is not None:
         raise UnsupportedProblem("needs finitely many states, got vectors of observations: use dqn")
     return context.n_features, episode
@@ -55,7 +55,7 @@ def count_round(
     visits: FloatArray, reward_sum: FloatArray, moves: FloatArray,
     state: IntArray, action: IntArray, reward: FloatArray, before: IntArray, first: bool,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Count the reward of this round, and the move that led here, but in the ``first`` round of an episode."""
+    """Count this round's reward and, except in the ``first`` round of an episode, the transition that led here."""
     for b in range(state.size):
         s, a = unsigned(state[b]), unsigned(action[b])
         visits[s, a, b] += 1.0
@@ -68,12 +68,12 @@ def count_round(
 
 @kernel
 def plan_ahead(rewards: FloatArray, transitions: FloatArray, bonus: FloatArray, policy: IntArray) -> None:
-    """Dynamic programming from the last round of an episode to the first.
+    """Plan by dynamic programming from the last round of an episode to the first.
 
     Args:
         rewards: Mean rewards, (S, K, B).
         transitions: Probability of each next state, (S, K, S, B).
-        bonus: What is added to the value of an action for each round that is left, (S, K, B).
+        bonus: Bonus added to the value of an action for each round that is left, (S, K, B).
         policy: The best action, the lowest of equals, for each round of the episode, (H, S, B).
     """
     episode, n_states, size = policy.shape
@@ -101,20 +101,22 @@ def plan_ahead(rewards: FloatArray, transitions: FloatArray, bonus: FloatArray, 
 class Planner:
     """Follows a plan, which `plan` makes for each episode.
 
-    Bounded rewards outside [0, 1] are mapped into it linearly. Episodes have equal length, so no best policy changes.
+    Bounded rewards outside [0, 1] are mapped into [0, 1] linearly. Episodes have equal length, so no best policy
+    changes.
 
     Attributes:
         visits: How often each action was played in each state, (S, K, B).
         reward_sum: Sums of the rewards so mapped, (S, K, B).
-        moves: How often each state came next, (S, K, S, B). Nobody sees what follows the last round of an episode.
+        moves: How often each state came next, (S, K, S, B). The state after an episode's last round is not observed.
         policy: The plan: an action for each round of the episode and state, (H, S, B).
     """
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
-        n_states, episode = states_of(problem)
+        n_states, episode = require_finite_states(problem)
         low, high = reward_interval(problem)
         self._low = min(low, 0.0)
         self._width = max(high, 1.0) - min(low, 0.0)
+
         shape = (n_states, problem.n_arms)
         size = streams.size
         self.visits, self.reward_sum = np.zeros((2, *shape, size))

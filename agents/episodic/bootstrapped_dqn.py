@@ -9,7 +9,7 @@ so that members disagree wherever there are no data. Each learns as `dqn` does, 
 member, drawn at the start of an episode, plays greedily throughout it: this is deep exploration.
 
 Provenance: the papers are cited from memory. The algorithm was compared with the agent ``boot_dqn`` of bsuite, which
-by default also gives every transition to every member. That has 20 members with two hidden layers.
+by default also gives every transition to every member. That agent has 20 members with two hidden layers.
 
 References:
     [1] Osband, Aslanides and Cassirer, "Randomized Prior Functions for Deep Reinforcement Learning", NeurIPS 2018.

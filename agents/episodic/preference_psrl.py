@@ -7,11 +7,11 @@ For each episode of a pair, draw an MDP from the posterior and follow its best p
 
 With x the visits of the first episode minus those of the second, (S K,), a vote y is logistic: P(y = 1) = p =
 1 / (1 + exp(-x' theta)). m is the most likely theta after all votes, with the prior N(0, 1), and A = 1 + X' diag(p (1
-- p)) X the curvature there. It asks where two draws of theta disagree by enough about the pair, on average:
+- p)) X the curvature there. The agent asks where two draws of theta disagree by enough about the pair, on average:
 
     E |x' (theta1 - theta2)| = 2 sqrt(x' A^-1 x / pi) > epsilon
 
-The rule is that of Wu and Sun (2023), in the form for few states. Two simpler ones are the controls: ask in the
+The rule is that of Wu and Sun (2023), in the form for few states. Two simpler rules are the controls: ask in the
 ``first`` episodes only, or in a ``share`` of them, drawn at random.
 
 Provenance: the rule is written from memory. Only the abstract of the paper could be read.
@@ -32,11 +32,12 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, IntArray, Problem
 from bandits.registry import register_agent
 
-from ._tabular import find_state, states_of
+from ._tabular import find_state, require_finite_states
 
 __all__ = ["PreferencePSRL"]
 
-STEPS, FAR = 8, 2.0  # of Newton's method; a longer one than so many log odds can lead astray
+STEPS = 8  # largest number of Newton steps
+FAR = 2.0  # largest change of log odds in a step; longer steps can diverge
 
 
 @register_agent("preference_psrl", source="Wu and Sun (2023), PR-TS")
@@ -61,7 +62,8 @@ class PreferencePSRL:
         checks.within("share", share, "[0, 1]", "it is a probability")
         if problem.episode is None or problem.n_options is None:
             raise UnsupportedProblem("needs preferences between episodes: use the environment preferred_episodes")
-        pairs, rounds = states_of(problem)
+
+        pairs, rounds = require_finite_states(problem)
         self.epsilon = epsilon
         self.first = first
         self.share = share
@@ -69,24 +71,27 @@ class PreferencePSRL:
         self._n_states = round(pairs**0.5)
         self._n_arms = problem.n_options
         self._ends = rounds - 1
+
         size = streams.size
         d = self._n_states * self._n_arms
         self.moves = np.zeros((self._n_states, self._n_arms, self._n_states, size))
         self.theta = np.zeros((d, size))
         self.precision = np.repeat(np.eye(d)[None], size, axis=0)
         self.visits = np.zeros((2, d, size))  # of the episodes under way
+
         self._policy = np.zeros((2, self._ends, self._n_states, size), dtype=np.int64)
         self._pair = np.zeros(size, dtype=np.int64)
         self._lane = np.arange(size)
         self._states = np.zeros((2, size), dtype=np.int64)
         self._before = np.zeros((2, 2, size), dtype=np.int64)
+
         self._n_votes = 0
         self._x = np.zeros((64, d, size))
         self._y = np.zeros((64, size))
         self._asked = np.zeros((64, size))
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        """Follow both plans; in the last round, ask or not."""
+        """Follow both plans; in the last round, decide whether to query a preference."""
         h = (t - 1) % (self._ends + 1)
         find_state(context, self._pair)
         self._states = np.stack(np.divmod(self._pair, self._n_states))
@@ -94,31 +99,34 @@ class PreferencePSRL:
             for i in (0, 1):
                 self._plan(t, i)
         if h == self._ends:
-            return np.where(
-                self._is_worth_asking(t), min(1, self._n_arms - 1), 0
-            )  # of one action there is nothing to learn
+            query = min(1, self._n_arms - 1)  # with a single action, there is nothing to learn
+            return np.where(self._is_worth_asking(t), query, 0)
         first, second = (self._policy[i, h, self._states[i], self._lane] for i in (0, 1))
         action: IntArray = first * self._n_arms + second
         return action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        """Count where both have been, and learn from a vote."""
+        """Count the visits of both episodes, and learn from a vote."""
         self.update_some(t, action, feedback, np.ones(action.size, dtype=np.bool_))
 
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         """Learn only in the replications that ``seen`` marks."""
         h = (t - 1) % (self._ends + 1)
         if h > 0:
-            for state, (before, done) in zip(self._states, self._before, strict=True):
-                self.moves[before, done, state, self._lane] += seen
+            for state, (before, last_action) in zip(self._states, self._before, strict=True):
+                self.moves[before, last_action, state, self._lane] += seen
         if h == 0:
             self.visits = np.where(seen, 0.0, self.visits)
+
         if h < self._ends:
             chosen = np.stack(np.divmod(action, self._n_arms))
             self._before = np.where(seen, np.stack([self._states, chosen], axis=1), self._before)
             for i in (0, 1):
                 self.visits[i, self._states[i] * self._n_arms + chosen[i], self._lane] += seen
-        elif (asked := seen & (action > 0)).any():
+            return
+
+        asked = seen & (action > 0)
+        if asked.any():
             if self._n_votes == len(self._y):
                 self._x, self._y, self._asked = (np.concatenate([a, a]) for a in (self._x, self._y, self._asked))
             n = self._n_votes
@@ -129,40 +137,46 @@ class PreferencePSRL:
             self._fit(asked)
 
     def _plan(self, t: int, i: int) -> None:
-        """Draw a process for one of the episodes, and solve it."""
+        """Draw an MDP for episode i of the pair, and solve the MDP."""
         size = len(self._lane)
         key = 5 * t + 2 * i
         root = np.linalg.cholesky(np.linalg.inv(self.precision)).transpose(1, 2, 0)
         drawn = self.theta + (root * self._stream.normals(key, len(self.theta))).sum(axis=1)
         rewards = drawn.reshape(self._n_states, self._n_arms, size)
+
         shares = self._stream.gammas(key + 1, (1.0 + self.moves).reshape(-1, size)).reshape(self.moves.shape)
         shares /= shares.sum(axis=2, keepdims=True)
+
         value = np.zeros((self._n_states, size))
         for h in reversed(range(self._ends)):
             worth = rewards + (shares * value).sum(axis=2)
             self._policy[i, h], value = worth.argmax(axis=1), worth.max(axis=1)
 
-    def _is_worth_asking(self, t: int) -> Any:
-        """Whether it is worth asking, (B,)."""
+    def _is_worth_asking(self, t: int) -> BoolArray:
+        """Return whether all three rules allow a query, (B,)."""
         x = self.visits[0] - self.visits[1]
         spread = (x * np.linalg.solve(self.precision, x.T[:, :, None])[:, :, 0].T).sum(axis=0)
         unsure = 2 * np.sqrt(np.maximum(spread, 0.0) / np.pi) > self.epsilon
         in_time = self.first is None or t <= self.first * (self._ends + 1)
-        return unsure & in_time & (self._stream.uniform(5 * t + 4) < self.share)
+        is_worth: BoolArray = unsure & in_time & (self._stream.uniform(5 * t + 4) < self.share)
+        return is_worth
 
-    def _fit(self, open_: BoolArray) -> None:
-        """The most likely theta after all votes, by Newton's method, in replications that have a new one."""
-        x, y, asked = (every[: self._n_votes] for every in (self._x, self._y, self._asked))
+    def _fit(self, active: BoolArray) -> None:
+        """Find the most likely theta after all votes by Newton's method, in the ``active`` replications."""
+        x, y, asked = (history[: self._n_votes] for history in (self._x, self._y, self._asked))
         for _ in range(STEPS):
             p = 1 / (1 + np.exp(-(x * self.theta).sum(axis=1)))
             slope = (x * (asked * (y - p))[:, None]).sum(axis=0) - self.theta
             weighted = x * (asked * p * (1 - p))[:, None]
             curvature = np.stack([(weighted * x[:, i : i + 1]).sum(axis=0) for i in range(x.shape[1])])  # (d, d, B)
             precision = np.eye(x.shape[1]) + curvature.transpose(2, 0, 1)
+
             step = np.linalg.solve(precision, slope.T[:, :, None])[:, :, 0].T
-            far = (np.abs((x * step).sum(axis=1)) * asked).max(axis=0)
-            self.theta = np.where(open_, self.theta + step * np.minimum(1.0, FAR / np.maximum(far, 1e-9)), self.theta)
-            self.precision = np.where(open_[:, None, None], precision, self.precision)
-            open_ = open_ & (far > 1e-6)
-            if not open_.any():
+            change = (np.abs((x * step).sum(axis=1)) * asked).max(axis=0)
+            self.theta = np.where(
+                active, self.theta + step * np.minimum(1.0, FAR / np.maximum(change, 1e-9)), self.theta
+            )
+            self.precision = np.where(active[:, None, None], precision, self.precision)
+            active = active & (change > 1e-6)
+            if not active.any():
                 break

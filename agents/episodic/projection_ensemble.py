@@ -11,7 +11,7 @@ learns the sum of the bonuses w that follow, under the action a+ that the agent 
     U(s, a) <- discount (w(s', a+) + U(s', a+)),        a+ = argmax E Z(s', .) + beta (w(s', .) + E U(s', .))
 
 Provenance: of the paper, only the abstract could be read. The method follows the authors' code for VizDoom. By default,
-that also normalises the bonuses, sums them beyond the end of an episode, and has 101 atoms, 10-step returns,
+that code also normalises the bonuses, sums them beyond the end of an episode, and has 101 atoms, 10-step returns,
 prioritised replay and some epsilon-greedy play. This agent has none of these.
 
 References:
@@ -30,8 +30,8 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
 from bandits.registry import register_agent
 
-from ._deep_q import DeepQAgent, Outcomes, of_action
-from ._tabular import episode_of
+from ._deep_q import DeepQAgent, Outcomes, select_outputs
+from ._tabular import require_episodes
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -114,9 +114,10 @@ class ProjectionEnsemble(DeepQAgent):
         greedy = value.argmax(-1)
         exploring = optimistic.argmax(-1)
         next_bonus = bonus.gather(-1, exploring[..., None])[..., 0]
+
         later = self.target(outcomes.next_state, outcomes.next_time)
-        returns = self._returns.mixture(of_action(later[:, Z], greedy))
-        bonuses = self._bonuses.mixture(of_action(later[:, U], exploring))
+        returns = self._returns.mixture(select_outputs(later[:, Z], greedy))
+        bonuses = self._bonuses.mixture(select_outputs(later[:, U], exploring))
         return (
             returns.affine(outcomes.reward, outcomes.discount),
             bonuses.affine(outcomes.discount * next_bonus, outcomes.discount),
@@ -139,7 +140,7 @@ class ProjectionEnsemble(DeepQAgent):
 
 def _return_range(given: Sequence[float] | None, problem: Problem) -> tuple[float, float]:
     """Return the ends of the atoms: those given, or else bounds on the rewards of any part of an episode."""
-    _, episode = episode_of(problem)
+    _, episode = require_episodes(problem)
     if given is not None:
         ends = checks.vector("return_range", given, "end")
         if len(ends) != 2 or ends[0] >= ends[1]:

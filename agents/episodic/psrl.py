@@ -42,7 +42,7 @@ class PSRL(Planner):
         self._bonus = np.zeros_like(self.visits)
 
     def plan(self, t: int) -> None:
-        """Draw a process, and solve it."""
+        """Draw an MDP from the posterior, and solve the MDP."""
         size = len(self._lane)
         won = 1.0 + self.reward_sum
         lost = 1.0 + self.visits - self.reward_sum

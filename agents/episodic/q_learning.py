@@ -31,7 +31,7 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._policy import ScorePolicy
-from ._tabular import find_state, states_of
+from ._tabular import find_state, require_finite_states
 
 __all__ = ["QLearning"]
 
@@ -66,9 +66,10 @@ class QLearning(ScorePolicy):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 0.1, epsilon: float = 0.0) -> None:
-        n_states, episode = states_of(problem)
+        n_states, episode = require_finite_states(problem)
         checks.at_least("c", c, 0)
         checks.within("epsilon", epsilon, "[0, 1]", "it is a share of the rounds")
+
         super().__init__(problem, streams)
         size = streams.size
         self.c = c
@@ -101,6 +102,7 @@ class QLearning(ScorePolicy):
             learn(self.values, self.plays, h - 1, state, played, self._reward, following, weight)
         if h == episode - 1:
             learn(self.values, self.plays, h, self._state, action, feedback.reward, np.zeros(action.size), weight)
+
         self._before[0] = self._state
         self._before[1] = action
         self._reward[:] = feedback.reward

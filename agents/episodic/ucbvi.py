@@ -28,10 +28,9 @@ from bandits import checks
 from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import former_version, register_agent
+from bandits.registry import register_agent
 
 from ._tabular import Planner
-from .ucbvi_practical import PracticalUCBVI
 
 __all__ = ["UCBVI"]
 
@@ -40,12 +39,12 @@ __all__ = ["UCBVI"]
 def lower_values(
     rewards: FloatArray, moves: FloatArray, bonus: FloatArray, values: FloatArray, policy: IntArray
 ) -> None:
-    """Lower the values to what was seen of the process plus the bonus, where they are above it.
+    """Lower each optimistic value to the empirical Bellman backup plus the bonus, if that is smaller.
 
     Args:
         rewards: Mean rewards, (S, K, B).
         moves: How often each next state was seen, (S, K, S, B).
-        bonus: What is added to each value, (S, K, B).
+        bonus: Bonus added to each value, (S, K, B).
         values: Optimistic value of each action, (H, S, K, B).
         policy: The best action, the lowest of equals, (H, S, B).
     """
@@ -99,15 +98,10 @@ class UCBVI(Planner):
         self.values = np.full((len(self.policy), *self.visits.shape), float(len(self.policy)))
 
     def plan(self, t: int) -> None:
-        """Lower the values to what was seen, and choose the largest."""
+        """Update the optimistic values from the data, and make the policy greedy."""
         episode, n_states, n_arms, _ = self.values.shape
         rounds = self._horizon or t + episode - 1
         weight = self.c * episode * math.log(5.0 * n_states * n_arms * rounds / self.delta)
         n = np.maximum(self.visits, 1.0)
         bonus = np.where(self.visits > 0.0, weight / np.sqrt(n), np.inf)
         lower_values(self.reward_sum / n, self.moves, bonus, self.values, self.policy)
-
-
-@former_version(1, of=UCBVI, last_release="0.1.0")
-class _Version1(PracticalUCBVI):
-    """This name meant today's `ucbvi_practical`."""

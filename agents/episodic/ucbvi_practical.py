@@ -45,7 +45,7 @@ class PracticalUCBVI(Planner):
         self.c = c
 
     def plan(self, t: int) -> None:
-        """Solve the mean process with bonuses."""
+        """Solve the empirical MDP with bonuses."""
         n = np.maximum(self.visits, 1.0)
         followed = self.moves.sum(axis=2)
         rewards = np.where(self.visits > 0.0, self.reward_sum / n, 1.0)

@@ -31,8 +31,8 @@ class BudgetPolicy:
 
     Attributes:
         pulls: How often each arm was played, (K, B).
-        paid: Sum of its rewards, as shares of the largest possible one, (K, B).
-        cost: Sum of what it spent of each resource, (D, K, B).
+        paid: Sum of each arm's rewards, as shares of the largest possible reward, (K, B).
+        cost: Each arm's total consumption of each resource, (D, K, B).
     """
 
     uses_horizon = True
@@ -45,6 +45,7 @@ class BudgetPolicy:
         low, self._most = reward_interval(problem)
         if low < 0:
             raise UnsupportedProblem(f"needs rewards of at least 0, got a lower limit of {low:g}")
+
         self._horizon = known_horizon(problem, "to pace its budget", "set a horizon")
         self._budgets = problem.budgets[:, None]
         self._stream = streams.agent
@@ -59,24 +60,24 @@ class BudgetPolicy:
         return left
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        assert feedback.costs is not None  # problems with budgets have them
+        assert feedback.costs is not None  # environments with budgets always report costs
         self.pulls[action, self._lane] += 1.0
         self.paid[action, self._lane] += feedback.reward / self._most
         self.cost[:, action, self._lane] += feedback.costs
 
     def _optimistic(self, t: int, c: float) -> tuple[FloatArray, FloatArray]:
-        """The most that arms can be expected to pay, (K - 1, B), and the least that they spend, (D, K - 1, B)."""
+        """Return upper confidence bounds on rewards, (K - 1, B), and lower bounds on costs, (D, K - 1, B)."""
         n = np.maximum(self.pulls[:-1], 1.0)
         paid = self.paid[:-1] / n
         cost = self.cost[:, :-1] / n
         factor = c * log(t + 1)
-        most = np.minimum(paid + np.sqrt(factor * paid / n) + factor / n, 1.0)
-        least = np.maximum(cost - np.sqrt(factor * cost / n) - factor / n, 0.0)
-        return most, least
+        upper = np.minimum(paid + np.sqrt(factor * paid / n) + factor / n, 1.0)
+        lower = np.maximum(cost - np.sqrt(factor * cost / n) - factor / n, 0.0)
+        return upper, lower
 
     def _follow_plan(self, t: int, value: FloatArray, cost: FloatArray) -> IntArray:
         """Draw an arm from the plan that would last to the end and pay most: (K - 1, B) and (D, K - 1, B) to (B,)."""
-        rounds = max(self._horizon - t + 1, 1)  # a service can have more visitors than it expected
+        rounds = max(self._horizon - t + 1, 1)  # a service can get more requests than its horizon
         plan = best_plan(value, cost, np.maximum(self.left, 1e-9) / rounds)
         return self._stream.categorical(t, np.vstack([plan, np.maximum(1.0 - plan.sum(axis=0), 0.0)]))
 

@@ -9,8 +9,8 @@ and then multiplies v[j] by ``(1 + e)^cost[j]``, where cost is the lower bound o
 ``e = sqrt(log(D + 1) / B)``. Budgets that differ are brought to the smallest, B, by a change of units. Each arm is
 played once at first. The confidence bounds are in ``_budgets.py``.
 
-Provenance: the formulas are from the public program [2], not from the text of [1]. The program [3] has the same ones,
-except for a constant C in the bounds.
+Provenance: the formulas are from the public program [2], not from the text of [1]. The program [3] has the same
+formulas, except for a constant C in the bounds.
 
 References:
     [1] Badanidiyuru, Kleinberg and Slivkins, "Bandits with Knapsacks", FOCS 2013.
@@ -57,20 +57,20 @@ class PrimalDualBwK(BudgetPolicy):
         self.spent = np.zeros((len(self.left) + 1, streams.size))
 
     def _costs(self, t: int) -> tuple[FloatArray, FloatArray]:
-        """Upper bounds on rewards, (K - 1, B), and lower bounds on costs: resources and time, (D + 1, K - 1, B)."""
-        most, least = self._optimistic(t, self.c)
-        return most, np.concatenate([least * self._unit, np.full((1, *most.shape), self._rate)])
+        """Return upper bounds on rewards, (K - 1, B), and lower bounds on costs, time last, (D + 1, K - 1, B)."""
+        rewards, costs = self._optimistic(t, self.c)
+        return rewards, np.concatenate([costs * self._unit, np.full((1, *rewards.shape), self._rate)])
 
     def act(self, t: int, context: Any = None) -> IntArray:
         if t < len(self.pulls):
             return np.full(self._lane.size, t - 1)
-        most, costs = self._costs(t)
+        rewards, costs = self._costs(t)
         price = exponentials(self._step * (self.spent - self.spent.max(axis=0)))
-        return np.asarray((most / (price[:, None] * costs).sum(axis=0)).argmax(axis=0), dtype=np.int64)
+        return np.asarray((rewards / (price[:, None] * costs).sum(axis=0)).argmax(axis=0), dtype=np.int64)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         if t >= len(self.pulls):
-            skips = action == len(self.pulls) - 1  # which costs time only
+            skips = action == len(self.pulls) - 1  # skipping costs only time
             used = self._costs(t)[1][:, np.where(skips, 0, action), self._lane]
             used[:-1, skips] = 0.0
             self.spent += used

@@ -1,9 +1,9 @@
 """Small least-squares problems from their normal equations, one replication at a time, for kernels.
 
 Minimise ``|F x - y|^2`` given the Gram matrix ``G = F'F`` (m, m) and ``v = F'y`` (m,), so that a fit costs the same
-however many observations went in. `least_norm` is the shortest minimiser, by Jacobi's eigenvalue method; `in_box` the
-minimiser in a box around 0, by the active-set method of Stark and Parker: bounds that the solution should leave are
-freed one at a time, and steps that leave the box stop at its wall, which then holds.
+however many observations went in. `solve_least_norm` finds the shortest minimiser, by Jacobi's eigenvalue method;
+`solve_in_box` the minimiser in a box around 0, by the active-set method of Stark and Parker: bounds that the solution
+should leave are freed one at a time, and steps that leave the box stop at its wall, which then holds.
 
 Squaring F squares its condition number: directions in which F is below 1e-6 of its largest singular value count as
 absent, where a solver that sees F itself resolves them down to about 1e-15. Only IEEE arithmetic is used.
@@ -20,7 +20,7 @@ import numpy as np
 from bandits.numerics.kernels import inline, kernel
 from bandits.protocol import FloatArray
 
-__all__ = ["in_box", "least_norm", "residual_sum"]
+__all__ = ["residual_sum", "solve_in_box", "solve_least_norm"]
 
 NEGLIGIBLE = 1e-12  # eigenvalues of G below this share of the largest count as 0
 MOST_SWEEPS = 30  # of Jacobi's method, which needs some six
@@ -38,11 +38,12 @@ def _rotate(matrix: FloatArray, p: int, q: int, cosine: float, sine: float) -> N
 
 @kernel
 def _diagonalise(matrix: FloatArray) -> FloatArray:
-    """Jacobi's eigenvalue method: leave the eigenvalues on the diagonal, and return the eigenvectors as columns."""
+    """Run Jacobi's method: leave the eigenvalues on the diagonal, and return the eigenvectors as columns."""
     m = matrix.shape[0]
     vectors = np.zeros(matrix.shape)
     for i in range(m):
         vectors[i, i] = 1.0
+
     for _ in range(MOST_SWEEPS):
         off, on = 0.0, 0.0
         for i in range(m):
@@ -51,6 +52,7 @@ def _diagonalise(matrix: FloatArray) -> FloatArray:
                 off += matrix[i, j] * matrix[i, j]
         if off <= 1e-34 * on:
             break
+
         for p in range(m - 1):
             for q in range(p + 1, m):
                 if matrix[p, q] == 0.0:
@@ -66,8 +68,8 @@ def _diagonalise(matrix: FloatArray) -> FloatArray:
 
 
 @kernel
-def least_norm(gram: FloatArray, moment: FloatArray) -> FloatArray:
-    """The shortest solution x (m,) of ``gram x = moment``."""
+def solve_least_norm(gram: FloatArray, moment: FloatArray) -> FloatArray:
+    """Return the shortest solution x (m,) of ``gram x = moment``."""
     m = moment.size
     matrix = gram.copy()
     x = np.zeros(moment.size)
@@ -75,6 +77,7 @@ def least_norm(gram: FloatArray, moment: FloatArray) -> FloatArray:
     largest = 0.0
     for i in range(m):
         largest = matrix[i, i] if matrix[i, i] > largest else largest
+
     for i in range(m):
         if matrix[i, i] > NEGLIGIBLE * largest:
             share = 0.0
@@ -88,7 +91,7 @@ def least_norm(gram: FloatArray, moment: FloatArray) -> FloatArray:
 
 @inline
 def _descent(gram: FloatArray, moment: FloatArray, x: FloatArray, i: int) -> float:
-    """Minus half of the gradient in coordinate i."""
+    """Return minus half of the gradient in coordinate i."""
     descent: float = moment[i]
     for j in range(x.size):
         descent -= gram[i, j] * x[j]
@@ -96,8 +99,8 @@ def _descent(gram: FloatArray, moment: FloatArray, x: FloatArray, i: int) -> flo
 
 
 @kernel
-def in_box(gram: FloatArray, moment: FloatArray, bound: FloatArray, x: FloatArray) -> int:
-    """Move x (m,), some start, to the minimiser with ``|x[j]| <= bound[j]``; return the number of steps taken."""
+def solve_in_box(gram: FloatArray, moment: FloatArray, bound: FloatArray, x: FloatArray) -> int:
+    """Move x (m,) from any start to the minimiser with ``|x[j]| <= bound[j]``; return the number of steps taken."""
     m = moment.size
     part = np.empty(gram.shape)
     descent = np.empty(moment.size)
@@ -107,14 +110,16 @@ def in_box(gram: FloatArray, moment: FloatArray, bound: FloatArray, x: FloatArra
         scale = abs(moment[j]) if abs(moment[j]) > scale else scale
         x[j] = bound[j] if x[j] > bound[j] else -bound[j] if x[j] < -bound[j] else x[j]
         state[j] = 1.0 if x[j] >= bound[j] else -1.0 if x[j] <= -bound[j] else 0.0
+
     freed = -1
     for steps in range(20 * m):
-        for i in range(m):  # the step of the free ones; the others stay
+        for i in range(m):  # only free coordinates move
             for j in range(m):
                 free = state[i] == 0.0 and state[j] == 0.0
                 part[i, j] = gram[i, j] if free else 0.0
             descent[i] = _descent(gram, moment, x, i) if state[i] == 0.0 else 0.0
-        step = least_norm(part, descent)
+        step = solve_least_norm(part, descent)
+
         length, wall = 1.0, -1
         for j in range(m):
             if state[j] == 0.0 and abs(x[j] + step[j]) > bound[j]:
@@ -125,12 +130,14 @@ def in_box(gram: FloatArray, moment: FloatArray, bound: FloatArray, x: FloatArra
         for j in range(m):
             if state[j] == 0.0:
                 x[j] += length * step[j]
+
         if wall >= 0:
             state[wall] = 1.0 if step[wall] > 0.0 else -1.0
             x[wall] = state[wall] * bound[wall]
             if wall == freed and length <= 0.0:
                 return steps
             continue
+
         worst = TOLERANCE * scale
         freed = -1
         for i in range(m):
@@ -146,7 +153,7 @@ def in_box(gram: FloatArray, moment: FloatArray, bound: FloatArray, x: FloatArra
 
 @kernel
 def residual_sum(gram: FloatArray, moment: FloatArray, squares: float, x: FloatArray) -> float:
-    """``|F x - y|^2`` from the normal equations and ``squares = |y|^2``, not below 0."""
+    """Return ``|F x - y|^2`` from the normal equations and ``squares = |y|^2``, not below 0."""
     total = squares
     for i in range(x.size):
         row = -2.0 * moment[i]

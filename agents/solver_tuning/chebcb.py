@@ -16,7 +16,7 @@ in units of ``scale``, and the arm is drawn with SquareCB's probabilities from t
 
 When scale changes all arms are fitted anew, else the one that was played. The first round is uniform play.
 
-Four habits of the authors' code are the defaults, and each group can be left:
+Four habits of the authors' code are the defaults, and two parameters switch them off:
 
 - ``least`` is 0, because the code takes the minimum of a buffer of zeros that has not filled up yet (``least="zero"``;
   "observed" takes the least cost so far);
@@ -52,10 +52,10 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._policy import ScorePolicy
-from .._requirements import scalar_context
+from .._requirements import require_scalar_context
 from ..adversarial._adversarial import draw
 from ..contextual.squarecb import inverse_gap_weights
-from ._least_squares import in_box, least_norm, residual_sum
+from ._least_squares import residual_sum, solve_in_box, solve_least_norm
 
 __all__ = ["ChebCB"]
 
@@ -87,7 +87,7 @@ class Fits(NamedTuple):
 
 @kernel
 def chebyshev(context: FloatArray, low: float, high: float, out: FloatArray) -> None:
-    """Chebyshev polynomials of ``2 (context - low) / (high - low) - 1``: context (B,), out (m, B).
+    """Write the Chebyshev polynomials of ``2 (context - low) / (high - low) - 1``: context (B,), out (m, B).
 
     A context outside the interval counts as its nearest end: polynomials explode there, and the sums never forget.
     """
@@ -122,12 +122,12 @@ def refit(
     """Fit theta (m,) of one arm in one lane; return the residual sum of squares, and whether the box was met."""
     matrix = gram.copy()
     target = moment / scale
-    x = least_norm(matrix, target)
+    x = solve_least_norm(matrix, target)
     outside = False
     for i in range(x.size):
         outside |= abs(x[i]) > bound[i]
     if outside:
-        in_box(matrix, target, bound, x)
+        solve_in_box(matrix, target, bound, x)
     copy_vector(x, theta)
     return residual_sum(matrix, target, squares / (scale * scale), x), outside
 
@@ -160,14 +160,16 @@ def learn(
         scale = largest * ratio
         for j in range(m):
             bound[j] = 1.0 / ratio if j == 0 else 2.0 * settings.width * slope / scale / j
+
         for k in range(n_arms):
             if (k == action[b] or scale != state[2, b]) and fits.sums[k, 0, b] > 0.0:
-                left, outside = refit(
+                residual, outside = refit(
                     fits.gram[k, :, :, b], fits.moment[k, :, b], fits.sums[k, 1, b], scale, bound, fits.theta[k, :, b]
                 )
-                fits.residual[k, b] = left
-                state[3, b] = left if outside else 0.0
+                fits.residual[k, b] = residual
+                state[3, b] = residual if outside else 0.0
         state[2, b] = scale
+
         y = prediction[action[b], b]
         target = cost[b] if settings.as_code else cost[b] - 1.0
         state[4, b] += y * y
@@ -178,10 +180,11 @@ def learn(
             fitted = 0.0
             for k in range(n_arms):
                 fitted += fits.residual[k, b]
+
         alpha = settings.logs[1] / (2.0 * scale * (m + 1)) * settings.width * slope
-        rest = state[4, b] - 2.0 * state[5, b] / scale + state[6, b] / (scale * scale) - fitted
-        rest += 2.0 * alpha * alpha * t
-        eta[b] = 2.0 * t * np.sqrt(n_arms * t / (rest if rest > 1e-12 else 1e-12))
+        denominator = state[4, b] - 2.0 * state[5, b] / scale + state[6, b] / (scale * scale) - fitted
+        denominator += 2.0 * alpha * alpha * t
+        eta[b] = 2.0 * t * np.sqrt(n_arms * t / (denominator if denominator > 1e-12 else 1e-12))
 
 
 @register_agent("chebcb", source="Khodak, Chow, Balcan and Talwalkar (2024), ChebCB and its code")
@@ -210,11 +213,12 @@ class ChebCB(ScorePolicy):
     ) -> None:
         if not 1 <= features <= 32:
             raise ValueError(f"features must lie in 1..32, got {features}")
-        self._low, self._high = scalar_context(problem)
+        self._low, self._high = require_scalar_context(problem)
         if problem.reward_range is None:
             raise UnsupportedProblem(
                 "needs rewards in a known interval, got none: costs are measured from its upper end"
             )
+
         super().__init__(problem, streams)
         self._top = problem.reward_range[1]
         n_arms = problem.n_arms
@@ -224,6 +228,7 @@ class ChebCB(ScorePolicy):
         self._as_code = residual == "code"
         self._logs = np.array([1.0 + log(float(m)), np.pi + 2.0 / np.pi * log(2.0 * m + 1.0)])
         self._stream = streams.agent
+
         self.theta = np.zeros((n_arms, m, size))
         self.eta = np.zeros(size)
         self.p = np.empty((n_arms, size))

@@ -1,6 +1,6 @@
 """Plays one value in every round: the relaxation parameter, or any other number that an arm stands for.
 
-The best of these in hindsight is what learners without a context compete with.
+The best fixed value in hindsight is what learners without a context compete with.
 """
 
 from __future__ import annotations
@@ -45,4 +45,4 @@ class FixedOmega:
         return self._action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        """Nothing to learn."""
+        """Ignore the feedback."""

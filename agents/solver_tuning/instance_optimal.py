@@ -1,7 +1,7 @@
 """Instance-optimal oracle: plays what theory says is best for the round's context.
 
-The oracle of `oracle` knows the outcome of the round; this one knows only what the context tells, and the theory of the
-environment. For `relaxation` that is the omega of the grid with the least spectral radius for the round's matrix
+The oracle of `oracle` knows the outcome of the round; this oracle knows only what the context tells, and the theory of
+the environment. For `relaxation` that is the omega of the grid with the least spectral radius for the round's matrix
 (Young's omega*, as near as the grid allows), whatever the right-hand side. In other environments the two oracles are
 the same.
 """
@@ -23,7 +23,7 @@ __all__ = ["InstanceOptimal"]
 class InstanceOptimal(Oracle):
     """Instance-optimal oracle: plays the theoretically best arm for the context, not knowing the outcome."""
 
-    leaves_out_arms = False  # what the context tells is a single arm, which may be away
+    leaves_out_arms = False  # the context gives a single arm, which may be asleep
     plays_lists = False
 
     def __init__(self, problem: Problem, streams: Streams) -> None:

@@ -11,10 +11,10 @@ the least is 0 (iterations - 1 for a solver), a learner in its round t plays p:
 
 Unlike in `tsallis_inf`, losses need not lie in [0, 1]: their mean becomes the unit.
 
-The code of [1] finds x by exactly 20 Newton steps, the first ones from x = -1, and draws uniformly where the result
-is no distribution, with p still the weight. ``newton="code"`` does so, starting from the x of the learner's round
-before: started from -1 in every round, as one may also read it, the steps diverge for most rounds and play is
-uniform. ``newton="exact"`` solves to the last digits.
+The code of [1] finds x by exactly 20 Newton steps, initially from x = -1. If the resulting p does not sum to 1, that
+code draws uniformly, but still divides the loss by p. ``newton="code"`` does the same, and starts from the x of the
+learner's previous round. The code can also be read as restarting from -1 in every round, but then the steps diverge in
+most rounds, and play is uniform. ``newton="exact"`` solves to the last digits.
 
 References:
     [1] Khodak, Chow, Balcan and Talwalkar, "Learning to Relax: Setting Solver Parameters Across a Sequence of Linear
@@ -36,7 +36,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._requirements import scalar_context
+from .._requirements import require_scalar_context
 from ..adversarial._adversarial import draw
 from ..adversarial.tsallis_inf import solve
 
@@ -48,7 +48,7 @@ _SUM_TOLERANCE = 1e-8  # how far a sum may be from 1 to pass for a distribution
 
 @kernel
 def nearest(context: FloatArray, centres: FloatArray, out: IntArray) -> None:
-    """Index of the nearest centre, the lower of equals: context (B,), centres (m,), out (B,)."""
+    """Write the index of the nearest centre, the lower of equals: context (B,), centres (m,), out (B,)."""
     for b in range(context.size):
         best = abs(context[b] - centres[0])
         chosen = 0
@@ -60,10 +60,10 @@ def nearest(context: FloatArray, centres: FloatArray, out: IntArray) -> None:
 
 
 @kernel
-def gather(loss_sum: FloatArray, rounds: FloatArray, total: FloatArray, bin_of: IntArray, out: FloatArray) -> None:
-    """``eta loss_sum / scale`` of each lane's learner: loss_sum (m, K, B), rounds and total (m, B), out (K, B)."""
-    for b in range(bin_of.size):
-        i = bin_of[b]
+def scale_losses(loss_sum: FloatArray, rounds: FloatArray, total: FloatArray, bins: IntArray, out: FloatArray) -> None:
+    """Write ``eta loss_sum / scale`` of each lane's bin: loss_sum (m, K, B), rounds and total (m, B), out (K, B)."""
+    for b in range(bins.size):
+        i = bins[b]
         scale = total[i, b] / rounds[i, b] if total[i, b] > 0.0 else 1.0
         factor = 2.0 / np.sqrt(rounds[i, b] + 1.0) / scale
         for k in range(out.shape[0]):
@@ -71,10 +71,10 @@ def gather(loss_sum: FloatArray, rounds: FloatArray, total: FloatArray, bin_of: 
 
 
 @kernel
-def newton_as_code(scaled: FloatArray, rounds: FloatArray, bin_of: IntArray, x: FloatArray, p: FloatArray) -> None:
-    """Twenty steps from the learner's last x (m, B), for scaled losses (K, B); where p is no distribution, so be it."""
-    for b in range(bin_of.size):
-        i = bin_of[b]
+def newton_as_code(scaled: FloatArray, rounds: FloatArray, bins: IntArray, x: FloatArray, p: FloatArray) -> None:
+    """Take twenty Newton steps from the bin's last x (m, B), for scaled losses (K, B). p may not sum to 1."""
+    for b in range(bins.size):
+        i = bins[b]
         eta = 2.0 / np.sqrt(rounds[i, b] + 1.0)
         for _ in range(_CODE_STEPS):
             total, slope = 0.0, 0.0
@@ -87,8 +87,8 @@ def newton_as_code(scaled: FloatArray, rounds: FloatArray, bin_of: IntArray, x: 
 
 
 @kernel
-def uniform_where_broken(p: FloatArray, out: FloatArray) -> None:
-    """Copy distributions, and put 1 for every arm where p is none: both (K, B)."""
+def repair_distributions(p: FloatArray, out: FloatArray) -> None:
+    """Copy p (K, B) to ``out``, but write equal weights in the lanes where p does not sum to 1."""
     for b in range(p.shape[1]):
         total = 0.0
         for k in range(p.shape[0]):
@@ -103,14 +103,14 @@ def absorb(
     action: IntArray,
     loss: FloatArray,
     p: FloatArray,
-    bin_of: IntArray,
+    bins: IntArray,
     loss_sum: FloatArray,
     rounds: FloatArray,
     total: FloatArray,
 ) -> None:
     """Add the round to each lane's learner; a weight that overflows counts as 1e300."""
     for b in range(action.size):
-        i, a = bin_of[b], action[b]
+        i, a = bins[b], action[b]
         estimate = loss_sum[i, a, b] + (loss[b] / p[a, b] if loss[b] > 0.0 else 0.0)
         loss_sum[i, a, b] = estimate if estimate < 1e300 else 1e300
         rounds[i, b] += 1.0
@@ -139,12 +139,14 @@ class TsallisINFBinned:
             raise UnsupportedProblem(
                 "needs rewards in a known interval, got none: losses are measured from its upper end"
             )
+
         self._top = problem.reward_range[1]
-        low, high = scalar_context(problem) if bins > 1 else (0.0, 1.0)
+        low, high = require_scalar_context(problem) if bins > 1 else (0.0, 1.0)
         self.centres = low + (high - low) * (np.arange(bins) + 0.5) / bins
         n_arms, size = problem.n_arms, streams.size
         self._stream = streams.agent
         self.newton = newton
+
         self.loss_sum = np.zeros((bins, n_arms, size))
         self.rounds = np.zeros((bins, size))
         self.total = np.zeros((bins, size))
@@ -158,10 +160,10 @@ class TsallisINFBinned:
     def act(self, t: int, context: Any = None) -> IntArray:
         if self.centres.size > 1:
             nearest(context[0], self.centres, self._bin)
-        gather(self.loss_sum, self.rounds, self.total, self._bin, self._scaled)
+        scale_losses(self.loss_sum, self.rounds, self.total, self._bin, self._scaled)
         if self.newton == "code":
             newton_as_code(self._scaled, self.rounds, self._bin, self.x, self.p)
-            uniform_where_broken(self.p, self._weights)
+            repair_distributions(self.p, self._weights)
         else:
             solve(self._scaled, 1.0, np.ones(self._bin.size), self.p)
             self._weights[:] = self.p

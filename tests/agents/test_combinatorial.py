@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from bandits import Feedback, Problem, Streams, agent, environment, register_agent, simulate
-from bandits.agents.combinatorial.mnl_ucb import highest_attractions
+from bandits.agents.combinatorial.mnl_ucb import write_attraction_bounds
 from bandits.errors import PlayError, UnsupportedProblem
 from bandits.registry import lookup
 
@@ -135,7 +135,7 @@ def test_the_attractions_of_mnl_ucb_by_hand():
     arms = [[0, -1]] * 4 + [[0, 1]]
     player = after_lists("mnl_ucb", [[1, np.nan], [1, np.nan], [0, np.nan], [1, np.nan], [0, 0]], arms, problem, c=0.01)
     most = np.empty((3, 2))
-    highest_attractions(player.total, player.epochs, player.epoch, player.c, most)
+    write_attraction_bounds(player.total, player.epochs, player.epoch, player.c, most)
     assert most[:, 0] == pytest.approx([1.0, 0.01823, 1.0], rel=1e-3)
     assert player.act(6)[:, 0].tolist() == [0, 2]  # 9 0.018 is less than either brings
 

@@ -6,17 +6,17 @@ import numpy as np
 import pytest
 from scipy.optimize import lsq_linear
 
-from bandits.agents.solver_tuning._least_squares import in_box, least_norm, residual_sum
+from bandits.agents.solver_tuning._least_squares import residual_sum, solve_in_box, solve_least_norm
 
 
 def fit(features, y):
-    return least_norm(features.T @ features, features.T @ y)
+    return solve_least_norm(features.T @ features, features.T @ y)
 
 
 def boxed(features, y, bound, start=None):
     m = features.shape[1]
     x = fit(features, y) if start is None else np.array(start, dtype=np.float64)
-    steps = in_box(features.T @ features, features.T @ y, bound, x)
+    steps = solve_in_box(features.T @ features, features.T @ y, bound, x)
     assert steps < 20 * m, "the active-set method did not end"
     return x
 
