@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Mapping, Sequence, Sized
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Any, get_args
@@ -29,7 +29,7 @@ from bandits.simulation.unbatched import check_environment
 from ..stochastic._arms import Arms
 from ..stochastic.arms import AnyArms
 from ._feedback_graph import Graphs, build_graphs, has_random_graph, matrix_rows, warn_of_unobserved_arms
-from ._given_graph import BuiltIn, rename_sd, resolve
+from ._given_graph import BuiltIn, resolve
 from ._topologies import check_pairs
 
 SIMILAR = "similar"
@@ -50,10 +50,10 @@ def store_graph(parameters: Mapping[str, Any]) -> dict[str, Any]:
 
     Only that needs the arms of the inner environment. So a stored declaration can be read without its data.
     """
-    given = rename_sd(parameters)
+    given = dict(parameters)
     graphs = given["graphs"] if isinstance(given.get("graphs"), list | tuple) else [given.get("graph")]
     is_sigma_stored = isinstance(given.get("sigma"), int | float | list | tuple | None)
-    n_names = len(given["arm_names"]) if isinstance(given.get("arm_names"), Sized) else math.inf
+    n_names = len(given["arm_names"]) if isinstance(given.get("arm_names"), list | tuple | np.ndarray) else math.inf
     if "of" in given and not (is_sigma_stored and all(_is_stored(graph, n_names) for graph in graphs)):
         return _fit_to_arms(given, build_inner(given["of"], Streams(0, 2)).problem)
 
@@ -157,7 +157,8 @@ class LayerGraphs:
 
     def _read_graphs(self) -> Graphs:
         problem = self._inner.problem
-        read = dict.fromkeys(self._parameters) | {"sigma": 1.0} | _fit_to_arms(self._parameters, problem)
+        read: dict[str, Any] = {**dict.fromkeys(self._parameters), "sigma": 1.0}
+        read |= _fit_to_arms(self._parameters, problem)
         if read["draw"] and not has_random_graph(read):
             raise ValueError(f"draw={read['draw']!r} selects a random graph. Remove draw, or use graph='random'.")
         if read["edge_sd"] is not None and self._parameters["sigma"] is not None:
