@@ -28,41 +28,41 @@ from bandits.io.tables.files import is_file, read_table
 from bandits.io.tables.identifiers import without_identifiers
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
-from bandits.registry import former_version, register_environment
+from bandits.registry import register_environment
 
 from .._base import FromTable
-from .._identifiers import columns_with_identifiers, has_default_features, with_identifier_digest
+from .._identifiers import add_identifier_digest, has_default_features, list_former_features
 
 __all__ = ["Labels"]
 
 
 @lru_cache(maxsize=4)
-def spring(side: int) -> tuple[FloatArray, FloatArray]:
-    """Items on a square, (side^2, 2), and their labels, by the classical method of Runge and Kutta."""
+def simulate_springs(side: int) -> tuple[FloatArray, FloatArray]:
+    """Return a grid of oscillators, (side^2, 2), and their labels, integrated by the classical Runge-Kutta method."""
     k, w = (grid.ravel() for grid in np.meshgrid(np.linspace(1, 3, side), np.linspace(0, 2, side), indexing="ij"))
     state = np.stack([np.full(k.size, 0.5), np.zeros(k.size)])
     h = 0.02
     highest = state[0].copy()
 
-    def change(t: float, now: FloatArray) -> FloatArray:
-        return np.stack([now[1], 0.5 * np.cos(w * t) - k * now[0] - 0.5 * now[1]])
+    def derivative(t: float, y: FloatArray) -> FloatArray:
+        return np.stack([y[1], 0.5 * np.cos(w * t) - k * y[0] - 0.5 * y[1]])
 
     for step in range(1000):
         t = h * step
-        a = change(t, state)
-        b = change(t + h / 2, state + h / 2 * a)
-        c = change(t + h / 2, state + h / 2 * b)
-        d = change(t + h, state + h * c)
+        a = derivative(t, state)
+        b = derivative(t + h / 2, state + h / 2 * a)
+        c = derivative(t + h / 2, state + h / 2 * b)
+        d = derivative(t + h, state + h * c)
         state = state + h / 6 * (a + 2 * b + 2 * c + d)
         highest = np.maximum(highest, state[0])
     return np.stack([k, w], axis=1), highest
 
 
 @lru_cache(maxsize=4)
-def of_table(
+def read_pool(
     data: str, label: str | None, features: tuple[str, ...] | None, digest: str | None, decimal: str | None
 ) -> tuple[FloatArray, FloatArray, str | None]:
-    """Items, labels, and what was assumed while the file was read."""
+    """Read the items and labels of a table, with a note on what was assumed."""
     table = read_table(data, digest, decimal)
     label = table.label_column(label, "labels")
     names = list(features or ())
@@ -92,7 +92,7 @@ class Labels(FromTable):
     regret_unknown = True  # there is nothing to gain by a label itself
     leading_metric = "error"
     note = "labels: error is the squared error of the model, as a share of the squared labels."
-    resolve = staticmethod(with_identifier_digest)
+    resolve = staticmethod(add_identifier_digest)
     differs_between_versions = staticmethod(has_default_features)
     _keeps_identifiers = False
 
@@ -112,13 +112,14 @@ class Labels(FromTable):
         if is_file(data):
             names = None if features is None else tuple(features)
             if self._keeps_identifiers and names is None:
-                names = columns_with_identifiers(data, digest, decimal, label)
-            items, self._labels, more = of_table(data, label, names, digest, decimal)
-            self._add_to_note(more)
+                names = list_former_features(data, digest, decimal, label)
+            items, self._labels, table_note = read_pool(data, label, names, digest, decimal)
+            self._add_to_note(table_note)
         elif data == "spring" and side >= 1:
-            items, self._labels = spring(side)
+            items, self._labels = simulate_springs(side)
         else:
             raise ValueError(f"data must be spring (with side at least 1) or a file, got data='{data}' and side={side}")
+
         self._noise = streams.reward
         self._sd = sd
         self._agent: SupportsEstimate | None = None
@@ -129,7 +130,7 @@ class Labels(FromTable):
         """Record the agent whose model is evaluated.
 
         Raises:
-            UnsupportedProblem: The agent has none.
+            UnsupportedProblem: The agent has no method ``estimate``.
         """
         if not supports(agent, SupportsEstimate):
             raise UnsupportedProblem(
@@ -141,15 +142,8 @@ class Labels(FromTable):
         return Feedback(self._labels[action] + self._sd * self._noise.normal(t), self._unknown)
 
     def log(self, t: int) -> dict[str, FloatArray]:
-        """Column ``error``: the relative squared error of the agent's model."""
+        """Return the column ``error``: the relative squared error of the agent's model."""
         if self._agent is None:
             return {"error": self._unknown}
-        off = self._agent.estimate() - self._labels[:, None]
-        return {"error": (off**2).sum(axis=0) / (self._labels**2).sum()}
-
-
-@former_version(0, last_release="0.3.0")
-class _Version0(Labels):
-    """Identifiers and row numbers were features."""
-
-    _keeps_identifiers = True
+        residual = self._agent.estimate() - self._labels[:, None]
+        return {"error": (residual**2).sum(axis=0) / (self._labels**2).sum()}
