@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import inspect
-import re
 from collections.abc import Callable
 from functools import partial
 from typing import Any, Literal, get_type_hints
@@ -16,14 +15,13 @@ from bandits.numerics.capture import interpret_if, launch
 from bandits.numerics.kernels import HUGE, argmax, argmax_random, kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
+from bandits.text.docstrings import inherit_descriptions, list_keyword_parameters
 
 __all__ = ["Family", "ScorePolicy", "Tie", "leave_out"]
 
 Tie = Literal["first", "random"]
 
 _UNWRITTEN = -3.0 * HUGE  # no formula gives this index
-_ARGS_HEADING = "\n\nArgs:\n"
-_BEFORE_ENTRY = r"\n(?= {4}\S)"  # an entry under "Args" is indented by four spaces, and its further lines by more
 
 
 class Family:
@@ -38,7 +36,7 @@ class Family:
     def __init_subclass__(cls) -> None:
         if "**shared" in str(inspect.signature(cls)):
             _inherit_parameters(vars(cls)["__init__"], super(cls, cls).__init__)
-        _inherit_descriptions(cls)
+        inherit_descriptions(cls)
 
 
 def _inherit_parameters(constructor: Any, base_constructor: Any) -> None:
@@ -47,52 +45,11 @@ def _inherit_parameters(constructor: Any, base_constructor: Any) -> None:
     parameters = [
         parameter for parameter in signature.parameters.values() if parameter.kind is not parameter.VAR_KEYWORD
     ]
-    for inherited in _list_keyword_parameters(base_constructor):
+    for inherited in list_keyword_parameters(base_constructor):
         if inherited.name not in signature.parameters:
             parameters.append(inherited)
             constructor.__annotations__[inherited.name] = get_type_hints(base_constructor).get(inherited.name, Any)
     constructor.__signature__ = signature.replace(parameters=parameters)
-
-
-def _inherit_descriptions(cls: type) -> None:
-    """Add to a class's docstring the descriptions of the keyword-only parameters that only a base class describes."""
-    declared = _read_descriptions(cls)
-    inherited: dict[str, str] = {}
-    for base in reversed(cls.__mro__[1:]):  # the nearest base class comes last, and wins
-        inherited.update(_read_descriptions(base))
-
-    missing = []
-    for parameter in _list_keyword_parameters(cls):
-        if parameter.name in inherited and parameter.name not in declared:
-            missing.append(inherited[parameter.name])
-
-    if cls.__doc__ and missing:
-        before, _, after = _split_docstring(cls)
-        cls.__doc__ = before + _ARGS_HEADING + "\n".join([*declared.values(), *missing]) + after
-
-
-def _list_keyword_parameters(function: Callable[..., Any]) -> list[inspect.Parameter]:
-    """Return the keyword-only parameters of a function or class."""
-    parameters = inspect.signature(function).parameters.values()
-    return [parameter for parameter in parameters if parameter.kind is parameter.KEYWORD_ONLY]
-
-
-def _read_descriptions(cls: type) -> dict[str, str]:
-    """Return the entries under "Args" in a class's docstring, by the name of their parameter."""
-    _, entries, _ = _split_docstring(cls)
-    descriptions = {}
-    for entry in re.split(_BEFORE_ENTRY, entries):
-        if entry:
-            name, _, _ = entry.partition(":")
-            descriptions[name.strip()] = entry
-    return descriptions
-
-
-def _split_docstring(cls: type) -> tuple[str, str, str]:
-    """Split a class's docstring into the text before "Args", the entries of that section, and the text after it."""
-    before, _, rest = inspect.cleandoc(cls.__doc__ or "").partition(_ARGS_HEADING)
-    entries, blank_line, after = rest.partition("\n\n")
-    return before, entries, blank_line + after
 
 
 @kernel

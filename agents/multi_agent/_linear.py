@@ -16,6 +16,7 @@ from bandits.numerics.kernels import kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
+from .._policy import Family
 from ..stochastic._rewards import reward_scale
 from ._population import required
 
@@ -127,7 +128,7 @@ def choose_optimistic(
     return action
 
 
-class LinearLearners:
+class LinearLearners(Family):
     """Learners that play LinUCB, all in every round or one at a time.
 
     Args:

@@ -17,6 +17,7 @@ from bandits.network.edges import Edges
 from bandits.network.schedule import ActiveLinks
 from bandits.numerics.streams import Streams
 from bandits.protocol import Abilities, Agent, BoolArray, Bound, Feedback, FloatArray, IntArray, Problem
+from bandits.text.docstrings import inherit_descriptions
 
 from .._base import BaseEnvironment
 from ._bandits import Bandits
@@ -63,6 +64,9 @@ class Team(BaseEnvironment):
     """
 
     naming_parameters = ("learner_names",)
+
+    def __init_subclass__(cls) -> None:
+        inherit_descriptions(cls)
 
     def __init__(
         self,

@@ -46,7 +46,7 @@ from bandits.simulation.agent_log import unwrap
 from bandits.simulation.declarations import ignored_traits
 from bandits.simulation.instances import SupportsDrawnGraphs
 from bandits.simulation.outcomes import why_no_outcomes
-from bandits.simulation.specs import Spec
+from bandits.simulation.specs import Spec, plain
 from bandits.simulation.unbatched import build_batched
 from bandits.simulation.wrappers.learner_streams import LearnerStreams
 
@@ -86,8 +86,13 @@ class MultiAgent(Team):
 
     @staticmethod
     def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
-        """Replace a graph by its gossip matrix."""
-        return resolve(parameters, default_size=None)
+        """Replace a graph by its gossip matrix, and the arrays in ``per_bandit`` by lists."""
+        resolved = resolve(parameters, default_size=None)
+        if (table := plain(parameters.get("per_bandit"))) is not None:
+            if not isinstance(table, Mapping) or not all(isinstance(row, list) and row for row in table.values()):
+                raise ValueError(f"per_bandit must be like {{'means': [[0.1, 0.9], [0.8, 0.2]]}}, got {table!r:.60}")
+            resolved["per_bandit"] = table
+        return resolved
 
     def __init__(
         self,
@@ -272,9 +277,6 @@ def _specify_bandits(
             n_bandits = max(assignment or [0]) + 1
         return [of] * checks.at_least("n_bandits", n_bandits, 1)
 
-    is_table = isinstance(per_bandit, Mapping) and all(isinstance(row, list) and row for row in per_bandit.values())
-    if not is_table:
-        raise ValueError(f"per_bandit must be like {{'means': [[0.1, 0.9], [0.8, 0.2]]}}, got {per_bandit!r:.60}")
     for name, values in per_bandit.items():
         n_bandits = checks.implied("n_bandits", n_bandits, len(values), f"per_bandit['{name}']")
         if any(isinstance(value, str) and Path(value).is_file() for value in values):

@@ -274,7 +274,8 @@ def test_its_context_is_what_the_problem_says(spec: Spec, size: int):
     assert isinstance(facts, Context)
     assert type(facts.n_features) is int
     assert facts.n_features >= 1
-    shape = (facts.n_features, problem.n_arms, size) if facts.per_arm else (facts.n_features, size)
+    lanes = (problem.n_learners, size) if problem.context_per_learner else (size,)
+    shape = (facts.n_features, problem.n_arms, *lanes) if facts.per_arm else (facts.n_features, *lanes)
     for t, action in enumerate(any_actions(env, size=size), start=1):
         context = env.observe(t)
         assert type(context) is np.ndarray

@@ -87,7 +87,7 @@ def test_columns_are_present_where_the_page_says(schemas):
         elif present.startswith("`--trace`"):
             assert having == {("bernoulli", ("trace",))}
         elif present.startswith("`--per-learner`"):
-            assert having == {(name, ("pulls", "learners")) for name in ("channels", "collaborative")}
+            assert having == {(name, ("pulls", "learners")) for name in ("channels", "collaborative", "multi_agent")}
         else:
             assert {environment for environment, _ in having} == set(re.findall(r"`(\w+)`", present)), name
 
