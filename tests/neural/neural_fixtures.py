@@ -97,6 +97,7 @@ def no_workers():
     """Small runs play trials of plug-ins in this process, as they play the package's; test_jobs.py has workers."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("bandits.neural.trials.job.TrialJob.built_in", True)
+        patch.setattr("bandits.neural.trials.job.TrialJob.user_code", ())  # only workers record its inputs
         yield
 
 

@@ -378,7 +378,7 @@ def test_an_agent_is_paired_with_its_replaced_results(bandits, study):
     for runs in (["out", "out/replaced/1"], ["out/replaced/1", "out"]):
         [pair] = bandits("compare", *runs, "--agents", "mine", "--json").json["pairs"]
         assert (pair["agent"], pair["other"], abs(pair["gain"])) == ("mine (replaced/1)", "mine", 10)
-    assert bandits("report", "out", "out/replaced/1", "--out", "both.html").code == 0
+    assert bandits("report", "out", "out/replaced/1").code == 0
 
 
 def test_results_from_before_a_forced_rerun_never_come_back(monkeypatch):
