@@ -5,29 +5,33 @@
 The first 3,000 rounds are exact. Then ln t grows in steps. At each step the agent's own `act` explores, round by round,
 until its test passes; the exploitation rounds up to the next step are drawn as one Gaussian sum. This approximation
 does not charge wrong exploitation after round 3,000, and does not test between steps. From t = 1e15 on, only the
-exploration level f(t) grows. Two minutes on one core.
+exploration level f(t) grows. One minute on one core.
 """
 
 import math
 from itertools import pairwise
 
 import numpy as np
-from lp_slopes import INSTANCES
 from scipy import stats
 
 from bandits import Streams, agent, environment
+from bandits.experiments import WORKED_INSTANCES
 
 SEED = 6400
 REPLICATIONS = 32
 EXACT_ROUNDS = 3000
-STEP = 0.25  # of ln t
+STEP = 1.0  # of ln t
 LAST_LEVEL = math.log(1e15)  # counts of rounds stay exact in a float64
-EXPONENTS = (10, 30, 100)  # of the horizons, to base 10
+EXPONENTS = (15, 50)  # of the horizons, to base 10
 
 # Any split of the plays within a clique solves the linear program.
 SEVERAL_SOLUTIONS = environment(
     "gaussian_side_observations", means=[1.0] + [0.5] * 15, graph=np.arange(1, 16).reshape(3, 5).tolist()
 )
+INSTANCES = {
+    "three cliques: several solutions": SEVERAL_SOLUTIONS,
+    "4 arms without edges": WORKED_INSTANCES["E1"],
+}
 
 
 class FastForward:
@@ -81,8 +85,8 @@ class FastForward:
 def main():
     levels = np.array(EXPONENTS) * math.log(10)
     spans = " | ".join(f"slope, 1e{first} to 1e{last}" for first, last in pairwise(EXPONENTS))
-    print(f"| instance | {spans} |\n|---|--:|--:|")
-    for title, instance in (INSTANCES | {"three cliques: several solutions": SEVERAL_SOLUTIONS}).items():
+    print(f"| instance | {spans} |\n|---|" + "--:|" * (len(EXPONENTS) - 1))
+    for title, instance in INSTANCES.items():
         runs = FastForward(instance)
         regrets = [runs.advance_to(level) for level in levels]
         constant = instance.build(Streams()).bound().constants[0]

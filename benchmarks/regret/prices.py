@@ -4,7 +4,7 @@
 
 The oldest version has no such rule. The next one applies it wherever two arms have had exactly the same lowest reward.
 DIAMONDS is the table `diamonds` of ggplot2 as a CSV file. On tables, regret is against the best arm of each row, which
-no agent can know, so ratios are nearer to 1. Four minutes on one core.
+no agent can know, so ratios are nearer to 1. Three minutes on one core.
 """
 
 import sys

@@ -2,7 +2,7 @@
 
     python benchmarks/regret/tour_controls.py
 
-Two minutes on one core.
+One minute on one core.
 """
 
 from tuned_controls import (
