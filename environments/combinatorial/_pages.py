@@ -17,9 +17,9 @@ from bandits.io.tables.files import is_file, read_table
 from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray
 
-from ..contextual._clicks import ClickLog, click_log
+from ..contextual._clicks import ClickLog, read_click_log
 
-__all__ = ["BUILT_IN", "LIMITS", "PageLog", "page_log"]
+__all__ = ["BUILT_IN", "LIMITS", "PageLog", "read_page_log"]
 
 BUILT_IN = "shop_like"
 
@@ -38,8 +38,8 @@ class PageLog:
         place: Number of the place of each row, 0..M-1, (n,).
         position: Name of the column with the places.
         places: Names of the places, in order.
-        pairs: The log as if an arm at another place were another arm: number ``place K + arm``. Its propensities are
-            those of a row that could have been of any place.
+        pairs: The log with each pair of place and arm as one arm, numbered ``place * K + arm``. Its propensities
+            include the probability that a row has this place.
     """
 
     arms: ClickLog
@@ -51,17 +51,17 @@ class PageLog:
     @property
     def rounds(self) -> int:
         """Pages that any policy can show before it has used up the log; 0 if an arm was never shown at some place."""
-        all_there = len(np.unique(self.pairs.action)) == len(self.arms.arms) * len(self.places)
-        return int(self.pairs.rounds) if all_there else 0
+        has_all_pairs = len(np.unique(self.pairs.action)) == len(self.arms.arms) * len(self.places)
+        return int(self.pairs.rounds) if has_all_pairs else 0
 
     def about(self) -> dict[str, Any]:
         """Summarise the log in plain data, as `ClickLog.about` does, but with the rewards of a whole slate."""
         rewards = [self.arms.reward[self.place == m] for m in range(len(self.places))]
         by_place = dataclasses.replace(self.arms, action=self.place, arms=self.places)
         return self.arms.about() | {
-            "mean": float(sum(of_place.mean() for of_place in rewards)),
-            "mean_error": float(np.sqrt(sum(of_place.var() / len(of_place) for of_place in rewards))),
-            "largest": float(sum(of_place.max() for of_place in rewards)),
+            "mean": float(sum(at_place.mean() for at_place in rewards)),
+            "mean_error": float(np.sqrt(sum(at_place.var() / len(at_place) for at_place in rewards))),
+            "largest": float(sum(at_place.max() for at_place in rewards)),
             "rounds": self.rounds,
             "features": [],
             "rule": None,
@@ -72,25 +72,26 @@ class PageLog:
 
 
 @lru_cache(maxsize=4)
-def page_log(
+def read_page_log(
     data: str, action: str, reward: str, propensity: str | None, position: str, digest: str | None, decimal: str | None
 ) -> PageLog:
     """Read a log; the arguments are those of `LoggedPages`."""
     if data == BUILT_IN:
-        return shop_like()
+        return draw_shop_log()
     if not is_file(data):
         raise ValueError(f"data must be a file with a row for each position of a slate, or {BUILT_IN}, got '{data}'")
-    log = click_log(data, action, reward, propensity, (position,), digest, decimal)  # checks propensities in each place
+    # checks propensities in each place
+    log = read_click_log(data, action, reward, propensity, (position,), digest, decimal)
     names, place = read_table(data, digest, decimal).choices(position, "place")
     if not 2 <= len(names) <= len(log.arms):
         raise ValueError(
             f"{data}: column '{position}' has {len(names)} positions for {len(log.arms)} arms, expected at least 2 "
             "positions, and no more positions than arms"
         )
-    return _with_places(log, place, position, tuple(map(str, names)))
+    return _add_positions(log, place, position, tuple(map(str, names)))
 
 
-def _with_places(log: ClickLog, place: IntArray, position: str, places: tuple[str, ...]) -> PageLog:
+def _add_positions(log: ClickLog, place: IntArray, position: str, places: tuple[str, ...]) -> PageLog:
     share = np.bincount(place) / len(place)
     pairs = dataclasses.replace(
         log, features=None, action=place * len(log.arms) + log.action, propensity=log.propensity * share[place]
@@ -98,10 +99,10 @@ def _with_places(log: ClickLog, place: IntArray, position: str, places: tuple[st
     return PageLog(log, place, position, places, pairs)
 
 
-def shop_like(n_rows: int = 30_000, seed: int = 0x5409) -> PageLog:
+def draw_shop_log(n_rows: int = 30_000, seed: int = 0x5409) -> PageLog:
     """Draw the synthetic log of a shop: 8 articles in slates of 3, whose lower positions are examined less often.
 
-    The shop has shown some articles more often than others, and its best one rarely.
+    The shop has shown some articles more often than others, and its best article rarely.
     """
     attraction = np.array([0.02, 0.10, 0.03, 0.02, 0.08, 0.04, 0.02, 0.12])
     shares = np.array([0.2, 0.15, 0.15, 0.15, 0.1, 0.1, 0.1, 0.05])
@@ -111,4 +112,4 @@ def shop_like(n_rows: int = 30_000, seed: int = 0x5409) -> PageLog:
     clicked = rows.bernoulli(2, attraction[shown] * np.array([1.0, 0.6, 0.4])[place]).astype(np.float64)
     articles = ("belt", "boots", "cap", "gloves", "jacket", "jeans", "scarf", "shirt")
     log = ClickLog(BUILT_IN, None, shown, clicked, shares[shown], articles, columns=("article", "click"))
-    return _with_places(log, place, "place", ("top", "middle", "bottom"))
+    return _add_positions(log, place, "place", ("top", "middle", "bottom"))

@@ -22,13 +22,13 @@ from .._base import FromTable
 from ._row_order import RowOrder
 from ._scores import ListedScores
 
-__all__ = ["DrawnRows", "Pairs", "Rows", "TableRows", "context_of", "empty_context", "imputed", "show"]
+__all__ = ["DrawnRows", "Pairs", "Rows", "TableRows", "allocate_context", "context_of", "impute_mean", "show"]
 
 
 class Pairs(NamedTuple):
-    """Features of each arm in each row: the products of those of a user, (n, u), and of an item, (K, v).
+    """Features of each arm in each row: the products of user features (n, u) and item features (K, v).
 
-    If ``rated`` lists the items of each user, only these have features: those of the other items are 0.
+    If ``rated`` lists the items of each user, the features of all other items are 0.
     """
 
     users: FloatArray
@@ -41,7 +41,7 @@ Rows = FloatArray | SparseRows | Pairs  # the contexts of a table
 
 @kernel
 def show_pairs(users: FloatArray, items: FloatArray, row: IntArray, context: FloatArray) -> None:
-    """The products of each lane's user with all items into context (u v, K, B)."""
+    """Write the products of each lane's user features with all item features into context (u v, K, B)."""
     for i in range(users.shape[1]):
         for j in range(items.shape[1]):
             for k in range(len(items)):
@@ -54,7 +54,7 @@ def show_rated_pairs(
     users: FloatArray, items: FloatArray, starts: IntArray, rated: IntArray,
     row: IntArray, shown: IntArray, context: FloatArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """`show_pairs` for the rated items alone. The context is 0 but for the rows ``shown`` (B,), which are updated."""
+    """Write the products for rated items only. Clear the entries of the previous rows ``shown`` (B,) first."""
     for b in range(row.size):
         for i in range(users.shape[1]):
             for j in range(items.shape[1]):
@@ -68,7 +68,7 @@ def show_rated_pairs(
 
 @kernel
 def show_rows(features: FloatArray, row: IntArray, context: FloatArray) -> None:
-    """Features (n, d) of each lane's row into context (d, B)."""
+    """Copy each lane's row of the features (n, d) into context (d, B)."""
     for b in range(row.size):
         for i in range(features.shape[1]):
             context[i, b] = features[row[b], i]
@@ -85,26 +85,30 @@ def context_of(features: FloatArray) -> Context:
     )
 
 
-def exact_moments(column: FloatArray) -> tuple[float, float]:
-    """Mean and standard deviation by exact sums, as `standardised` takes them."""
+def compute_exact_moments(column: FloatArray) -> tuple[float, float]:
+    """Compute the mean and the standard deviation by exact sums, as the standardisation of a table does."""
     mean = math.fsum(column.tolist()) / len(column)
     return mean, math.sqrt(math.fsum(((column - mean) ** 2).tolist()) / len(column))
 
 
-def preparation_of(
+def record_preparation(
     columns: Iterable[tuple[Source, FloatArray]],
-    moments: Callable[[FloatArray], tuple[float, float]] = exact_moments,
+    moments: Callable[[FloatArray], tuple[float, float]] = compute_exact_moments,
     *,
     intercept: bool = True,
     keeps: Callable[[FloatArray], bool] | None = lambda column: column.min() < column.max(),
 ) -> Preparation:
-    """Record how raw columns (n,) are standardised. Those that vary and that it ``keeps`` become features, or all."""
+    """Record how raw columns (n,) are standardised.
+
+    A column becomes a feature if it varies and passes ``keeps``. If ``keeps`` is None, all columns become features.
+    """
     sources = []
     ones = []
-    figures = []
+    statistics = []
     lengths = Counter[str]()
     fills: dict[str, float] = {}
     numbers: dict[str, FloatArray] = {}
+
     for source, column in columns:
         if source.kind in ("list", "text"):
             lengths[source.column] = max(lengths[source.column], int(source.key) + 1)
@@ -114,19 +118,21 @@ def preparation_of(
         elif source.kind == "number":
             numbers[source.column] = column
             fills[source.column] = mean
-        elif source.kind == "missing":  # the very number that was `imputed`, from which the mean may differ by rounding
+        elif source.kind == "missing":  # take the exact imputed value, from which the mean may differ by rounding
             fills[source.column] = float(numbers[source.column][column.argmax()])
+
         if keeps is None or (sd > 0 and keeps(column)):
             sources.append(source)
-            figures.append((mean, sd, column.min(), column.max()))
+            statistics.append((mean, sd, column.min(), column.max()))
         elif source.kind in ("word", "bucket") and mean == 1:
             ones.append(source)
-    means, sds, low, high = np.array(figures).reshape(-1, 4).T
+
+    means, sds, low, high = np.array(statistics).reshape(-1, 4).T
     return Preparation(tuple(sources), means, sds, low, high, intercept, dict(lengths), fills=fills, ones=tuple(ones))
 
 
-def imputed(name: str, numbers: FloatArray) -> dict[Source, FloatArray]:
-    """Mean imputation of a column (n,) whose missing numbers are NaN, followed by their indicator if it has any."""
+def impute_mean(name: str, numbers: FloatArray) -> dict[Source, FloatArray]:
+    """Replace NaN in a column (n,) by the mean. Return the column, and a missing indicator if there was a NaN."""
     missing = np.isnan(numbers)
     if not missing.any():
         return {Source(name): numbers}
@@ -137,7 +143,7 @@ def imputed(name: str, numbers: FloatArray) -> dict[Source, FloatArray]:
     return {Source(name): np.where(missing, mean, numbers), Source(name, "missing"): missing.astype(np.float64)}
 
 
-def empty_context(features: Rows, size: int) -> Any:
+def allocate_context(features: Rows, size: int) -> Any:
     """Return the array that `show` fills for a batch of this size."""
     if isinstance(features, SparseRows):
         return np.zeros((features.longest, size), ENTRY)
@@ -169,7 +175,7 @@ class DrawnRows(FromTable):
         self._stream = streams.context
         self._n_rows = n_rows
         self._features = features
-        self._context = np.empty((0, streams.size)) if features is None else empty_context(features, streams.size)
+        self._context = np.empty((0, streams.size)) if features is None else allocate_context(features, streams.size)
         self._one_pass = None if replacement else RowOrder(streams.context, n_rows)
         self.most_rounds = None if replacement else n_rows
         self.row = np.zeros(streams.size, dtype=np.int64)
@@ -185,10 +191,12 @@ class DrawnRows(FromTable):
                 f"one pass over the table has {self._n_rows:,} rounds, and this is round {t:,}: play fewer, or use "
                 "replacement=True"
             )
+
         if self._features is None:
             return None
-        if isinstance(self._features, Pairs) and (rated := self._features.rated) is not None:
+        if isinstance(self._features, Pairs) and self._features.rated is not None:
             users, items, _ = self._features
+            rated = self._features.rated
             launch(show_rated_pairs, users, items, rated.starts, rated.arms, self.row, self._shown, self._context)
         else:
             show(self._features, self.row, self._context)
@@ -200,8 +208,8 @@ class TableRows(DrawnRows):
     """`DrawnRows` whose contexts have several forms.
 
     Attributes:
-        _forms: Returns the data set in a form, or for None in its own. It has ``features``, ``context`` and
-            ``preparation``.
+        _forms: Returns the data set in a given form; None means the native form. The result has ``features``,
+            ``context`` and ``preparation``.
     """
 
     problem: Problem
@@ -216,5 +224,5 @@ class TableRows(DrawnRows):
         if form != own_form or dataset.context.shape is not None:
             dataset = self._forms(form)
         self._features = dataset.features
-        self._context = empty_context(dataset.features, self.row.size)
+        self._context = allocate_context(dataset.features, self.row.size)
         self.problem = self.problem.replace(context=dataset.context, preparation=dataset.preparation)
