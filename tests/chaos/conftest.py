@@ -40,7 +40,7 @@ def small_parts() -> Iterator[None]:
         patch.setattr(runs, "code_states", lambda facts=None: code)
         patch.setattr(staleness, "is_same_engine", lambda facts: True)
         patch.setattr(runs, "commit", lambda: None)
-        patch.setattr(runs, "versions", lambda: {"bandits": "test"})
+        patch.setattr("bandits.runs.provenance.versions", lambda: {"bandits": "test"})
         yield
 
 
