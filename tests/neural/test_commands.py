@@ -211,6 +211,7 @@ def test_the_schema_page_names_every_column_of_a_neural_run(run):
         "torch",
         "batches",
         "weights",
+        "inputs",
         "notes",
         "cell",
         "replications",
