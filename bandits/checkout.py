@@ -8,7 +8,6 @@ from __future__ import annotations
 import sys
 from importlib.machinery import ModuleSpec, PathFinder
 from pathlib import Path
-from typing import Any
 
 FOLDERS = ("agents", "environments", "experiments")
 PACKAGE = Path(__file__).resolve().parent
@@ -16,9 +15,9 @@ CHECKOUT = PACKAGE.parent if (PACKAGE.parent / "pyproject.toml").is_file() else 
 
 
 class _Finder:
-    """Finds these three folders, and no other file of the checkout."""
+    """Import hook for the three folders, and for no other file of the checkout."""
 
-    def find_spec(self, name: str, path: Any = None, target: Any = None) -> ModuleSpec | None:
+    def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
         package, _, folder = name.partition(".")
         return PathFinder.find_spec(name, [str(CHECKOUT)]) if package == "bandits" and folder in FOLDERS else None
 

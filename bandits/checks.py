@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 from numbers import Integral, Real
-from typing import Any, TypeVar, cast
+from typing import TypeVar, cast
 
 import numpy as np
 
@@ -19,7 +19,7 @@ from .numerics.arrays import FloatArray
 T = TypeVar("T")
 
 FLOAT32_MAX = 3.4e38  # for numbers that meet tensors: a larger one is infinite in single precision
-HUGE = 1e6  # of weights and noise, where data are of size 1: squares of more leave single precision
+HUGE = 1e6  # limit of weights and noise for data of size 1: the squares of larger values exceed single precision
 _INT32_MAX = 2**31 - 1
 
 # --- real numbers
@@ -28,7 +28,7 @@ _INT32_MAX = 2**31 - 1
 def real(name: str, value: T, *, most: float = math.inf) -> T:
     """Check that a value is a finite number, of at most this absolute value."""
     if not abs(_as_float(value)) <= most:
-        raise _refusal(name, "be a finite number", value)
+        raise _make_error(name, "be a finite number", value)
     return value
 
 
@@ -37,8 +37,8 @@ def positive(name: str, value: T, why: str = "", *, most: float = math.inf, opti
     if optional and value is None:
         return value
     if not _as_float(value) > 0:
-        raise _refusal(name, "be positive and finite", value, why)
-    return _at_most(name, value, most)
+        raise _make_error(name, "be positive and finite", value, why)
+    return _check_at_most(name, value, most)
 
 
 def at_least(
@@ -47,20 +47,20 @@ def at_least(
     """Check that a value is a finite number of at least ``least``."""
     number = _as_float(value)
     if math.isnan(number) and not (optional and value is None):
-        raise _refusal(name, f"be a finite number of at least {least:g}", value, why)
+        raise _make_error(name, f"be a finite number of at least {least:g}", value, why)
     if number < least:
-        raise _refusal(name, f"be at least {least:g}", value, why)
-    return _at_most(name, cast(T, value), most)
+        raise _make_error(name, f"be at least {least:g}", value, why)
+    return _check_at_most(name, cast(T, value), most)
 
 
 def within(name: str, value: T, interval: str, why: str = "", *, optional: bool = False) -> T:
-    """Check that a number lies in an interval that is written as in a paper: "(0, 1]" has 1, and not 0."""
+    """Check that a number lies in an interval such as "(0, 1]", which includes 1 and excludes 0."""
     if optional and value is None:
         return value
     low, high = map(float, interval[1:-1].split(","))
     at_closed_end = (value == low and interval[0] == "[") or (value == high and interval[-1] == "]")
     if isinstance(value, bool) or not (low < _as_float(value) < high or at_closed_end):
-        raise _refusal(name, f"lie in {interval}", value, why)
+        raise _make_error(name, f"lie in {interval}", value, why)
     return value
 
 
@@ -75,31 +75,31 @@ def is_whole(value: object) -> bool:
 def count(name: str, value: int, least: int, why: str = "") -> int:
     """Check that a value is a whole number of at least ``least`` that fits into 32 bits."""
     if not is_whole(value) or value < least:
-        raise _refusal(name, f"be a whole number of at least {least}", value, why)
+        raise _make_error(name, f"be a whole number of at least {least}", value, why)
     if value > _INT32_MAX:
-        raise _refusal(name, f"be at most {_INT32_MAX:,}", value)
+        raise _make_error(name, f"be at most {_INT32_MAX:,}", value)
     return value
 
 
 def whole(name: str, value: int, least: int, most: int, why: str = "") -> int:
-    """Check that a value is a whole number from ``least`` to ``most``; ``why`` says where the latter comes from."""
+    """Check that a value is a whole number from ``least`` to ``most``; ``why`` explains the upper limit."""
     rule = f"be a whole number from {least} to {most:,}"
     if is_whole(value) and value < least:
-        raise _refusal(name, rule, value)
+        raise _make_error(name, rule, value)
     if not is_whole(value) or value > most:
-        raise _refusal(name, rule, value, why)
+        raise _make_error(name, rule, value, why)
     return value
 
 
 def seed(name: str, value: int) -> int:
     """Check that torch and NumPy take a value as a seed."""
     if not is_whole(value) or not 0 <= value < 2**64:
-        raise _refusal(name, "be a whole number of at least 0, and below 2^64", value)
+        raise _make_error(name, "be a whole number of at least 0, and below 2^64", value)
     return value
 
 
 def implied(name: str, stated: int | None, size: int, source: str) -> int:
-    """Return a size that follows from another parameter, ``source``, and check that it is not stated otherwise."""
+    """Return the size that the parameter ``source`` implies, and check that ``stated`` does not contradict it."""
     if stated not in (None, size):
         raise BadParameter(f"{name} is {stated}, but {source} implies {size}: leave {name} out")
     return size
@@ -111,14 +111,14 @@ def implied(name: str, stated: int | None, size: int, source: str) -> int:
 def yes_or_no(name: str, value: bool) -> bool:
     """Check that a value is true or false."""
     if not isinstance(value, bool):
-        raise _refusal(name, "be true or false", value)
+        raise _make_error(name, "be true or false", value)
     return value
 
 
 def text(name: str, value: str) -> str:
     """Check that a value is text, such as a folder or a prompt."""
     if not isinstance(value, str):
-        raise _refusal(name, "be text", value)
+        raise _make_error(name, "be text", value)
     return value
 
 
@@ -134,7 +134,7 @@ def choice(name: str, value: str, known: Sequence[str]) -> str:
 
 
 def vector(name: str, values: Sequence[float], entry_for: str = "arm") -> FloatArray:
-    """Return finite numbers, at least one, as an array."""
+    """Convert a non-empty list of finite numbers to an array."""
     numbers = np.asarray(values, dtype=np.float64)
     if numbers.ndim != 1:
         raise BadParameter(f"{name} is {values!r}, expected a list of numbers")
@@ -146,7 +146,7 @@ def vector(name: str, values: Sequence[float], entry_for: str = "arm") -> FloatA
 
 
 def matrix(name: str, rows: Sequence[Sequence[float]], row_for: str = "arm", entry_for: str = "feature") -> FloatArray:
-    """Return rows that are each a `vector`, of one length and at least one, as an array."""
+    """Convert a non-empty list of equally long rows of finite numbers to an array."""
     if len(rows) == 0:
         raise BadParameter(f"{name} is empty: give one list of numbers for each {row_for}")
     for k, row in enumerate(rows):
@@ -155,7 +155,7 @@ def matrix(name: str, rows: Sequence[Sequence[float]], row_for: str = "arm", ent
     return np.array(rows, dtype=np.float64)
 
 
-def _as_float(value: Any) -> float:
+def _as_float(value: object) -> float:
     """Return a finite number as a float, and NaN for anything else, which then fails every comparison."""
     if not isinstance(value, Real) or isinstance(value, bool):
         return math.nan
@@ -166,13 +166,13 @@ def _as_float(value: Any) -> float:
     return number if math.isfinite(number) else math.nan
 
 
-def _at_most(name: str, value: T, most: float) -> T:
+def _check_at_most(name: str, value: T, most: float) -> T:
     if _as_float(value) > most:
-        raise _refusal(name, f"be at most {most:g}", value, "a larger value overflows float32")
+        raise _make_error(name, f"be at most {most:g}", value, "a larger value overflows float32")
     return value
 
 
-def _refusal(name: str, rule: str, value: object, why: str = "") -> BadParameter:
+def _make_error(name: str, rule: str, value: object, why: str = "") -> BadParameter:
     shown = value.item() if isinstance(value, np.generic) else value
     message = f"{name} must {rule}, got {shown!r:.60}"
     return BadParameter(f"{message}: {why}" if why else message)

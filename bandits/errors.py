@@ -57,8 +57,8 @@ class BanditsError(Exception):
     """Base class of all errors that the engine raises on purpose."""
 
     def __str__(self) -> str:
-        """The message, with only the start of each long list or array in it, and no overlong word or line."""
-        return _cut_long_parts(_abridged(super().__str__()))
+        """Return the message, with long lists, arrays, words and lines shortened."""
+        return _cut_long_parts(_shorten_lists(super().__str__()))
 
 
 class UsageError(BanditsError):
@@ -73,8 +73,8 @@ class BadParameter(UsageError, ValueError):
     """A parameter of an agent, environment or experiment has a wrong name, type or value.
 
     Attributes:
-        parameter: Its name, where the check knows it.
-        missing: Whether it is required and was not given.
+        parameter: Name of the parameter, if known.
+        missing: Whether the parameter is required and was not given.
     """
 
     def __init__(self, *args: object, parameter: str | None = None, missing: bool = False) -> None:
@@ -142,10 +142,11 @@ class FailureWarning(UserWarning):
 
 
 def in_one_line(error: BaseException, limit: int = 300) -> str:
-    """Type and message of an exception on one line, without the terminal colours that compilers add."""
-    plain = _abridged(re.sub(r"\x1b\[[0-9;]*m", "", str(error)))
-    if _is_from_numba(error):  # between a preamble and a wall of text stands what is wrong
+    """Format the type and message of an exception on one line, without terminal colours."""
+    plain = _shorten_lists(re.sub(r"\x1b\[[0-9;]*m", "", str(error)))
+    if _is_from_numba(error):  # keep only the cause, which follows numba's preamble
         plain = re.split(r"\n\s*(?:During:|File \"|There are \d+ cand)", plain.replace(_PREAMBLE, ""), maxsplit=1)[0]
+
     text = " | ".join(line.strip() for line in plain.splitlines() if line.strip())
     name = type(error).__name__
     if not text:
@@ -156,11 +157,11 @@ def in_one_line(error: BaseException, limit: int = 300) -> str:
 
 
 def with_location(error: BaseException) -> str:
-    """Like `in_one_line`, with the location in its author's code: ``ValueError: no such arm (mine.py:13, in act)``.
+    """Format an error with its location in the user's code: ``ValueError: no such arm (mine.py:13, in act)``.
 
     An error without a message, such as a failed ``assert``, is shown with its line of code.
     """
-    message, location = in_one_line(error), _raised_at(error)
+    message, location = in_one_line(error), _find_error_location(error)
     if location is not None and not str(error):
         message = f"{message}: {linecache.getline(*location[:2]).strip()}"
     return message + location_of(error)
@@ -168,12 +169,12 @@ def with_location(error: BaseException) -> str:
 
 def location_of(error: BaseException) -> str:
     """Return " (mine.py:13, in act)" for the line of an agent or environment that raised, or an empty string."""
-    location = _raised_at(error)
+    location = _find_error_location(error)
     return "" if location is None else f" ({location_in(*location)})"
 
 
 def location_in(file: str, line: int, function: str) -> str:
-    """A line of code as a person finds it: ``mine.py:13, in act``, or in a notebook the line of the cell."""
+    """Format a location in code as ``mine.py:13, in act``, or as a line of a notebook cell."""
     path = Path(file)
     if path.parent.name.startswith("ipykernel_") or file.startswith("<ipython-input"):
         return f"line {line} of a notebook cell, in {function}"
@@ -188,35 +189,36 @@ def _is_from_numba(error: BaseException) -> bool:
     return type(error).__module__.startswith("numba.")
 
 
-def _raised_at(error: BaseException) -> tuple[str, int, str] | None:
-    """File, line and function in the code of the agent or environment that raised; None if none of it was running.
+def _find_error_location(error: BaseException) -> tuple[str, int, str] | None:
+    """Return the file, line and function where an agent or environment raised; None if neither was running.
 
-    That is the innermost line which belongs to neither the engine nor a library; in a library, the line that the engine
-    called: the author's code may be installed. An error of compilation has its location in its text.
+    The location is the innermost line outside the engine and libraries. Without such a line, the user's code may be
+    installed as a library, so the line that the engine called is used. A compilation error names its own location.
     """
     text = str(error) if _is_from_numba(error) else ""
     if compiled := re.search(r'File "([^"]+)", line (\d+):\s+def (\w+)', text):
         return compiled[1], int(compiled[2]), compiled[3]
-    theirs = [
+
+    outside_engine = [
         (frame.f_code.co_filename, line, frame.f_code.co_name)
         for frame, line in traceback.walk_tb(error.__traceback__)
         if not _ENGINE.match(frame.f_globals.get("__name__", ""))
     ]
-    own = [location for location in theirs if not is_library(location[0])]
-    if own:
-        return own[-1]
-    return theirs[0] if theirs else None
+    in_user_code = [location for location in outside_engine if not is_library(location[0])]
+    if in_user_code:
+        return in_user_code[-1]
+    return outside_engine[0] if outside_engine else None
 
 
 def is_library(file: str) -> bool:
-    """Whether a file belongs to Python or to an installed package."""
+    """Return whether a file belongs to Python or to an installed package."""
     installed = {"site-packages", "dist-packages"} & set(Path(file).parts)
     return bool(installed) or file.startswith(("<frozen", "<__array", sysconfig.get_path("stdlib")))
 
 
 _NUMBER = re.compile(r"(np\.\w+\()?([-+]?(\.?\d[\d.e+-]*|inf|nan)|True|False|None|\.\.\.)\)?")
 _OPENING = {")": "(", "]": "[", "}": "{"}
-_MOST_OF_NUMBERS, _MOST_OF_NAMES, _KEPT = 80, 600, 30  # characters between two brackets
+_MAX_NUMBERS_WIDTH, _MAX_NAMES_WIDTH, _KEPT_WIDTH = 80, 600, 30  # characters between two brackets
 
 
 _LONGEST_WORD = 240  # characters: longer than ordinary paths, so only a damaged file supplies such a word
@@ -225,37 +227,38 @@ _LONGEST_LINE = 1000  # above our longest messages, which list all parameters of
 
 def _cut_long_parts(message: str) -> str:
     """Drop the middle of overlong words and lines. A line keeps its subject at the start and its remedy at the end."""
-    message = re.sub(rf"\S{{{_LONGEST_WORD + 1},}}", lambda word: _without_middle(word[0], 80), message)
+    message = re.sub(rf"\S{{{_LONGEST_WORD + 1},}}", lambda word: _cut_middle(word[0], 80), message)
     lines = message.split("\n")
-    return "\n".join(_without_middle(line, 500) if len(line) > _LONGEST_LINE else line for line in lines)
+    return "\n".join(_cut_middle(line, 500) if len(line) > _LONGEST_LINE else line for line in lines)
 
 
-def _without_middle(text: str, kept: int) -> str:
+def _cut_middle(text: str, kept: int) -> str:
     return f"{text[: kept // 2]}...{text[-kept // 2 :]}"
 
 
-def _abridged(message: str) -> str:
+def _shorten_lists(message: str) -> str:
     """Cut long lists and arrays, as in ``[0.1, 0.2, ... 998 more]``.
 
     This is done to the finished text, since many messages come from plug-ins and libraries.
     """
-    levels: list[list[str]] = [[""]]  # of each bracket that is open: itself, and then the pieces of text inside it
+    levels: list[list[str]] = [[""]]  # for each open bracket: the bracket, then the pieces of text inside
     for piece in re.findall(r"[][(){}]|,\s*|\s+|[^][(){},\s]+", message):
         if piece in _OPENING.values():
             levels.append([piece])
         elif levels[-1][0] == _OPENING.get(piece):
             opening, *inside = levels.pop()
-            levels[-1].append(opening + _start_of(inside, opening) + piece)
+            levels[-1].append(opening + _shorten_list(inside, opening) + piece)
         else:
             levels[-1].append(piece)
     return "".join(piece for level in levels for piece in level)
 
 
-def _start_of(pieces: list[str], opening: str) -> str:
-    """The text between two brackets, cut if it is a long list. Names may be choices, so more of them stay."""
+def _shorten_list(pieces: list[str], opening: str) -> str:
+    """Shorten a long list between two brackets. Lists of names may be valid choices, so their limit is higher."""
     text = "".join(pieces)
-    if len(text) <= _MOST_OF_NUMBERS:
+    if len(text) <= _MAX_NUMBERS_WIDTH:
         return text
+
     has_commas = any(piece[0] == "," for piece in pieces)  # NumPy separates by spaces alone
 
     def is_gap(piece: str) -> bool:
@@ -263,9 +266,10 @@ def _start_of(pieces: list[str], opening: str) -> str:
 
     items = ["".join(item).strip() for gap, item in groupby(pieces, is_gap) if not gap]
     numeric = all(_NUMBER.fullmatch(item) or item.startswith(("[", "(", "array(")) for item in items)
-    kept = 1 + sum(length <= _KEPT for length in accumulate(len(item) + 2 for item in items))
-    if len(items) <= kept + 1 or not (numeric or (opening != "(" and len(text) > _MOST_OF_NAMES)):
+    kept = 1 + sum(length <= _KEPT_WIDTH for length in accumulate(len(item) + 2 for item in items))
+    if len(items) <= kept + 1 or not (numeric or (opening != "(" and len(text) > _MAX_NAMES_WIDTH)):
         return text
+
     already_cut = any(item.startswith("...") for item in items)  # then the number of the rest is unknown
     rest = "..." if already_cut else f"... {len(items) - kept} more"
     return ", ".join([*items[:kept], rest])
@@ -278,39 +282,41 @@ def did_you_mean(name: str, known: Iterable[str]) -> str:
 
 
 def nearest(name: str, known: Iterable[str]) -> str | None:
-    """The known name that this one misspells or abbreviates, if there is one. Case and punctuation are ignored.
+    """Return the known name that ``name`` misspells or abbreviates, or None. Case and punctuation are ignored.
 
-    Best is a name that it begins, then one with a slip of the keys (two in a long name), then one that has its words.
+    A match by prefix ranks first, then a match with one typo (two in a long name), then a match by words.
     """
-    typed = _words(name)
+    typed = _split_words(name)
     ranked = []
     letters = "".join(typed)
-    for each in known:
-        compared = each if "(" in name else each.partition("(")[0]  # parameters count only if some were typed
-        words = _words(compared)
-        theirs = "".join(words)
-        length = min(max(len(letters), len(theirs)), len(each.rpartition(".")[2]))  # without "environment."
+    for candidate in known:
+        compared = candidate if "(" in name else candidate.partition("(")[0]  # parameters count only if some were typed
+        words = _split_words(compared)
+        known_letters = "".join(words)
+        length = min(max(len(letters), len(known_letters)), len(candidate.rpartition(".")[2]))  # without "environment."
         if length >= 8:
             allowed = 2
-        elif length >= 3 or set(letters) == set(theirs):
+        elif length >= 3 or set(letters) == set(known_letters):
             allowed = 1
         else:
             allowed = 0
-        if letters == theirs or (len(letters) > 2 and theirs.startswith(letters)):
-            ranked.append((0, len(theirs), each))
-        elif abs(len(letters) - len(theirs)) <= allowed and (slips := _slips(letters, theirs)) <= allowed:
-            ranked.append((slips, abs(len(letters) - len(theirs)), each))
-        elif len(letters) > 2 and all(any(word.startswith(own) for word in words) for own in typed):
-            ranked.append((3, len(theirs), each))
+
+        length_gap = abs(len(letters) - len(known_letters))
+        if letters == known_letters or (len(letters) > 2 and known_letters.startswith(letters)):
+            ranked.append((0, len(known_letters), candidate))
+        elif length_gap <= allowed and (typos := _count_edits(letters, known_letters)) <= allowed:
+            ranked.append((typos, length_gap, candidate))
+        elif len(letters) > 2 and all(any(word.startswith(prefix) for word in words) for prefix in typed):
+            ranked.append((3, len(known_letters), candidate))
     return min(ranked)[2] if ranked and letters else None
 
 
-def _words(name: str) -> list[str]:
+def _split_words(name: str) -> list[str]:
     return re.findall(r"[^\W_]+", name.lower())
 
 
-def _slips(a: str, b: str) -> int:
-    """Edit distance: letters left out, added, replaced, or swapped with their neighbour."""
+def _count_edits(a: str, b: str) -> int:
+    """Count the deletions, insertions, substitutions and swaps of neighbours that turn one text into the other."""
     before = [0]
     last = list(range(len(b) + 1))
     for i in range(len(a)):

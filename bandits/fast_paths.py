@@ -1,9 +1,9 @@
-"""The rule that decides whether a fast path may stand for an agent's or environment's own methods.
+"""The rule that decides whether a fast path may replace the methods of an agent or environment.
 
-A fast path does the work of other methods without calling them: the compiled loop for a whole round, ``learn_each`` for
-``update``, a fused kernel for ``index``. It was written for the methods that its class had at that time. So it stands
-for an object only while these methods are in force: no subclass has overridden one, and none was assigned later, on a
-class or on the object. When in doubt, the methods themselves play.
+A fast path does the work of other methods without calling them: the compiled loop replaces a whole round,
+``learn_each`` replaces ``update``, and a fused kernel replaces ``index``. A fast path is valid only for the methods
+that it was written for: no subclass may have overridden them, and they must not have been reassigned on a class or on
+the object. When in doubt, the engine calls the ordinary methods.
 """
 
 from __future__ import annotations
@@ -65,18 +65,18 @@ def stands_for(holder: object, fast_path: str, methods: Collection[str] | None =
     on_object = _find_code(getattr(holder, "__dict__", {}), methods)
     if any(hasattr(type(holder), name) for name in on_object):
         return False
-    if methods is None and _gives_package_foreign_objects(holder, fast_path):
+    if methods is None and _holds_user_objects(holder, fast_path):
         return False
 
     for position, cls in enumerate(classes):
         if fast_path in vars(cls) or (methods is None and cls in _keep_compiled_loop):
-            return all(_is_as_written(base, methods) for base in classes[position:])
+            return all(_has_original_methods(base, methods) for base in classes[position:])
         if _changes_base_classes(cls, classes[position + 1 :], methods):
             return False
     return False
 
 
-def _gives_package_foreign_objects(holder: object, fast_path: str) -> bool:
+def _holds_user_objects(holder: object, fast_path: str) -> bool:
     """Return whether a user's subclass keeps an object or function of its own, which inherited methods may call."""
     if _is_package(type(holder).__module__) or not is_built_in(getattr(holder, fast_path, None)):
         return False
@@ -99,7 +99,7 @@ def _changes_base_classes(cls: type, bases: Collection[type], methods: Collectio
     return False
 
 
-def _is_as_written(cls: type, methods: Collection[str] | None) -> bool:
+def _has_original_methods(cls: type, methods: Collection[str] | None) -> bool:
     """Return whether a class has only the methods of its own body."""
     if _is_unpatched(cls):
         return True
@@ -119,7 +119,7 @@ def _is_as_written(cls: type, methods: Collection[str] | None) -> bool:
 
 
 def _is_unpatched(cls: type) -> bool:
-    """Return whether a class and all its methods are the package's. Every batch asks, so a pass is remembered."""
+    """Return whether a class and all its methods are built in. Every batch asks, so True is cached."""
     members = tuple(vars(cls).values())
     known = _unpatched.get(cls, ())
     if len(known) == len(members) and all(map(is_, known, members)):
@@ -134,17 +134,17 @@ def _is_unpatched(cls: type) -> bool:
 
 
 def _find_code(attributes: Mapping[str, object], names: Collection[str] | None) -> dict[str, object]:
-    """Return the methods and properties among some attributes: those of these names, or all that a round may use."""
+    """Return the attributes with the given names; for None, all methods and properties that a round may use."""
     if names is not None:
         return {name: attributes[name] for name in names if name in attributes}
 
-    found = {}
+    members = {}
     for name, value in attributes.items():
         if type(value) in _DATA or isinstance(value, type) or (name.startswith("__") and name not in _ATTRIBUTE_HOOKS):
             continue
         if callable(value) or hasattr(type(value), "__get__"):
-            found[name] = value
-    return found
+            members[name] = value
+    return members
 
 
 def _unwrap(code: object) -> object:

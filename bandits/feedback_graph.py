@@ -1,4 +1,4 @@
-"""Sparse feedback graphs, and the side observations of a round along their edges. Memory follows the edges."""
+"""Sparse feedback graphs, and the side observations of a round. Memory is proportional to the number of edges."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ class FeedbackGraph:
     def of_edges(cls, n_arms: int, played: ArrayLike, seen: ArrayLike, sd: ArrayLike) -> FeedbackGraph:
         """Build a graph from directed edges in any order, with one noise level for all or one for each.
 
-        An edge that is repeated keeps its lowest level, and one of infinite noise is left out.
+        A repeated edge keeps its lowest noise level. An edge with infinite noise is left out.
 
         Raises:
             ValueError: An edge has an end that is no arm, or a level that is negative or NaN.
@@ -61,6 +61,7 @@ class FeedbackGraph:
             raise ValueError(f"graph contains arm {outside[0]}, expected 0..{n_arms - 1}")
         if (wrong := levels[~(levels >= 0)]).size:
             raise ValueError(f"a noise level must be at least 0, or inf for an unobserved arm, got {wrong[0]:g}")
+
         cells = ends[0] * n_arms + ends[1]
         order = np.lexsort((levels, cells))
         order = order[np.isfinite(levels[order])]
@@ -104,7 +105,7 @@ class FeedbackGraph:
 
     @property
     def stride(self) -> int:
-        """Rows from the graph of one replication to that of the next: K in a stack, and 0 if all share one graph."""
+        """Row offset between the graphs of consecutive replications: K in a stack, and 0 for a shared graph."""
         return self.n_arms if self.n_graphs > 1 else 0
 
     @property
@@ -126,9 +127,9 @@ class FeedbackGraph:
     def own_sd(self) -> FloatArray:
         """Noise level at which each arm observes itself, (K,); infinite without a self-loop."""
         loops = self.played == self.seen
-        own = np.full(self.n_arms, np.inf)
-        own[self.seen[loops]] = self.sd[loops]
-        return own
+        levels = np.full(self.n_arms, np.inf)
+        levels[self.seen[loops]] = self.sd[loops]
+        return levels
 
     def edges_of(self, arm: int) -> slice:
         """Return the positions of an arm's edges in ``seen`` and ``sd``."""
@@ -154,6 +155,7 @@ class FeedbackGraph:
                 f"needs the feedback graph as a matrix, which takes {file_size(8 * n_arms**2)} for {n_arms:,} arms "
                 f"(the limit is {MAX_DENSE_ARMS:,}): use an agent for sparse graphs, which reads problem.feedback_graph"
             )
+
         matrix = np.full((n_arms, n_arms), np.inf)
         matrix[self.played, self.seen] = self.sd
         return matrix
@@ -172,8 +174,8 @@ class Revealed(NamedTuple):
 
     Attributes:
         count: Number of arms that were observed, int64 (B,).
-        arms: These arms, int64 (D, B).
-        values: Their observations, (D, B).
+        arms: The observed arms, int64 (D, B).
+        values: The observed values, (D, B).
         sd: The stated noise level of each observation, (D, B).
     """
 
@@ -196,7 +198,7 @@ class Revealed(NamedTuple):
         return revealed
 
     def table(self, n_arms: int) -> FloatArray:
-        """Return the observations by arm, (K, B), with 0 where an arm was not observed; of N learners, (K, N, B)."""
+        """Return the observations by arm, (K, B) or for N learners (K, N, B), with 0 for an unobserved arm."""
         if self.count.ndim == 2:
             flat = Revealed._make(field.reshape(*field.shape[:-2], -1) for field in self)
             return flat.table(n_arms).reshape(n_arms, *self.count.shape)

@@ -1,8 +1,10 @@
 """Optional methods of agents and environments, as typed protocols.
 
-`bandits.protocol` has the methods that every agent and environment needs. The engine finds those below with
-`supports`, so a class need not inherit from anything. If it does, an editor completes the method, the type checker
-verifies its signature, and a class that lacks it cannot be constructed:
+Most agents and environments need none of these methods: `bandits.protocol` has the required ones. The protocols are
+grouped by setting, so read only the group that concerns you.
+
+The engine finds optional methods with `supports`, so a class need not inherit from anything. If a class does inherit a
+protocol, an editor completes the method, the type checker verifies the signature, and a missing method is an error:
 
     class MyAgent(SupportsRecommendation):
         def answer(self) -> IntArray: ...
@@ -67,7 +69,7 @@ __all__ = [
 
 P = TypeVar("P")
 
-_NO_ROUNDS = ("arm", "arms", "action", "actions", "reward", "rewards", "message")  # such a parameter is not meant for t
+_NO_ROUNDS = ("arm", "arms", "action", "actions", "reward", "rewards", "message")  # names that cannot mean the round t
 
 
 def supports(holder: object, interface: Callable[..., P]) -> TypeGuard[P]:
@@ -96,7 +98,7 @@ def _check_signature(holder: object, interface: object, name: str) -> None:
     function = getattr(holder, name)
     declared = inspect.getattr_static(interface, name)
     takes_self = inspect.ismethod(function)
-    if isinstance(holder, type) and not isinstance(declared, staticmethod):  # it will be called on an object
+    if isinstance(holder, type) and not isinstance(declared, staticmethod):  # will be called on an object
         takes_self |= inspect.isfunction(inspect.getattr_static(holder, name, None))
 
     function = getattr(function, "__func__", function)
@@ -112,7 +114,7 @@ def _check_signature(holder: object, interface: object, name: str) -> None:
 def _find_mismatch(
     declared: Callable[..., Any], function: Callable[..., Any], takes_self: bool, code: object
 ) -> tuple[str, str] | None:
-    """Return the expected and the actual parameters as texts; None if they fit. A reload changes ``code``."""
+    """Return the expected and actual parameters as texts; None if they fit. ``code`` keys the cache for reloads."""
     expected = [name for name in inspect.signature(declared).parameters if name != "self"]
     signature = inspect.signature(partial(function, None) if takes_self else function, follow_wrapped=False)
     mismatch = ", ".join(expected), ", ".join(signature.parameters)
@@ -123,79 +125,60 @@ def _find_mismatch(
     return mismatch if any(bound.arguments.get(name) == "t" for name in _NO_ROUNDS) else None
 
 
-# --- agents: best-arm identification
+# --- Set-up and logging
 
 
-class SupportsRecommendation(Protocol):
-    """Best-arm identification: an agent that recommends an arm and stops."""
+class SupportsBegin(Protocol):
+    """An environment that depends on the horizon."""
 
     @abstractmethod
-    def answer(self) -> IntArray:
-        """The recommended arm of each replication, int64 (B,), or -1 while undecided.
+    def begin(self, horizon: int) -> None:
+        """Receive the horizon, once, before the first round."""
 
-        The engine calls it after every round. Rounds after a replication's recommendation do not count, and the play
-        ends when all replications have one.
+
+class SupportsResolve(Protocol):
+    """An agent or environment with parameters that are files or objects."""
+
+    @staticmethod
+    @abstractmethod
+    def resolve(parameters: Mapping[str, Any], /) -> Mapping[str, Any]:
+        """Replace files and objects by their contents as plain data, when the `Spec` is made."""
+
+
+class SupportsWatch(Protocol):
+    """An environment that reads the agent's state, such as its ``point`` or its estimates."""
+
+    @abstractmethod
+    def watch(self, agent: Any) -> None:
+        """Receive the agent that will play, once."""
+
+
+class SupportsRemarks(Protocol):
+    """An environment that warns about certain agents."""
+
+    @abstractmethod
+    def remarks(self, agent: Any) -> Sequence[str]:
+        """Return warnings about this agent, one line each, which are shown before the run."""
+
+
+class SupportsLogColumns(Protocol):
+    """An environment or agent with log columns of its own."""
+
+    @abstractmethod
+    def log(self, t: int) -> Mapping[str, Any]:
+        """Return columns by name, each with the shape of a reward, or with a further first axis of fixed length.
+
+        The method is called only in recorded rounds, after ``update``, and the log keeps the result. For a total, such
+        as the cost so far, add up in ``step``. Unless the log has a row for each learner, an environment's columns are
+        summed over learners, and an agent's are averaged. The parameter of an agent's method must be named ``t``.
         """
 
 
-class SupportsLeadingArm(Protocol):
-    """Best-arm identification: an agent that can be stopped before it is sure."""
-
-    @abstractmethod
-    def leading(self) -> IntArray:
-        """The arm that looks best so far, int64 (B,). Only ``Policy.leading`` calls it."""
-
-
-class SupportsPhases(Protocol):
-    """Best-arm identification: an agent that looks at rewards only at the end of each phase.
-
-    Attributes:
-        phases: Lengths of the phases, as a list or tuple. The neural trials of one phase can run in parallel.
-    """
-
-    phases: Sequence[int]
-
-
-# --- agents: delayed feedback
-
-
-class SupportsLearnEach(Protocol):
-    """Delayed feedback: an agent that takes all rewards of a round in one call."""
-
-    @abstractmethod
-    def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
-        """Learn from rewards (n,) one after the other, in the order given.
-
-        ``lanes`` (n,) is the replication of each reward; one can occur several times. It is None if each replication
-        has one reward, in order. The call replaces one ``update`` for each reward, unless the agent needs the state of
-        the old round (see ``remembers`` of `Abilities`), or a subclass overrides ``update``.
-        """
-
-
-class SupportsMaskedUpdate(Protocol):
-    """Delayed feedback: an agent whose state is not in arrays, so that the engine cannot undo an update."""
-
-    @abstractmethod
-    def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
-        """Learn only in the replications where ``seen`` (B,) is true."""
-
-
-class SupportsPendingPlays(Protocol):
-    """Delayed feedback: an agent that counts plays whose rewards are pending.
-
-    It must learn from some feedback, and cannot play a multi-agent setting or slates, or declare ``needs_each_value``.
-    """
-
-    @abstractmethod
-    def played(self, t: int, action: IntArray) -> None:
-        """Called after every round, before any ``update``."""
-
-
-# --- agents: inspection
+# --- Inspection of agents
 
 
 class SupportsArmIndex(Protocol):
-    """Inspection: an index policy. If it also has the arrays ``mean`` and ``pulls``, `draw_indices` can draw it."""
+    """An index policy. If it also has the arrays ``mean`` and ``pulls``, `draw_indices` can draw it."""
 
     @abstractmethod
     def index(self, t: int, out: FloatArray) -> None:
@@ -203,213 +186,124 @@ class SupportsArmIndex(Protocol):
 
 
 class SupportsPropensities(Protocol):
-    """Inspection: a randomised agent that computes its probabilities only for a trace, and so has no ``drawn_from``."""
+    """A randomised agent that computes its probabilities only for a trace, and so has no ``drawn_from``."""
 
     @abstractmethod
     def propensities(self, t: int) -> FloatArray:
-        """The probabilities (K, B) with which ``act`` has just chosen."""
-
-
-class SupportsEstimate(Protocol):
-    """Inspection: an agent with a model of the means, which the environment `labels` scores."""
-
-    @abstractmethod
-    def estimate(self) -> FloatArray:
-        """The predicted mean of each arm, (K, B)."""
+        """Return the probabilities (K, B) with which ``act`` has just chosen."""
 
 
 class SupportsRewardEstimates(Protocol):
-    """Inspection: an agent that estimates each arm's reward, for ``Policy.estimates``."""
+    """An agent that estimates each arm's reward, for ``Policy.estimates``."""
 
     @abstractmethod
     def estimate_rewards(self, context: Any) -> FloatArray:
-        """The mean reward of each arm in a context of ``act``, in the units of the rewards, (K, B); NaN if unknown.
+        """Return each arm's mean reward in a context of ``act``, in the units of rewards, (K, B); NaN if unknown.
 
-        It must not change what the agent does later.
+        The call must not change what the agent does later.
         """
 
 
-class SupportsActiveArms(Protocol):
-    """Inspection: a multi-agent algorithm whose learners each play a subset of the arms, their active set.
-
-    The environment `collaborative` logs how the best arms spread.
-    """
+class SupportsEstimate(Protocol):
+    """An agent with a model of the means, which the environment `labels` scores."""
 
     @abstractmethod
-    def holds(self, arm: IntArray) -> BoolArray:
-        """Whether the arm named for each learner, (N,), is in its active set: bool (N, B)."""
+    def estimate(self) -> FloatArray:
+        """Return the predicted mean of each arm, (K, B)."""
 
 
-class SupportsStickyArms(Protocol):
-    """Inspection: a multi-agent algorithm whose learners each have a sticky set of arms, which they never drop.
+# --- Oracles and regret bounds
 
-    The environment `collaborative` warns if a best arm cannot reach a learner. It also reads three attributes, if the
-    agent has them: ``contacts``, bool (N, N), whom each learner asks outside the gossip matrix; ``sticky_share``, (N,),
-    the probability that a random sticky set has a given arm; and ``remarks``, a list of warnings for the user.
-    """
+
+class SupportsBestAction(Protocol):
+    """An environment that knows its best arm, which oracles play and recommendations are checked against."""
 
     @abstractmethod
-    def keeps(self, arm: IntArray) -> BoolArray:
-        """Whether the arm named for each learner, (N,), is in its sticky set: bool (N, B)."""
+    def best_action(self, t: int) -> IntArray:
+        """Return the best arm of round t, int64 (B,)."""
 
 
-class SupportsActiveSets(SupportsActiveArms, SupportsStickyArms, Protocol):
-    """Inspection: a multi-agent algorithm with both active and sticky sets."""
-
-
-class SupportsUpperBound(Protocol):
-    """Inspection: a multi-agent algorithm with a guarantee, which figures of `collaborative` draw."""
+class SupportsLowerBound(Protocol):
+    """An environment that knows the least regret of any consistent agent."""
 
     @abstractmethod
-    def upper_bound(self, gaps: FloatArray) -> FloatArray | None:
-        """Each learner's regret per ln T in the limit, at most, (N,), from the gaps (N, K) of its bandit; or None."""
+    def bound(self) -> Bound | None:
+        """Return a lower bound on regret of agents that are good on every instance; None if unknown."""
 
 
-# --- agents and environments: speed
-
-
-class SupportsStateSize(Protocol):
-    """Speed: an agent whose state is much larger than a few numbers for each arm."""
-
-    @staticmethod
-    @abstractmethod
-    def state_size(problem: Problem) -> int:
-        """Bytes that it reads in every round for each replication. The engine chooses smaller batches by it."""
-
-
-class SupportsRoundKernels(Protocol):
-    """Speed: an agent whose round can be compiled into the loop. Agents from `index_policy` have this already."""
+class SupportsMoreBounds(Protocol):
+    """An environment with several bounds on regret."""
 
     @abstractmethod
-    def round_kernels(self, last: int) -> RoundKernels | None:
-        """Kernels that do what ``act`` and ``update`` do, from now to round ``last``; None while it has none.
+    def more_bounds(self) -> Sequence[Bound]:
+        """Return further bounds, in addition to the result of ``bound``."""
 
-        A subclass with methods of its own does not inherit them: see `bandits.fast_paths`. A run compares a user's
-        kernels with the methods in the first 1,000 rounds, and plays the methods if they differ.
+
+# --- Contextual bandits
+
+
+class SupportsInformedAction(Protocol):
+    """An environment whose context does not determine the best arm."""
+
+    @abstractmethod
+    def informed_action(self, t: int) -> IntArray:
+        """Return the best arm given only the context, int64 (B,)."""
+
+
+class SupportsBestSingleArm(Protocol):
+    """An environment that knows its best fixed arm, which the agent `always` plays."""
+
+    @abstractmethod
+    def best_single_arm(self, t: int) -> IntArray:
+        """Return the best fixed arm, int64 (B,), the same for every t."""
+
+
+class SupportsRejection(Protocol):
+    """An environment that rejects actions, as the replay of logged data does."""
+
+    @abstractmethod
+    def refuse(self, t: int, action: IntArray) -> FloatArray | None:
+        """Return None to accept the actions of all replications, or new contexts to reject some actions.
+
+        To reject, return the contexts of the round, with a new context for each replication whose action is rejected.
+        The agent is asked again, and repeats its choice in the other replications: see `Agent`. Without contexts, the
+        agent would repeat every choice: use `Problem.absent` instead.
         """
 
 
-class SupportsRoundKernel(Protocol):
-    """Speed: an environment whose round can be compiled into the loop; ``observe`` is then not called every round."""
-
-    @abstractmethod
-    def round_kernel(self) -> partial[Any] | None:
-        """``step`` as a partial of a kernel, ``step(t, action, reward, regret)``, which writes the last two."""
-
-
-class SupportsBulkRequests(Protocol):
-    """Speed: the fast path of `Policy.act_many`. It is not public: only agents of the package are asked."""
-
-    @abstractmethod
-    def for_requests(self, problem: Problem, streams: Streams) -> Any:
-        """Return a policy that scores many requests at once with the agent's current model."""
-
-
-# --- environments: set-up and logging
-
-
-class SupportsResolve(Protocol):
-    """Set-up: an agent or environment with parameters that are files or objects."""
-
-    @staticmethod
-    @abstractmethod
-    def resolve(parameters: Mapping[str, Any], /) -> Mapping[str, Any]:
-        """Replace them by their contents as plain data, when the declaration is made: see `Spec`."""
-
-
-class SupportsBegin(Protocol):
-    """Set-up: an environment that depends on the horizon."""
-
-    @abstractmethod
-    def begin(self, horizon: int) -> None:
-        """Called once, before the first round."""
-
-
-class SupportsAdjacency(Protocol):
-    """Set-up: an environment that computes the graph of the layer `graph_feedback` from its instance."""
-
-    @abstractmethod
-    def adjacency(self) -> BoolArray:
-        """Whether the arm of the row reveals the arm of the column: (K, K), or (K, K, B) if replications differ.
-
-        It is called once, after the constructor, if the layer has no ``graph``.
-        """
-
-
-class SupportsContextForms(Protocol):
-    """Set-up: an environment that can show the same rounds in several forms, such as dense and sparse."""
-
-    @abstractmethod
-    def show_contexts(self, form: str) -> None:
-        """Switch to the ``context_form`` of an agent, if there is such a form, and replace ``problem``.
-
-        It is called before the agent is built, and may be called again for another one.
-        """
-
-
-class SupportsWatch(Protocol):
-    """Set-up: an environment that reads the agent's state, such as its ``point`` or its estimates."""
-
-    @abstractmethod
-    def watch(self, agent: Any) -> None:
-        """Called once, with the agent that will play."""
-
-
-class SupportsRemarks(Protocol):
-    """Set-up: an environment that warns about certain agents."""
-
-    @abstractmethod
-    def remarks(self, agent: Any) -> Sequence[str]:
-        """Warnings about this agent, one line each, which are shown before the run."""
-
-
-class SupportsLogColumns(Protocol):
-    """Logging: an environment or agent with log columns of its own."""
-
-    @abstractmethod
-    def log(self, t: int) -> Mapping[str, Any]:
-        """Columns by name, each with the shape of a reward, or with a further first axis of any fixed length.
-
-        It is called only in recorded rounds, after ``update``, and the log keeps what it returns. For a total, such as
-        the cost so far, add up in ``step``. Unless the log has a row for each learner, an environment's columns are
-        summed over learners, and an agent's are averaged. The parameter of an agent's method must be named ``t``.
-        """
-
-
-class SupportsLogExport(Protocol):
-    """Logging: an environment that replays logged data, and can export them for off-policy evaluation."""
-
-    @abstractmethod
-    def bandit_feedback(self) -> Mapping[str, Any]:
-        """The logged data in the format of the package ``obp``."""
-
-
-# --- environments: dynamics
+# --- Side observations
 
 
 class SupportsOutcomes(Protocol):
-    """Dynamics: an environment that knows what every arm would pay, as the layer `graph_feedback` needs."""
+    """An environment that knows what every arm would pay, as the layer `graph_feedback` needs."""
 
     @abstractmethod
     def outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
-        """The means and the rewards of all arms in round t, both (K, B); the entries of an absent arm are not read.
+        """Return the means and rewards of all arms in round t, both (K, B). Entries of absent arms are ignored.
 
-        It is called between ``observe`` and ``step``, and changes no state. The rewards have the same distribution as
-        those of ``step``, but may be other draws. A subclass that overrides ``step`` must override this method, too.
-        A wrapper whose inner environment has no such method gives the reason in its attribute ``why_no_outcomes``.
+        The method is called between ``observe`` and ``step``, and changes no state. The rewards have the same
+        distribution as those of ``step``, but may be other draws. A subclass that overrides ``step`` must override this
+        method, too. A wrapper whose inner environment has no such method gives the reason in its attribute
+        ``why_no_outcomes``.
         """
 
 
-class SupportsPlayInTurn(Protocol):
-    """Dynamics: a multi-agent environment in which some learners can play before the others."""
+class SupportsAdjacency(Protocol):
+    """An environment that computes the graph of the layer `graph_feedback` from its instance."""
 
     @abstractmethod
-    def play_in_turn(self, t: int, learners: IntArray, arm: IntArray) -> FloatArray:
-        """Play the arms (G, B) of some learners (G,), and return their rewards: see `Problem.play_in_turn`."""
+    def adjacency(self) -> BoolArray:
+        """Return whether the row's arm reveals the column's arm: (K, K), or (K, K, B) if replications differ.
+
+        The method is called once, after the constructor, if the layer has no ``graph``.
+        """
+
+
+# --- Multi-agent bandits
 
 
 class SupportsUsers(Protocol):
-    """Dynamics: an environment that draws a user in each round. With `multi_agent`, the users can be the learners.
+    """An environment that draws a user in each round. With `multi_agent`, the users can be the learners.
 
     Attributes:
         n_users: Number of users.
@@ -419,95 +313,217 @@ class SupportsUsers(Protocol):
 
     @abstractmethod
     def user(self, t: int) -> IntArray:
-        """The user of round t, from 0, int64 (B,). It is called after ``observe``."""
+        """Return the user of round t, from 0, int64 (B,). The method is called after ``observe``."""
 
 
-class SupportsRejection(Protocol):
-    """Dynamics: an environment that rejects actions, as the replay of logged data does."""
+class SupportsActiveArms(Protocol):
+    """A multi-agent algorithm whose learners each play a subset of the arms, their active set.
+
+    The environment `collaborative` logs how the best arms spread.
+    """
 
     @abstractmethod
-    def refuse(self, t: int, action: IntArray) -> FloatArray | None:
-        """Called after the agent has acted; None accepts the action of every replication.
+    def holds(self, arm: IntArray) -> BoolArray:
+        """Return whether the arm named for each learner, (N,), is in its active set: bool (N, B)."""
 
-        Otherwise return the context of the round again, with a new one for each replication whose action is rejected.
-        The agent is asked again, and chooses as before in the others: see `Agent`. Without contexts it would repeat its
-        choice: use `Problem.absent` there.
+
+class SupportsStickyArms(Protocol):
+    """A multi-agent algorithm whose learners each have a sticky set of arms, which they never drop.
+
+    The environment `collaborative` warns if a best arm cannot reach a learner. The environment also reads three
+    attributes, if the agent has them: ``contacts``, bool (N, N), whom each learner asks outside the gossip matrix;
+    ``sticky_share``, (N,), the probability that a random sticky set has a given arm; and ``remarks``, a list of
+    warnings for the user.
+    """
+
+    @abstractmethod
+    def keeps(self, arm: IntArray) -> BoolArray:
+        """Return whether the arm named for each learner, (N,), is in its sticky set: bool (N, B)."""
+
+
+class SupportsUpperBound(Protocol):
+    """A multi-agent algorithm with a guarantee, which figures of `collaborative` draw."""
+
+    @abstractmethod
+    def upper_bound(self, gaps: FloatArray) -> FloatArray | None:
+        """Return each learner's asymptotic bound on regret / ln T, (N,), given the gaps (N, K); None if unknown."""
+
+
+# --- Best-arm identification
+
+
+class SupportsRecommendation(Protocol):
+    """An agent that recommends an arm and stops."""
+
+    @abstractmethod
+    def answer(self) -> IntArray:
+        """Return the recommended arm of each replication, int64 (B,), or -1 while undecided.
+
+        The engine calls this method after every round. Rounds after a replication's recommendation do not count, and
+        the simulation ends when all replications have recommended an arm.
         """
 
 
-class SupportsMortalArms(Protocol):
-    """Dynamics: an environment whose arms are replaced. Only agents with ``changes_played_arm_only`` can play it."""
+class SupportsLeadingArm(Protocol):
+    """An agent that can be stopped before it is sure."""
 
     @abstractmethod
-    def renewed(self, t: int) -> IntArray | None:
-        """The arm that was replaced in each replication, int64 (B,), with -1 for none; or None.
-
-        It is called after ``observe``. Agents forget the old arm; with ``batch_every``, at the end of the batch.
-        """
+    def leading(self) -> IntArray:
+        """Return the arm that looks best so far, int64 (B,), for ``Policy.leading``."""
 
 
-# --- environments: ground truth and lower bounds
+class SupportsPhases(Protocol):
+    """An agent that looks at rewards only at the end of each phase.
 
+    Attributes:
+        phases: Lengths of the phases, as a list or tuple. The neural trials of one phase can run in parallel.
+    """
 
-class SupportsBestAction(Protocol):
-    """Ground truth: lets oracles play, and lets the log say which recommendations are wrong."""
-
-    @abstractmethod
-    def best_action(self, t: int) -> IntArray:
-        """The best arm of round t, int64 (B,)."""
-
-
-class SupportsInformedAction(Protocol):
-    """Ground truth: an environment whose context does not determine the best arm."""
-
-    @abstractmethod
-    def informed_action(self, t: int) -> IntArray:
-        """The best arm given only the context, int64 (B,)."""
-
-
-class SupportsBestSingleArm(Protocol):
-    """Ground truth: lets the agent `always` play."""
-
-    @abstractmethod
-    def best_single_arm(self, t: int) -> IntArray:
-        """The best fixed arm, int64 (B,), the same for every t."""
+    phases: Sequence[int]
 
 
 class SupportsGaps(Protocol):
-    """Ground truth: lets any of several best arms count as a right recommendation."""
+    """An environment that knows its gaps, so that any of several best arms counts as a correct recommendation."""
 
     @abstractmethod
     def gap_of(self, t: int, action: IntArray) -> FloatArray:
-        """The best mean minus the mean of an arm, (B,); beside ``best_single_arm``, means over all contexts."""
-
-
-class SupportsLowerBound(Protocol):
-    """Lower bounds: an environment that knows the least regret of any consistent agent."""
-
-    @abstractmethod
-    def bound(self) -> Bound | None:
-        """Lower bound on regret of agents that are good on every instance; None if unknown."""
-
-
-class SupportsMoreBounds(Protocol):
-    """Lower bounds: an environment with several bounds on regret."""
-
-    @abstractmethod
-    def more_bounds(self) -> Sequence[Bound]:
-        """The bounds beside that of ``bound``."""
-
-
-class SupportsUpperBoundOf(Protocol):
-    """Upper bounds: an environment that evaluates an agent's guarantee on its instance."""
-
-    @abstractmethod
-    def upper_bound_of(self, agent: Any) -> float | None:
-        """The constant of ``regret <= constant * ln T`` in the limit; None if no guarantee applies."""
+        """Return the best mean minus an arm's mean, (B,). With ``best_single_arm``, average over all contexts."""
 
 
 class SupportsSampleComplexity(Protocol):
-    """Lower bounds: an environment that knows the sample complexity of best-arm identification."""
+    """An environment that knows the sample complexity of best-arm identification."""
 
     @abstractmethod
     def fewest_samples(self, delta: float) -> float | None:
-        """Lower bound on the mean number of samples at error probability ``delta``; None if unknown."""
+        """Return a lower bound on the mean number of samples at error probability ``delta``; None if unknown."""
+
+
+# --- Delayed feedback and mortal arms
+
+
+class SupportsLearnEach(Protocol):
+    """An agent that takes all rewards of a round in one call."""
+
+    @abstractmethod
+    def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
+        """Learn from rewards (n,) one after the other, in the order given.
+
+        ``lanes`` (n,) is the replication of each reward, and may repeat. ``lanes`` is None if each replication has one
+        reward, in order. The call replaces one ``update`` for each reward, unless the agent needs the state of the old
+        round (see ``remembers`` of `Abilities`), or a subclass overrides ``update``.
+        """
+
+
+class SupportsMaskedUpdate(Protocol):
+    """An agent whose state is not in arrays, so that the engine cannot undo an update."""
+
+    @abstractmethod
+    def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
+        """Learn only in the replications where ``seen`` (B,) is true."""
+
+
+class SupportsPendingPlays(Protocol):
+    """An agent that counts plays whose rewards are pending.
+
+    The agent must learn from some feedback, and cannot play a multi-agent setting or slates, or declare
+    ``needs_each_value``.
+    """
+
+    @abstractmethod
+    def played(self, t: int, action: IntArray) -> None:
+        """Count the play of round t. The engine calls this method after every round, before any ``update``."""
+
+
+class SupportsMortalArms(Protocol):
+    """An environment whose arms are replaced. Agents must declare ``changes_played_arm_only``."""
+
+    @abstractmethod
+    def renewed(self, t: int) -> IntArray | None:
+        """Return the arm that was replaced in each replication, int64 (B,), with -1 for none; or None.
+
+        The method is called after ``observe``. Agents forget the old arm; with ``batch_every``, at the end of the
+        batch.
+        """
+
+
+# --- Speed
+
+
+class SupportsStateSize(Protocol):
+    """An agent whose state is much larger than a few numbers for each arm."""
+
+    @staticmethod
+    @abstractmethod
+    def state_size(problem: Problem) -> int:
+        """Return the bytes that a round reads for each replication. The engine sizes batches by this number."""
+
+
+class SupportsRoundKernels(Protocol):
+    """An agent whose round can be compiled into the loop. Agents from `index_policy` have this already."""
+
+    @abstractmethod
+    def round_kernels(self, last: int) -> RoundKernels | None:
+        """Return kernels that replace ``act`` and ``update`` up to round ``last``; None if there are none yet.
+
+        A subclass with methods of its own does not inherit the kernels: see `bandits.fast_paths`. A run compares a
+        user's kernels with the methods in the first 1,000 rounds, and plays the methods if they differ.
+        """
+
+
+class SupportsRoundKernel(Protocol):
+    """An environment whose round can be compiled into the loop; ``observe`` is then not called every round."""
+
+    @abstractmethod
+    def round_kernel(self) -> partial[Any] | None:
+        """Return a partial of a kernel ``step(t, action, reward, regret)``, which writes reward and regret."""
+
+
+# --- Internal to the engine
+# These protocols connect the package's own classes, so the reference leaves them out.
+
+
+class SupportsContextForms(Protocol):
+    """An environment that can show the same rounds in several forms, such as dense and sparse."""
+
+    @abstractmethod
+    def show_contexts(self, form: str) -> None:
+        """Switch to the ``context_form`` of an agent, if there is such a form, and replace ``problem``.
+
+        The method is called before the agent is built, and may be called again for another agent.
+        """
+
+
+class SupportsLogExport(Protocol):
+    """An environment that replays logged data, and can export them for off-policy evaluation."""
+
+    @abstractmethod
+    def bandit_feedback(self) -> Mapping[str, Any]:
+        """Return the logged data in the format of the package ``obp``."""
+
+
+class SupportsBulkRequests(Protocol):
+    """A built-in agent with a fast path for `Policy.act_many`."""
+
+    @abstractmethod
+    def for_requests(self, problem: Problem, streams: Streams) -> Any:
+        """Return a policy that scores many requests at once with the agent's current model."""
+
+
+class SupportsPlayInTurn(Protocol):
+    """A multi-agent environment in which some learners can play before the others."""
+
+    @abstractmethod
+    def play_in_turn(self, t: int, learners: IntArray, arm: IntArray) -> FloatArray:
+        """Play the arms (G, B) of some learners (G,), and return their rewards: see `Problem.play_in_turn`."""
+
+
+class SupportsActiveSets(SupportsActiveArms, SupportsStickyArms, Protocol):
+    """A multi-agent algorithm with both active and sticky sets."""
+
+
+class SupportsUpperBoundOf(Protocol):
+    """An environment that evaluates an agent's guarantee on its instance."""
+
+    @abstractmethod
+    def upper_bound_of(self, agent: Any) -> float | None:
+        """Return the constant of ``regret <= constant * ln T`` in the limit; None if no guarantee applies."""

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from decimal import Decimal
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Self
+from typing import TYPE_CHECKING, Any, Self
 
 import numpy as np
 from numpy.typing import NDArray
@@ -15,6 +14,9 @@ from .errors import UnsupportedProblem
 from .feedback_graph import FeedbackGraph, Revealed
 from .numerics.arrays import BoolArray, FloatArray, IntArray
 from .numerics.kernels import best_arms, best_of
+from .preparation import INDICATORS as INDICATORS
+from .preparation import Preparation as Preparation
+from .preparation import Source as Source
 from .problem_features import BASIC, Feature
 
 if TYPE_CHECKING:
@@ -60,105 +62,17 @@ class Context:
     shape: tuple[int, ...] | None = None
 
     def n_bytes(self, n_arms: int) -> int:
-        """The size of one replication's context."""
+        """Return the size of one replication's context."""
         if self.sparse:
             return 16 * (self.max_nonzeros or 1)
         return 8 * self.n_features * (n_arms if self.per_arm else 1)
 
 
-class Source(NamedTuple):
-    """The origin of a feature in a table.
-
-    Attributes:
-        column: Name of the column.
-        kind: A number, an entry of a list or of a text's embedding, the indicator of a word, of a bucket of hashed
-            words or of a missing number, the sine or cosine of a part of a time, or the id of a text's token.
-        key: The index of the entry, bucket or token, the word, or 0 for the sine and 1 for the cosine.
-    """
-
-    column: str
-    kind: Literal["number", "list", "text", "token", "word", "bucket", "missing", "hour", "weekday", "month"] = "number"
-    key: int | str = 0
-
-
-INDICATORS = ("word", "bucket", "missing")  # kinds of `Source` whose features are 0 or 1
-
-
-@dataclass(frozen=True, eq=False)
-class Preparation:
-    """The feature preprocessing of a table: each feature is (value - mean) / sd, and a constant 1 may follow.
-
-    Attributes:
-        sources: The origin of each of the n features.
-        mean, sd, low, high: Mean, standard deviation, minimum and maximum of their values in the table, each (n,). A
-            feature that is not scaled has 0 and 1 as the first two; the entries of a text's embedding share one ``sd``.
-        intercept: Whether the constant follows.
-        lengths: For each column of lists or embedded texts their length, and for a hashed one the number of buckets.
-        encoder: Name of the model that embeds texts; None if there are none.
-        probe: Its embedding of some fixed texts, by which another model of that name is noticed.
-        fills: The value that is imputed for a missing number, by column: the mean of the table's numbers.
-        hashed: For sparse contexts, the columns that are hashed, each as a "category" or a "text". ``sources`` then has
-            only the numbers.
-        omits_zeros: Whether a column that the table lacks is 0 in every row, as in LIBSVM's files.
-        separators: For each multi-label column, such as "comedy|drama", the mark between the labels of a cell.
-        ones: The indicators that are 1 in every row, and so are no features.
-    """
-
-    sources: tuple[Source, ...]
-    mean: FloatArray
-    sd: FloatArray
-    low: FloatArray
-    high: FloatArray
-    intercept: bool
-    lengths: dict[str, int]
-    encoder: str | None = None
-    probe: Sequence[float] = ()
-    fills: dict[str, float] = field(default_factory=dict)
-    hashed: dict[str, str] = field(default_factory=dict)
-    omits_zeros: bool = False
-    separators: dict[str, str] = field(default_factory=dict)
-    ones: tuple[Source, ...] = ()
-
-    def __call__(self) -> Preparation:
-        """Serve as `Problem.preparation`."""
-        return self
-
-    def raw_column(self, name: str, context: FloatArray) -> NDArray[Any]:
-        """Undo the preparation of one column: see `Problem.raw_column`."""
-        if context.dtype.names:
-            raise UnsupportedProblem(f"column '{name}' cannot be recovered from sparse contexts: read dense ones")
-        at = [i for i, source in enumerate(self.sources) if source.column == name]
-        if not at:
-            names = ", ".join(dict.fromkeys(source.column for source in self.sources))
-            raise UnsupportedProblem(f"no feature comes from a column '{name}': use one of {names:.200}")
-        kind = self.sources[at[0]].kind
-        if kind == "bucket":
-            raise UnsupportedProblem(f"column '{name}' is hashed, which cannot be undone: merge its rare categories")
-        if kind not in ("number", "missing", "list", "text", "token", "word"):
-            raise UnsupportedProblem(
-                f"column '{name}' holds times, which cannot be recovered: add the hour as a column"
-            )
-        values: FloatArray = context[at] * self.sd[at, None] + self.mean[at, None]
-        if kind == "word":
-            words = np.array([self.sources[i].key for i in at])
-            if name in self.separators:
-                return np.array([self.separators[name].join(words[has]) for has in values.T > 0.5])
-            return np.where(values.max(axis=0) > 0.5, words[values.argmax(axis=0)], "")
-        digits = Decimal(max(-self.low[at].min(), self.high[at].max())).adjusted() + 1
-        values = values.round(max(0, 13 - digits))  # 54, not 54.00000000000001
-        if kind in ("list", "text", "token"):
-            return values
-        numbers = values[0] if kind == "number" else self.fills[name]  # else all numbers of the column are the same
-        if self.sources[at[-1]].kind == "missing":
-            return np.where(values[-1] > 0.5, np.nan, numbers)
-        return np.asarray(numbers)
-
-
 class GrowingArms:
     """An `Arms.absent` for action sets that only grow, so that an absent arm has never been played.
 
-    Any agent can call it. One whose fast path ignores ``absent`` can `subscribe` instead, and keep absent arms in a
-    state in which they never win.
+    Any agent can call this object. An agent whose fast path ignores ``absent`` can `subscribe` instead, and keep absent
+    arms in a state in which they never win.
 
     Args:
         absent: The arms that are absent at first, bool (K, B).
@@ -169,7 +83,7 @@ class GrowingArms:
         self._callbacks: list[Callable[[BoolArray, BoolArray], None]] = []
 
     def __call__(self, t: int) -> BoolArray:
-        """The arms that are absent now, bool (K, B)."""
+        """Return the arms that are absent now, bool (K, B)."""
         return self._absent
 
     def subscribe(self, callback: Callable[[BoolArray, BoolArray], None]) -> None:
@@ -192,7 +106,7 @@ class Arms:
     Attributes:
         n_arms: Number of arms K.
         arm_names: The name of each arm, such as a class or a column of a table; None if arms have only numbers.
-            They are for policies and their users: ``shuffle_arms`` does not reorder them.
+            Names are for policies and their users: ``shuffle_arms`` does not reorder them.
         arm_values: The number that each arm stands for, such as a parameter to tune, shape (K,), or several, such as
             the embedding of a text, (K, n); None if arms have no numbers.
         arm_groups: The group of each arm, such as the class that a classifier predicts, int64 (K,); None if there are
@@ -232,7 +146,7 @@ class Arms:
 
 
 class _NoiseMatrix:
-    """The field ``observation_sd``. It takes a matrix or a sparse graph, which becomes a matrix only if it is read."""
+    """Descriptor of the field ``observation_sd``, which converts a sparse graph to a matrix only when read."""
 
     def __set__(self, rewards: Rewards, given: FloatArray | FeedbackGraph | None) -> None:
         vars(rewards)["observation_sd"] = given
@@ -269,11 +183,11 @@ class Rewards:
             `feedback_graph` is the sparse form of either. Reading the matrix raises `UnsupportedProblem` where it would
             mislead: with an ``edge_probability`` below 1, or with ``graph_at``.
         edge_probability: Probability that an edge between different arms fires, independently of all others. Self-loops
-            always do. An agent finds out which ones fired after it has played, from `Feedback.revealed`.
+            always fire. An agent finds out which edges fired after it has played, from `Feedback.revealed`.
         graph_at: A time-varying graph: ``graph_at(t)`` is the `FeedbackGraph` of round t in all replications, which the
             agent may know before it plays. `feedback_graph` is then the union of all rounds' graphs, which have the
             same self-loops. None if the graph is fixed.
-        noise_is_nominal: Whether the true noise may be another multiple of ``noise_sd`` and ``observation_sd`` than 1.
+        noise_is_nominal: Whether the true noise may differ from ``noise_sd`` and ``observation_sd`` by a factor.
         budgets: For bandits with knapsacks, the budget of each resource until the horizon, (D,). A round consumes at
             most 1 of each, as `Feedback.costs` reports, and the last arm skips the round. None if playing costs
             nothing.
@@ -298,7 +212,7 @@ class Rewards:
 
     @property
     def has_side_observations(self) -> bool:
-        """Whether there is a feedback graph. To ask this makes no matrix."""
+        """Whether there is a feedback graph. This check builds no dense matrix."""
         return vars(self)["observation_sd"] is not None
 
     @cached_property
@@ -325,7 +239,7 @@ class Rewards:
     def replace(self, **changes: Any) -> Self:
         """Return a copy with other values in some fields. Unlike ``dataclasses.replace``, it makes no noise matrix."""
         if all(name in vars(self) and vars(self)[name] is value for name, value in changes.items()):
-            return self  # it is frozen, and every batch asks for this
+            return self  # immutable, so a copy in every batch would be wasted
         changes.setdefault("observation_sd", vars(self)["observation_sd"])
         return replace(self, **changes)
 
@@ -416,7 +330,7 @@ class Problem(Truth, Population, Rewards, Arms):
             instead, whose last entry is 1 once the episode has ended, and else 0. The state is reset in the first round
             of each episode. None if a round does not depend on earlier actions.
         horizon: Number of rounds T. Only for agents with ``uses_horizon = True``, else None.
-        preparation: Returns how the contexts were made from the columns of a table; None if they are from none.
+        preparation: Returns how the contexts were made from the columns of a table; None if there is no table.
         info: Further information for agents, by name; built-in agents ignore it. A value, such as a tree, holds for the
             whole run. A function of the round t, such as a variance, returns an array whose last axis is the
             replication; agents may call it in ``act`` and ``update`` of that round. None if there is none.
@@ -439,23 +353,24 @@ class Problem(Truth, Population, Rewards, Arms):
 
     @cached_property
     def features(self) -> frozenset[Feature]:
-        """The features that it has, such as slates or sleeping arms: see `bandits.problem_features`."""
-        found = {feature for feature in Feature if any(map(self._is_set, feature.fields))}
+        """The features of the problem, such as slates or sleeping arms: see `bandits.problem_features`."""
+        features = {feature for feature in Feature if any(map(self._is_set, feature.fields))}
         if self.noise_sd is not None and len(np.unique(self.noise_sd)) > 1:
-            found.add(Feature.UNEQUAL_NOISE)
+            features.add(Feature.UNEQUAL_NOISE)
         if isinstance(self.info, Mapping) and any(map(callable, self.info.values())):
-            found.add(Feature.ROUND_INFO)
+            features.add(Feature.ROUND_INFO)
+
         if self.context is not None:
             if self.context.per_arm:
-                found.add(Feature.ARM_CONTEXTS)
+                features.add(Feature.ARM_CONTEXTS)
             if self.context.features is not None:
-                found.add(Feature.FIXED_CONTEXTS)
+                features.add(Feature.FIXED_CONTEXTS)
             if self.context.sparse:
-                found.add(Feature.SPARSE_CONTEXTS)
-        return frozenset(found)
+                features.add(Feature.SPARSE_CONTEXTS)
+        return frozenset(features)
 
     def _is_set(self, name: str) -> bool:
-        value = vars(self)[name]  # as it was given: a sparse graph stays one
+        value = vars(self)[name]  # bypasses the descriptor, which would make a sparse graph dense
         default = self.__dataclass_fields__[name].default
         return value is not None if default is None else bool(value != default)
 
@@ -463,8 +378,8 @@ class Problem(Truth, Population, Rewards, Arms):
         """Return the reason why code that handles only some features cannot work on this problem; None if it can.
 
         Args:
-            handled: The features that it handles, beside the basic ones.
-            reasons: Messages for some of the others. The default is like "does not support slates".
+            handled: The features that the code handles, in addition to the basic features.
+            reasons: Messages for unhandled features. The default is like "does not support slates".
         """
         unhandled = self.features.difference(BASIC, handled)
         for feature in Feature:  # in the order of their definition, so that the message is always the same
@@ -475,11 +390,11 @@ class Problem(Truth, Population, Rewards, Arms):
     def raw_column(self, name: str, context: FloatArray) -> NDArray[Any]:
         """Return a column of the table as it was before standardisation, for contexts (d, B).
 
-        Numbers, rounded to 13 digits, and words have the shape (B,). Of lists and of the embeddings of texts, the n
-        entries that vary have (n, B). A number that was missing is NaN.
+        Numbers, rounded to 13 digits, and words have the shape (B,). Lists and text embeddings have the shape (n, B),
+        for the n entries that vary. A missing number is NaN.
 
         Raises:
-            UnsupportedProblem: The contexts are from no table, or not from this column, or it is hashed or holds
+            UnsupportedProblem: The contexts do not come from this column of a table, or the column is hashed or holds
                 times.
         """
         if self.preparation is None:
@@ -491,16 +406,17 @@ def lists_of(lists: Sequence[Sequence[int]] | IntArray, n_arms: int, n_places: i
     """Return the feasible slates as rows of one length, (S, M), padded with -1; M is at least ``n_places``.
 
     Raises:
-        ValueError: One of them is no list of different arms, or there is none.
+        ValueError: A slate is not a list of distinct arms, or there is no slate.
     """
-    named = [[int(arm) for arm in row if arm != -1] for row in lists]
-    for number, arms in enumerate(named):
+    slates = [[int(arm) for arm in row if arm != -1] for row in lists]
+    for number, arms in enumerate(slates):
         if not arms or len(set(arms)) < len(arms) or not set(arms) <= set(range(n_arms)):
             raise ValueError(f"lists[{number}] must name different arms from 0 to {n_arms - 1}, got {[*lists[number]]}")
-    if not named:
+    if not slates:
         raise ValueError("lists must hold at least one list of arms")
-    longest = max(n_places, *map(len, named))
-    return np.array([[*arms, *[-1] * (longest - len(arms))] for arms in named], dtype=np.int64)
+
+    longest = max(n_places, *map(len, slates))
+    return np.array([[*arms, *[-1] * (longest - len(arms))] for arms in slates], dtype=np.int64)
 
 
 @dataclass(slots=True)
@@ -512,7 +428,7 @@ class Feedback:
     Attributes:
         reward: Reward of the action in each replication, shape (B,), or (N, B) for N learners.
         regret: Pseudo-regret of the action: best mean minus its mean; same shape as ``reward``. NaN if it is unknown,
-            which the environment declares with ``regret_unknown = True``. It is for the log: agents must not read it.
+            which the environment declares with ``regret_unknown = True``. Only for the log: agents must not read it.
         observations: Side observations of each arm, shape (K, B), with 0 where unobserved. For a slate, the outcome at
             each position, shape (M, B), with NaN where unobserved. None without either.
         costs: Consumption of each resource of `Problem.budgets` in this round, shape (D, B); None without budgets.
@@ -548,9 +464,9 @@ class Feedback:
 
     def seen(self, action: IntArray) -> tuple[IntArray, FloatArray, IntArray]:
         """Return the observed positions of a slate (M, B): their arms, outcomes and replications, each (n,)."""
-        assert self.observations is not None  # lists have them
-        place, lane = np.nonzero(~np.isnan(self.observations))
-        return action[place, lane], self.observations[place, lane], lane.copy()  # contiguous, as kernels expect
+        assert self.observations is not None  # slates always have observations
+        position, lane = np.nonzero(~np.isnan(self.observations))
+        return action[position, lane], self.observations[position, lane], lane.copy()  # contiguous, as kernels expect
 
 
 class SparseFeedback(Feedback):

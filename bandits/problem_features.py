@@ -1,7 +1,7 @@
 """Features of bandit problems, such as slates, budgets or sleeping arms, and the fields of `Problem` that state them.
 
-Code that can work on some problems only names the features that it handles, and `Problem.why_unsupported` refuses all
-others. So a new feature is refused everywhere until it is named. Every field of `Problem` belongs to one feature.
+Code that supports only some problems lists the features that it handles, and `Problem.why_unsupported` refuses all
+other features. So a new feature is refused until it is listed. Every field of `Problem` belongs to one feature.
 """
 
 from __future__ import annotations
@@ -10,13 +10,13 @@ from enum import Enum
 
 
 class Feature(Enum):
-    """A feature of a problem, which has it if one of the feature's fields differs from its default.
+    """A feature of a problem. The feature is present if one of its fields differs from the default.
 
-    A feature without fields is a special case of another one: `Problem.features` tests for it.
+    A feature without fields is a special case of another feature, and is detected by `Problem.features`.
 
     Attributes:
-        noun: Its name in messages.
-        fields: Names of the fields of `Problem` that state it.
+        noun: Name of the feature in messages.
+        fields: Names of the fields of `Problem` that state the feature.
     """
 
     ARMS = "arms", ("n_arms", "arm_names")
@@ -62,12 +62,12 @@ class Feature(Enum):
         self.fields = fields
 
 
-# What the textbook bandit has. Everything handles it, and need not say so.
+# The features of the textbook bandit, which all code handles without listing them.
 BASIC = frozenset({Feature.ARMS, Feature.REWARD_LAW, Feature.HORIZON, Feature.TRUTH})
 # Prior knowledge that tells arms apart, and changes nothing in a round.
 ARM_DESCRIPTIONS = frozenset(
     {Feature.ARM_VALUES, Feature.ARM_GROUPS, Feature.PRICES, Feature.UNEQUAL_NOISE, Feature.INFO}
 )
 DENSE_CONTEXTS = frozenset({Feature.CONTEXTS, Feature.ARM_CONTEXTS, Feature.FIXED_CONTEXTS})
-# All with which a round is still one of K arms and one number as its feedback.
+# The features with which an action is still one of K arms, and the feedback one number.
 ONE_ARM_ONE_REWARD = ARM_DESCRIPTIONS | {Feature.DUELS, Feature.OTHER_FEEDBACK, Feature.ITEMS}

@@ -2,12 +2,12 @@
 
 __version__ = "0.6.0"
 
-RELEASES = ("0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0")  # that an experiment can be pinned to
+RELEASES = ("0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0")  # an experiment can be pinned to these
 
-# a release, and the earliest one with the same rewards and regrets for each key
+# For each release, the earliest release that logs the same rewards and regrets for every cell key
 _SAME_NUMBERS = {"0.3.0": "0.2.0", "0.4.0": "0.2.0", "0.5.0": "0.2.0", "0.6.0": "0.2.0"}
 
 
 def _first_with_its_numbers(version: str | None) -> str | None:
-    """Runs of two releases can be merged or pooled if this is the same for both."""
+    """Return the earliest release with the same results. Runs can be merged or pooled if they agree in this."""
     return _SAME_NUMBERS.get(version or "", version)

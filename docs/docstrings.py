@@ -13,7 +13,7 @@ from bandits._compat.tables import RENAMED
 __all__ = ["anchor", "described", "exported", "inline", "items", "names_of", "parts", "prose", "shown", "signature"]
 
 WIDTH = 100  # of a signature on one line
-SECTION = re.compile(r"^(Args|Attributes|Returns|Raises|References|Yields|Example):$", flags=re.M)
+SECTION = re.compile(r"^(Args|Attributes(?: for .+)?|Returns|Raises|References|Yields|Example):$", flags=re.M)
 
 
 def names_of(module: Any) -> list[str]:

@@ -22,6 +22,7 @@ from typing import Any
 from docstrings import anchor, described, exported, inline, items, names_of, parts, prose, shown, signature
 
 import bandits
+from bandits import interfaces
 from bandits.cli.catalogue import by_setting
 from bandits.cli.help import COMMAND_GROUPS
 from bandits.neural.experiment import NeuralExperiment
@@ -58,8 +59,8 @@ MODULES: Mapping[str, Sequence[str] | None] = {  # what the page on Python shows
 
 
 def lists() -> dict[str, str]:
-    """The short pages by their file names."""
-    made = {
+    """Return the short pages by their file names."""
+    texts = {
         "agents.md": registered_list("agent", "Agents"),
         "environments.md": registered_list("environment", "Environments"),
         "experiments.md": registered_list("experiment", "Experiments"),
@@ -67,13 +68,13 @@ def lists() -> dict[str, str]:
         "python.md": python_list(),
         "command-line.md": command_line_list(),
     }
-    return {"README.md": index_page(made), **made}
+    return {"README.md": index_page(texts), **texts}
 
 
 @cache
 def pages() -> dict[str, str]:
-    """The full pages by their file names."""
-    made = {
+    """Return the full pages by their file names."""
+    texts = {
         "agents.md": registered_page("agent", "Agents"),
         "environments.md": registered_page("environment", "Environments"),
         "experiments.md": experiments_page(),
@@ -81,12 +82,12 @@ def pages() -> dict[str, str]:
         "python.md": python_page(),
         "command-line.md": command_line_page(),
     }
-    made["README.md"] = index_page(made)
-    return {name: re.sub(r"\n{3,}", "\n\n", text).strip() + "\n" for name, text in made.items()}
+    texts["README.md"] = index_page(texts)
+    return {name: re.sub(r"\n{3,}", "\n\n", text).strip() + "\n" for name, text in texts.items()}
 
 
 def index_page(made: Iterable[str]) -> str:
-    """The index of the reference: the pages made here, then those that are written by hand."""
+    """Return the index of the reference: the pages made here, then those that are written by hand."""
     made = list(made)
     by_hand = sorted({page.name for page in REFERENCE.glob("*.md")} - {*made, "README.md"})
     listed = "\n".join(f"- [{name.removesuffix('.md').replace('-', ' ').capitalize()}]({name})" for name in made)
@@ -98,7 +99,7 @@ def index_page(made: Iterable[str]) -> str:
 
 
 def registered_list(kind: Any, title: str) -> str:
-    """Registered names by setting, each with its summary and a link to its code."""
+    """List registered names by setting, each with its summary and a link to its code."""
     blocks = []
     for setting, members in by_setting(built_in(kind)).items():
         lines = [
@@ -112,22 +113,50 @@ def registered_list(kind: Any, title: str) -> str:
 
 
 def python_list() -> str:
-    """The names that ``bandits`` exports, in full; the other public modules with their names."""
+    """Describe the names that ``bandits`` exports in full, and list the names of the other public modules."""
     lines = []
     for name, chosen in list(MODULES.items())[1:]:
         module = importlib.import_module(name)
         path = Path(module.__file__ or "").relative_to(REFERENCE.parent.parent)
         summary = inline((module.__doc__ or "").strip().splitlines()[0].rstrip("."))
-        public = ", ".join(f"`{one}`" for one in chosen or names_of(module))
-        lines.append(f"- [`{name}`](../../{path}): {summary}. {public}")
-    full = [block for name in exported() for block in thing_text(name, getattr(bandits, name)) if block]
+        line = f"- [`{name}`](../../{path}): {summary}."
+        if module is interfaces:
+            lines.append(line)
+            lines += [f"    - {setting}: {format_names(names)}" for setting, names in group_hooks().items()]
+        else:
+            lines.append(f"{line} {format_names(chosen or names_of(module))}")
+
+    full = [block for name in exported() for block in describe_object(name, getattr(bandits, name)) if block]
     others = "`help(NAME)` explains each of these, and so does the site that `make docs` builds."
-    blocks = ["# Python API", "## bandits", contents(exported()), *full, "## Other modules", others, "\n".join(lines)]
+    blocks = [
+        "# Python API",
+        "## bandits",
+        format_contents(exported()),
+        *full,
+        "## Other modules",
+        others,
+        "\n".join(lines),
+    ]
     return "\n\n".join(blocks) + "\n"
 
 
+def format_names(names: Iterable[str]) -> str:
+    """Format names as code, with commas between them."""
+    return ", ".join(f"`{name}`" for name in names)
+
+
+def group_hooks() -> dict[str, list[str]]:
+    """Return the protocols for authors by setting, as the headings in interfaces.py group them."""
+    groups = {}
+    for section in inspect.getsource(interfaces).split("\n# --- ")[1:]:
+        heading, _, code = section.partition("\n")
+        groups[heading] = re.findall(r"^class (\w+)", code, flags=re.M)
+    del groups["Internal to the engine"]
+    return groups
+
+
 def command_line_list() -> str:
-    """Commands with the first sentence of their help."""
+    """List the commands with the first sentence of their help."""
     lines, by_name = [], commands()
     for title, names in COMMAND_GROUPS.items():
         lines += ["", f"## {title}", ""]
@@ -145,7 +174,7 @@ LATE = (
 
 
 def registered_page(kind: Any, title: str) -> str:
-    """Agents, environments or trials: for each file its text, for each name its parameters."""
+    """Describe all agents, environments or trials: the docstring of each file, and the parameters of each name."""
     by_file: dict[str, list[Entry]] = {}
     for entry in built_in(kind):
         by_file.setdefault(entry.target.__module__, []).append(entry)
@@ -158,38 +187,38 @@ def registered_page(kind: Any, title: str) -> str:
         ]
         for entry in together:
             blocks += [f"### {entry.name}" if len(together) > 1 else "", *registered(entry)]
-    return "\n\n".join([f"# {title}", contents(entry.name for entry in built_in(kind)), *blocks])
+    return "\n\n".join([f"# {title}", format_contents(entry.name for entry in built_in(kind)), *blocks])
 
 
 def built_in(kind: Any) -> list[Entry]:
-    """What is registered by the package itself."""
+    """Return the entries that the package itself registers."""
     return [entry for entry in listed_entries(kind) if entry.origin.startswith("bandits.")]
 
 
-def contents(headings: Iterable[str]) -> str:
-    """Links to the headings of a page."""
+def format_contents(headings: Iterable[str]) -> str:
+    """Return links to the headings of a page."""
     return ", ".join(f"[`{heading}`](#{anchor(heading)})" for heading in headings)
 
 
 def code_link(module: str) -> str:
-    """Where a file lies."""
+    """Return a link to the source of a module."""
     path = code_path(module)
     return f"Code: [`{path}`](../../{path})"
 
 
 def code_path(module: str) -> str:
-    """Where a module of agents, environments or experiments lies in the repository."""
+    """Return the path in the repository of a module of agents, environments or experiments."""
     return f"{module.removeprefix('bandits.').replace('.', '/')}.py"
 
 
 def module_text(module: str, *, results: bool = True) -> Iterator[str]:
-    """What a file says of itself, with or without its results."""
+    """Yield the docstring of a module as Markdown, with or without its results."""
     text = importlib.import_module(module).__doc__ or ""
     yield from described(text if results else text.partition("\n\nResults:")[0])
 
 
 def registered(entry: Entry) -> Iterator[str]:
-    """Summary, source, parameters and examples of one name."""
+    """Yield the summary, source, parameters and examples of one name."""
     sections = parts(inspect.getdoc(entry.target) or "")
     yield prose(sections[""]) + (f" Source: {inline(entry.source)}." if entry.source else "")
     yield parameters(entry.target, items(sections.get("Args", "")))
@@ -200,45 +229,45 @@ def registered(entry: Entry) -> Iterator[str]:
 
 
 def parameters(target: Any, meanings: Mapping[str, str]) -> str:
-    """Table of the keyword-only parameters of a constructor."""
+    """Return a table of the keyword-only parameters of a constructor."""
     accepted = [p for p in inspect.signature(target).parameters.values() if p.kind is p.KEYWORD_ONLY]
     hints = typing.get_type_hints(target.__init__)
     rows = []
     for p in accepted:
         equals = "needed" if p.default is p.empty else f"`{shown(p.default)}`"
-        row = (f"`{p.name}`", f"`{kind_of(p, hints)}`", equals, inline(meaning_of(p.name, meanings)))
-        rows.append("| " + " | ".join(escaped(cell) for cell in row) + " |")
+        row = (f"`{p.name}`", f"`{format_type(p, hints)}`", equals, inline(find_meaning(p.name, meanings)))
+        rows.append("| " + " | ".join(escape_cell(cell) for cell in row) + " |")
     head = ["| parameter | type | default | meaning |", "|---|---|---|---|"]
     return "\n".join(head + rows) if rows else "It has no parameters."
 
 
-def kind_of(parameter: inspect.Parameter, hints: Mapping[str, Any]) -> str:
-    """Type as the code has it; of a choice between words, the words."""
+def format_type(parameter: inspect.Parameter, hints: Mapping[str, Any]) -> str:
+    """Return a parameter's annotation, or the allowed words of a ``Literal``."""
     hint = hints.get(parameter.name)
     if typing.get_origin(hint) is typing.Literal:
         return " or ".join(f'"{word}"' for word in typing.get_args(hint))
     return str(parameter.annotation)
 
 
-def meaning_of(name: str, meanings: Mapping[str, str]) -> str:
-    """Meaning of a parameter, also where several share one entry."""
+def find_meaning(name: str, meanings: Mapping[str, str]) -> str:
+    """Return the meaning of a parameter, also where several share one entry."""
     return next((text for names, text in meanings.items() if name in re.split(r",\s*", names)), "")
 
 
-def escaped(text: str) -> str:
-    """Text for a table's cell."""
+def escape_cell(text: str) -> str:
+    """Escape text for a table's cell."""
     return text.replace("|", "\\|")
 
 
 def declaration(kind: str, name: str, given: Mapping[str, Any]) -> str:
-    """How an example is written."""
+    """Format an example as the call that specifies it."""
     return f'{kind}("{name}"{"".join(f", {key}={value!r}" for key, value in given.items())})'
 
 
 def experiments_page() -> str:
-    """Experiments with their sizes."""
+    """Describe the experiments with their sizes."""
     experiments = built_in("experiment")
-    blocks = ["# Experiments", contents(entry.name for entry in experiments)]
+    blocks = ["# Experiments", format_contents(entry.name for entry in experiments)]
     for entry in experiments:
         text = "\n\n".join(module_text(entry.origin))
         summary = "" if text.startswith(inline(entry.summary)) else inline(entry.summary)
@@ -248,7 +277,7 @@ def experiments_page() -> str:
 
 
 def sizes(experiment: Any) -> str:
-    """Table of what an experiment plays, and of its small version."""
+    """Return a table of the sizes of an experiment and of its smoke version."""
     small = experiment.smoked()
     rows = [
         ("replications R", f"{experiment.replications:,}", f"{small.replications:,}"),
@@ -269,15 +298,15 @@ MANY = 12  # labels that a cell of a table may hold
 
 
 def labels(specs: Sequence[Spec]) -> str:
-    """Labels of agents, environments or trials; of many, the values that each name's parameters take."""
+    """List the labels of specifications, or summarise their parameters if there are more than `MANY`."""
     if len(specs) <= MANY:
-        return f"{len(specs)}: " + ", ".join(f"`{escaped(spec.label)}`" for spec in specs)
+        return f"{len(specs)}: " + ", ".join(f"`{escape_cell(spec.label)}`" for spec in specs)
     names = dict.fromkeys(spec.name for spec in specs)
     return f"{len(specs)}: " + "; ".join(taken(name, [s for s in specs if s.name == name]) for name in names)
 
 
 def taken(name: str, specs: Sequence[Spec]) -> str:
-    """Of so many specs of one name, the values that each parameter takes, in order of appearance."""
+    """List the values that each parameter takes in specifications of one name, in order of appearance."""
     by_parameter: dict[str, dict[str, None]] = {}
     for spec in specs:
         for parameter, value in spec.parameters.items():
@@ -285,16 +314,16 @@ def taken(name: str, specs: Sequence[Spec]) -> str:
     inside = "; ".join(
         f"{parameter} {', '.join(shortened(list(values)))}" for parameter, values in by_parameter.items()
     )
-    return f"{len(specs)} of `{name}` with {escaped(inside)}" if inside else f"{len(specs)} of `{name}`"
+    return f"{len(specs)} of `{name}` with {escape_cell(inside)}" if inside else f"{len(specs)} of `{name}`"
 
 
 def shortened(values: list[str]) -> list[str]:
-    """At most `MANY` values, and how many more there are."""
+    """Keep at most `MANY` values, followed by the number of the rest."""
     return values if len(values) <= MANY else [*values[:MANY], f"and {len(values) - MANY} more"]
 
 
 def parameter_text(value: Any) -> str:
-    """A parameter's value as a table shows it: a mapping as ``omega=1.0 gamma=0.1``."""
+    """Return a parameter's value as a table shows it: a mapping as ``omega=1.0 gamma=0.1``."""
     if isinstance(value, Mapping):
         return " ".join(f"{name}={inner}" for name, inner in value.items())
     return str(value)
@@ -304,32 +333,38 @@ def parameter_text(value: Any) -> str:
 
 
 def python_page() -> str:
-    """Public names of the modules in `MODULES`, each where it is met first."""
-    blocks = ["# Python API", contents(MODULES)]
+    """Describe the public names of `MODULES`, each under the first module that exports it."""
+    blocks = ["# Python API", format_contents(MODULES)]
     seen: set[int] = set()
     for name, chosen in MODULES.items():
         module = importlib.import_module(name)
         blocks += [f"## {name}", *(module_text(name) if chosen is None else ())]
+        if module is interfaces:
+            for setting, names in group_hooks().items():
+                blocks.append(f"## Optional methods: {setting[0].lower()}{setting[1:]}")
+                blocks += [block for hook in names for block in describe_object(hook, getattr(module, hook))]
+            continue
+
         for public in chosen or names_of(module):
             thing = getattr(module, public)
-            if (inspect.isclass(thing) or callable(thing)) and id(thing) not in seen and documented(module, thing):
+            if (inspect.isclass(thing) or callable(thing)) and id(thing) not in seen and is_documented(module, thing):
                 seen.add(id(thing))
-                blocks += thing_text(public, thing)
+                blocks += describe_object(public, thing)
     return "\n\n".join(blocks)
 
 
-def documented(module: ModuleType, thing: Any) -> bool:
-    """Whether a thing is one of ours, with a docstring: not an alias of a type."""
+def is_documented(module: ModuleType, thing: Any) -> bool:
+    """Return whether an object belongs to the package and has a docstring, unlike a type alias."""
     return str(getattr(plain(thing), "__module__", "")).startswith("bandits") and bool(plain(thing).__doc__)
 
 
 def plain(thing: Any) -> Any:
-    """The Python function of a compiled one."""
+    """Return the Python function behind a compiled function."""
     return getattr(thing, "py_func", thing)
 
 
-def thing_text(name: str, thing: Any, level: str = "###") -> Iterator[str]:
-    """A class with its methods, or a function."""
+def describe_object(name: str, thing: Any, level: str = "###") -> Iterator[str]:
+    """Describe a class with its methods, or a function."""
     yield f"{level} {name}"
     thing = plain(thing)
     is_error = inspect.isclass(thing) and issubclass(thing, Exception)
@@ -341,25 +376,25 @@ def thing_text(name: str, thing: Any, level: str = "###") -> Iterator[str]:
             yield from described(inspect.getdoc(base) or "")
     if inspect.isclass(thing) and not is_error:
         for inner, member in vars(thing).items():
-            if not inner.startswith("_") and (text := member_text(f"{name}.{inner}", member)):
+            if not inner.startswith("_") and (text := describe_member(f"{name}.{inner}", member)):
                 yield text
 
 
-def member_text(name: str, member: Any) -> str:
-    """A method or property of a class; nothing for what has no text of its own."""
+def describe_member(name: str, member: Any) -> str:
+    """Describe a method or property; return an empty string for a method without a docstring."""
     if isinstance(member, property):
         return "\n\n".join([f"#### {name}", *described(inspect.getdoc(member) or "")])
     function = member.__func__ if isinstance(member, classmethod | staticmethod) else member
     if not inspect.isfunction(function) or not function.__doc__:
         return ""
-    return "\n\n".join(thing_text(name, function, "####"))
+    return "\n\n".join(describe_object(name, function, "####"))
 
 
 # --- the command line
 
 
 def commands() -> Mapping[str, Any]:
-    """What follows ``bandits`` on the command line."""
+    """Return the commands of the command line by name."""
     import typer
 
     from bandits.cli import app
@@ -369,7 +404,7 @@ def commands() -> Mapping[str, Any]:
 
 
 def command_line_page() -> str:
-    """Every command with its options."""
+    """Describe every command with its options."""
     blocks = [
         "# Command line",
         inline((importlib.import_module("bandits.cli").__doc__ or "").strip().split("\n\n")[-1]),
@@ -383,7 +418,7 @@ def command_line_page() -> str:
 
 
 def options(params: Iterable[Any]) -> Iterator[tuple[str, str]]:
-    """Arguments and options with what their help says, and their defaults."""
+    """Yield arguments and options with what their help says, and their defaults."""
     for param in params:
         is_option = param.param_type_name == "option"
         word = "" if getattr(param, "is_flag", False) else param.metavar or param.name.rstrip("_").upper()
@@ -394,14 +429,14 @@ def options(params: Iterable[Any]) -> Iterator[tuple[str, str]]:
         elif param.default not in (None, False, [], ()) and "default:" not in param.help:
             chosen = param.default if isinstance(param.default, list) else [param.default]
             meaning += f" Default: `{' '.join(str(value) for value in chosen)}`."
-        yield f"`{escaped(what)}`", escaped(meaning)
+        yield f"`{escape_cell(what)}`", escape_cell(meaning)
 
 
 def main() -> None:
-    """Write the short pages, and remove those that are not made."""
-    made = lists()
+    """Write the short pages."""
+    texts = lists()
     REFERENCE.mkdir(exist_ok=True)
-    for name, text in made.items():
+    for name, text in texts.items():
         (REFERENCE / name).write_text(text)
 
 

@@ -11,14 +11,14 @@ import warnings
 from abc import abstractmethod
 from collections.abc import Callable, Mapping
 from functools import partial
-from typing import Any, Protocol
+from typing import Any, Protocol, TypeGuard
 
 import numpy as np
 
 from ..errors import PlayError
 from ..interfaces import SupportsLogColumns, supports
 from ..numerics.arrays import FloatArray
-from ..protocol import Problem, method
+from ..protocol import Agent, Problem, method
 from .delays.agent import DelayedAgent
 from .wrappers.arriving_copies import ArrivingCopies
 from .wrappers.copies import Copies
@@ -44,14 +44,14 @@ class SupportsPlainObjects(Protocol):
         """Return the objects of a lane, one for each learner; none if the lane only fills up the batch."""
 
 
-def unwrap(player: Any) -> Any:
+def unwrap(player: object) -> object:
     """Return the agent inside the engine's wrappers."""
     while isinstance(player, _WRAPPERS):
         player = player.agent
     return player
 
 
-def find_log(player: Any, problem: Problem, size: int) -> AgentLog | None:
+def find_log(player: Agent, problem: Problem, size: int) -> AgentLog | None:
     """Return the function that reads an agent's columns in round t; None if it logs nothing.
 
     Args:
@@ -63,8 +63,8 @@ def find_log(player: Any, problem: Problem, size: int) -> AgentLog | None:
     return _find_log(player, problem.n_arms, shape)
 
 
-def _find_log(player: Any, n_arms: int, shape: tuple[int, ...]) -> AgentLog | None:
-    """`find_log` for an agent whose rewards have this shape."""
+def _find_log(player: Agent, n_arms: int, shape: tuple[int, ...]) -> AgentLog | None:
+    """Implement `find_log` for an agent whose rewards have the given shape."""
     if isinstance(player, ArrivingCopies):
         return None
     if isinstance(player, Copies):
@@ -75,26 +75,30 @@ def _find_log(player: Any, n_arms: int, shape: tuple[int, ...]) -> AgentLog | No
         return None if inner is None else partial(_unshuffle_arms, inner, player, n_arms)
     if isinstance(player, _WRAPPERS):
         return _find_log(player.agent, n_arms, shape)
+
     if supports(player, SupportsPlainObjects):
         return partial(_read_objects, player, shape) if _logs_columns(player.objects_of(0)[0]) else None
     return partial(_read, player, shape) if _logs_columns(player) else None
 
 
-def _logs_columns(agent: Any) -> bool:
-    """Whether an agent has ``log(t)``. A method such as ``log(message)`` is its own business."""
-    return method(agent, "log") is not None and list(inspect.signature(agent.log).parameters) == ["t"]
+def _logs_columns(agent: object) -> TypeGuard[SupportsLogColumns]:
+    """Return whether an agent has ``log(t)``. A method such as ``log(message)`` does not count."""
+    log = method(agent, "log")
+    return log is not None and list(inspect.signature(log).parameters) == ["t"]
 
 
-def ignored_log(player: Any) -> list[str]:
+def list_log_warnings(player: Agent) -> list[str]:
     """Return a warning if an agent has a method ``log`` that the engine does not call."""
     agent = unwrap(player)
     if supports(agent, SupportsPlainObjects):
         agent = agent.objects_of(0)[0]
+
     if isinstance(player, ArrivingCopies) and _logs_columns(agent):
         return [f"{type(agent).__name__}.log(t) is ignored: learners that arrive one at a time have no common round"]
-    if not inspect.ismethod(method(agent, "log")) or _logs_columns(agent):
+    log = method(agent, "log")
+    if not inspect.ismethod(log) or _logs_columns(agent):
         return []
-    written = f"{type(agent).__name__}.log({', '.join(inspect.signature(agent.log).parameters)})"
+    written = f"{type(agent).__name__}.log({', '.join(inspect.signature(log).parameters)})"
     return [f"{written} is ignored: to add columns to the log, it must be log(t); else rename it"]
 
 
@@ -107,15 +111,16 @@ def _read(agent: SupportsLogColumns, shape: tuple[int, ...], t: int) -> Columns:
         t: The round.
 
     Raises:
-        PlayError: It returned something other than numbers by name, or these have another shape.
+        PlayError: The result is not a dict of numbers, or a column has the wrong shape.
     """
     returned: object = agent.log(t)
-    if returned is None:  # earlier releases never called it, so it may serve another purpose
+    if returned is None:  # earlier releases never called the method, which may serve another purpose
         name = type(agent).__name__
         warnings.warn(f"{name}.log(t) returns None, so it adds no columns: return them as a dict", stacklevel=1)
         return {}
     if not isinstance(returned, Mapping) or not all(isinstance(name, str) for name in returned):
         raise PlayError("log(t) of the agent must return its columns by name, such as {'width': self.width}")
+
     columns = {}
     for name, value in returned.items():
         values = np.array(value)
@@ -134,14 +139,15 @@ def _read_objects(player: SupportsPlainObjects, shape: tuple[int, ...], t: int) 
     """Gather the columns of the objects of a plain class."""
     columns: Columns = {}
     for lane in range(shape[-1]):
-        for learner, one in enumerate(player.objects_of(lane)):
-            own = _read(one, (), t)
+        for learner, user_object in enumerate(player.objects_of(lane)):
+            logged = _read(user_object, (), t)
             if lane == learner == 0:
-                columns = {name: np.full((*values.shape, *shape), np.nan) for name, values in own.items()}
-            if own.keys() != columns.keys():
+                columns = {name: np.full((*values.shape, *shape), np.nan) for name, values in logged.items()}
+            if logged.keys() != columns.keys():
                 raise PlayError("log(t) of the agent must name the same columns in every replication and learner")
+
             position = (lane,) if len(shape) == 1 else (learner, lane)
-            for name, values in own.items():
+            for name, values in logged.items():
                 if columns[name].shape != (*values.shape, *shape):
                     raise PlayError(f"log(t) of the agent must give '{name}' the same length in every replication")
                 columns[name][..., *position] = values

@@ -1,4 +1,4 @@
-"""Round kernels by capture: agents and environments join the compiled loop with their own methods."""
+"""Capture of a round: record the kernels that an agent and an environment launch, for the compiled loop."""
 
 from __future__ import annotations
 
@@ -20,11 +20,11 @@ from .delays.agent import DelayedAgent
 
 
 class SupportsCapture(Protocol):
-    """An agent or environment of the package whose methods of a round follow the rules of `numerics.capture`."""
+    """A built-in agent or environment whose per-round methods follow the rules of `numerics.capture`."""
 
     @abstractmethod
     def is_capturable(self) -> bool:
-        """Whether they do so from now on. `bandits.fast_paths` says which subclasses inherit this."""
+        """Return whether all later rounds can be captured. `bandits.fast_paths` has the rule for subclasses."""
 
 
 def is_capturable(holder: object) -> bool:
@@ -37,7 +37,7 @@ class LastingKernels(RoundKernels):
 
 
 def capture_update(agent: Agent, action: IntArray, revealed: Revealed | None) -> partial[None]:
-    """Return an ``update`` that never stops for Python as the kernel ``learn`` of `RoundKernels`."""
+    """Capture ``update`` as the kernel ``learn`` of `RoundKernels`. The update must never fall back to Python."""
     feedback = SparseFeedback(empty(action.size), empty(action.size), lists=revealed)
     with Capture() as learning:
         agent.update(ROUND, action, feedback)
@@ -62,16 +62,16 @@ class DelayedKernels:
 
     def round_kernels(self, last: int) -> RoundKernels | None:
         """Return the kernels of all later rounds; None while the agent has none."""
-        if (own := self._agent.round_kernels(last)) is None:
+        if (kernels := self._agent.round_kernels(last)) is None:
             return None
-        learn = capture_update(self._delayed, own.action, own.revealed)
-        return LastingKernels(own.act, learn, own.action, own.revealed)
+        learn = capture_update(self._delayed, kernels.action, kernels.revealed)
+        return LastingKernels(kernels.act, learn, kernels.action, kernels.revealed)
 
 
 class CapturedRound:
-    """The four calls of a round as three kernels. It stands for both agent and environment in the compiled loop.
+    """The four calls of a round as three kernels, which replace both agent and environment in the compiled loop.
 
-    A round is captured as soon as the agent allows it, and again after each `recapture_if` that has held.
+    A round is captured as soon as the agent allows it, and again after the condition of a `recapture_if` was true.
 
     Args:
         environment: The environment.
@@ -110,12 +110,13 @@ class CapturedRound:
             self.feedback = self._environment.step(ROUND, self.played)
         with Capture() as self._learning:
             self._agent.update(ROUND, action, self.feedback)
-        assert not any(one.in_python for one in stepping.launches), "the loop cannot stop inside a step"
+        assert not any(item.in_python for item in stepping.launches), "the loop cannot stop inside a step"
+
         reward = self.feedback.reward
         self._step = stepping.fuse(self.stops[1:], ROUND, self.played, reward, self.feedback.regret)
         act = self._acting.fuse(self.stops[:1], ROUND, action)
         learn = self._learning.fuse(self.stops[1:], ROUND, action, reward, None)
-        self.has_lists = any(isinstance(one, MutableSequence) for one in (*act.args, *self._step.args, *learn.args))
+        self.has_lists = any(isinstance(item, MutableSequence) for item in (*act.args, *self._step.args, *learn.args))
         return RoundKernels(act, learn, action)
 
     def finish_act(self, t: int) -> bool:
@@ -129,12 +130,13 @@ class CapturedRound:
 
     @staticmethod
     def _finish(capture: Capture, stop: IntArray, t: int) -> bool:
-        where = int(stop[0])
-        if not where:
+        position = int(stop[0])
+        if not position:
             return False
+
         stop[0] = 0
         try:
-            capture.resume(where, t)
+            capture.resume(position, t)
         except Exception as error:  # the loop in Python does not know the round
             raise PlayError(with_location(error), t=t) from error
         return True

@@ -8,7 +8,7 @@ import math
 from collections import Counter
 from collections.abc import Sequence
 from functools import cached_property
-from typing import Any
+from typing import Any, cast
 
 import numpy as np
 import pyarrow as pa
@@ -22,23 +22,23 @@ from ..interfaces import (
     supports,
 )
 from ..numerics.streams import Streams
-from ..protocol import Bound, Traits
+from ..protocol import Bound, Environment, Traits
 from ..registry import lookup
 from .cell import Cell
 from .specs import Spec, key_of
 
 
 def describe(cells: Sequence[Cell]) -> tuple[list[dict[str, Any]], pa.Schema]:
-    """Rows of cells.parquet and its schema; the bound is taken from a built environment."""
-    environments = _labels([cell.environment for cell in cells])
-    agents = _labels([cell.agent for cell in cells])
+    """Return the rows of cells.parquet and its schema; the bound is taken from a built environment."""
+    environments = _choose_labels([cell.environment for cell in cells])
+    agents = _choose_labels([cell.agent for cell in cells])
     rows = []
     instance = None
     for cell, environment_label, agent_label in zip(cells, environments, agents, strict=True):
         if instance is None or not instance.is_played_by(cell):  # a plan has the cells of an environment in a row
             instance = _Instance(cell, environment_label)
-        rows.append(_row(cell, instance, agent_label))
-    return rows, _CELLS
+        rows.append(_build_row(cell, instance, agent_label))
+    return rows, _SCHEMA
 
 
 class _Instance:
@@ -53,25 +53,27 @@ class _Instance:
         self.share_seen = 1.0 if arrivals is None else arrivals.share_seen
 
     def is_played_by(self, cell: Cell) -> bool:
-        """Whether a cell builds the same environment."""
+        """Return whether a cell builds the same environment."""
         first = self._cell
         return cell.environment is first.environment and (cell.seed, cell.horizon) == (first.seed, first.horizon)
 
     @cached_property
     def bound_columns(self) -> dict[str, Any]:
-        """The columns that describe its lower bounds."""
-        return _bound_columns(_bounds(self.environment, self.label, self.share_seen), self.environment)
+        """The columns that describe the lower bounds."""
+        bounds = _compute_lower_bounds(self.environment, self.label, self.share_seen)
+        return _build_bound_columns(bounds, self.environment)
 
 
-def _row(cell: Cell, instance: _Instance, agent_label: str) -> dict[str, Any]:
+def _build_row(cell: Cell, instance: _Instance, agent_label: str) -> dict[str, Any]:
     environment = instance.environment
     traits = Traits.of(environment)
     n_learners = environment.problem.n_learners
-    if cell.block > 1 and (reason := _needs_each_replication(cell, traits)):
+    if cell.block > 1 and (reason := _why_not_summarised(cell, traits)):
         raise BadParameter(f"{cell.label} cannot be summarised: {reason}. Use --log full, not --log summary")
     if "trace" in cell.extras and environment.problem.box is not None:
         raise BadParameter(f"{cell.label} has no trace: its actions are points, not arms. Leave out --trace")
-    row: dict[str, Any] = dict.fromkeys(_CELLS.names)  # a column that does not apply stays null
+
+    row: dict[str, Any] = dict.fromkeys(_SCHEMA.names)  # a column that does not apply stays null
     if not cell.agent.gives_answers:  # an agent that stops loses nothing more
         row |= instance.bound_columns
     row |= {
@@ -88,18 +90,19 @@ def _row(cell: Cell, instance: _Instance, agent_label: str) -> dict[str, Any]:
         "horizon": cell.horizon,
         "replications": cell.replications,
         "seed": str(cell.seed),  # as text: it may exceed int64
-        "upper_bound": _upper_bound(cell, environment),
+        "upper_bound": _compute_upper_bound(cell, environment),
         "checkpoints": list(cell.checkpoints),
-        "fewest_samples": _fewest_samples(cell, environment, instance.share_seen),
+        "fewest_samples": _compute_sample_complexity(cell, environment, instance.share_seen),
         "regret_unknown": traits.regret_unknown or None,
         "note": traits.note,
         "metric": traits.leading_metric,
     }
+
     if cell.block > 1:
         row["block"] = cell.block
     if n_learners is not None:
         row["n_learners"] = n_learners
-        row["assignment"] = _assignment(environment, n_learners)
+        row["assignment"] = _read_assignment(environment, n_learners)
         row["shares_outside_network"] = lookup("agent", cell.agent.name).abilities.shares_outside_network
         if "learners" in cell.extras:
             row["learners"] = n_learners
@@ -108,20 +111,20 @@ def _row(cell: Cell, instance: _Instance, agent_label: str) -> dict[str, Any]:
     return row
 
 
-def _bound_columns(bounds: Sequence[Bound], environment: Any) -> dict[str, Any]:
+def _build_bound_columns(bounds: Sequence[Bound], environment: Environment) -> dict[str, Any]:
     """Return the columns that describe a cell's lower bounds, of which the first is the main one."""
     if not bounds:
         return {}
     main, *others = bounds
-    columns = {f"bound_{name}": value for name, value in _written_bound(main).items()}
+    columns = {f"bound_{name}": value for name, value in _serialise_bound(main).items()}
     if main.allocation is not None:
         columns["bound_allocation"] = list(main.allocation)
     if supports(environment, SupportsMoreBounds):
-        columns["more_bounds"] = json.dumps([_written_bound(other) for other in others])
+        columns["more_bounds"] = json.dumps([_serialise_bound(other) for other in others])
     return columns
 
 
-def _bounds(environment: Any, label: str, share: float | None) -> list[Bound]:
+def _compute_lower_bounds(environment: Environment, label: str, share: float | None) -> list[Bound]:
     """Return the lower bounds of an environment, the main one first.
 
     Args:
@@ -132,6 +135,7 @@ def _bounds(environment: Any, label: str, share: float | None) -> list[Bound]:
     n_arms = environment.problem.n_arms
     if not supports(environment, SupportsLowerBound):
         return []
+
     try:
         bound = environment.bound()
     except Exception as error:
@@ -143,36 +147,39 @@ def _bounds(environment: Any, label: str, share: float | None) -> list[Bound]:
             f"environment {label}: the bound's allocation has shape {np.shape(bound.allocation)}, "
             f"expected ({n_arms},): plays per ln t of each arm"
         )
-    if bound is None or share is None or bound.constants.ndim > 1:  # the last: each replication has its own instance
+
+    if bound is None or share is None or bound.constants.ndim > 1:  # ndim > 1: an instance for each replication
         return []
     more = environment.more_bounds() if supports(environment, SupportsMoreBounds) else []
-    return [_with_missing_rewards(each, share) for each in (bound, *more)]
+    return [_scale_for_missing_rewards(unscaled, share) for unscaled in (bound, *more)]
 
 
-def _upper_bound(cell: Cell, environment: Any) -> float | None:
-    """The constant of the agent's guarantee, where the environment evaluates one."""
+def _compute_upper_bound(cell: Cell, environment: Environment) -> float | None:
+    """Return the constant of the agent's guarantee, where the environment evaluates one."""
     if not supports(environment, SupportsUpperBoundOf):
         return None
-    environment = cell.build_environment(Streams(cell.seed, 2))  # of its own: it may watch the agent
+
+    fresh = cell.build_environment(Streams(cell.seed, 2))  # not the shared environment, which may watch the agent
     try:
-        agent = cell.build_agent(environment, Streams(cell.seed, 2))
+        agent = cell.build_agent(fresh, Streams(cell.seed, 2))
     except Exception:  # the cell fails when it is played, with the cause; the others go on
         return None
+
     try:
-        constant = environment.upper_bound_of(agent)
+        constant = cast(SupportsUpperBoundOf, fresh).upper_bound_of(agent)
         return None if constant is None else float(constant)
     except Exception as error:
         raise BadParameter(f"{cell.label}: the upper bound raised {with_location(error)}") from error
 
 
-def _assignment(environment: Any, n_learners: int) -> list[int] | None:
-    """The bandit of each learner, if the environment says."""
+def _read_assignment(environment: Environment, n_learners: int) -> list[int] | None:
+    """Return the bandit of each learner, if the environment says."""
     bandit = getattr(environment, "bandit", None)
     fits = isinstance(bandit, np.ndarray) and bandit.shape == (n_learners,) and bandit.dtype.kind in "iu"
     return np.asarray(bandit).tolist() if fits else None
 
 
-def _needs_each_replication(cell: Cell, traits: Traits) -> str | None:
+def _why_not_summarised(cell: Cell, traits: Traits) -> str | None:
     """Return the reason why a log of block means would not do for this cell; None if it would."""
     if cell.agent.gives_answers:
         return "the answers of an agent have no mean"
@@ -185,32 +192,33 @@ def _needs_each_replication(cell: Cell, traits: Traits) -> str | None:
     return None
 
 
-def _with_missing_rewards(bound: Bound, share: float) -> Bound:
+def _scale_for_missing_rewards(bound: Bound, share: float) -> Bound:
     """Scale a bound for missing feedback: if a share of the rewards arrives, it takes 1 / share as many plays."""
     allocation = None if bound.allocation is None else bound.allocation / share
     return dataclasses.replace(bound, constants=bound.constants / share, allocation=allocation)
 
 
-def _fewest_samples(cell: Cell, environment: Any, share: float | None) -> float | None:
+def _compute_sample_complexity(cell: Cell, environment: Environment, share: float | None) -> float | None:
     """Return the lower bound on the sample complexity at the agent's ``delta``, if the environment knows one."""
     delta, epsilon = (cell.agent.parameters.get(name) for name in ("delta", "epsilon"))
     if delta is None or epsilon or share is None or not cell.agent.gives_answers:
         return None
     if not supports(environment, SupportsSampleComplexity):
         return None
+
     fewest = environment.fewest_samples(delta)
     if fewest is None or fewest == math.inf:
         return None
     return float(fewest / share)
 
 
-def _written_bound(bound: Bound) -> dict[str, Any]:
+def _serialise_bound(bound: Bound) -> dict[str, Any]:
     return {"name": bound.name, "constants": bound.constants.tolist(), "starts": list(bound.starts)}
 
 
-def _labels(specs: Sequence[Spec]) -> list[str]:
-    """Return a label for each spec: the short ones, or all in full if two short ones would be equal."""
-    objects = {id(spec): spec for spec in specs}  # many cells share each
+def _choose_labels(specs: Sequence[Spec]) -> list[str]:
+    """Return the short label of each spec, or all full labels if two short labels would be equal."""
+    objects = {id(spec): spec for spec in specs}  # many cells share a spec
     keys = {address: key_of({"spec": spec.identity}) for address, spec in objects.items()}
     distinct = {keys[address]: spec for address, spec in objects.items()}
     short = len({spec.label for spec in distinct.values()}) == len(distinct)
@@ -223,7 +231,7 @@ def _labels(specs: Sequence[Spec]) -> list[str]:
     return [labels[id(spec)] for spec in specs]
 
 
-_CELLS = pa.schema(
+_SCHEMA = pa.schema(
     [
         ("cell", pa.string()),
         ("environment", pa.string()),

@@ -16,7 +16,7 @@ from .hints import options
 def keywords(target: Any) -> dict[str, inspect.Parameter]:
     """Return the keyword-only arguments of a constructor: its parameters.
 
-    A user's class is read each time, for a notebook's ``%autoreload`` changes functions in place.
+    A user's class is read each time, because a notebook's ``%autoreload`` changes functions in place.
     """
     if _is_built_in(target):
         return _read_built_in_keywords(target)
@@ -40,8 +40,8 @@ _read_built_in_keywords = cache(_read_keywords)
 
 
 def _list_wrapped_functions(target: Any) -> list[FunctionType]:
-    """Return the user's functions from which the signature of a class was copied, the decisive one first."""
-    if hasattr(target, "__signature__"):  # it wraps a plain class or a learner
+    """Return the user's functions from which the signature of a class was copied, highest priority first."""
+    if hasattr(target, "__signature__"):  # the class wraps a plain class or a learner
         make: Any = getattr(getattr(target, "factory", target), "make", None)
         functions = [getattr(make, "__init__", None), make]
     elif hasattr(target.__init__, "__signature__"):  # a formula, or a constructor with **shared
@@ -61,12 +61,12 @@ def _read_defaults(function: FunctionType) -> dict[str, Any]:
     return defaults | dict.fromkeys(keyword_only, inspect.Parameter.empty) | (function.__kwdefaults__ or {})
 
 
-def inherited_keywords(target: Any) -> set[str]:
+def list_inherited_parameters(target: Any) -> set[str]:
     """Return the names of the parameters that the built-in base classes of a class have."""
     return {name for base in getattr(target, "__mro__", ()) if _is_built_in(base) for name in keywords(base)}
 
 
-def known_hints(target: Any) -> dict[str, Any]:
+def read_type_hints(target: Any) -> dict[str, Any]:
     """Return the annotations of a constructor, or an empty dict if they cannot be evaluated."""
     with suppress(NameError, TypeError, AttributeError):  # a hint may name what is not there, or not yet
         return _evaluate_hints(target.__init__, "" if _is_built_in(target) else repr(target.__init__.__annotations__))
@@ -75,23 +75,23 @@ def known_hints(target: Any) -> dict[str, Any]:
 
 @cache
 def _evaluate_hints(constructor: FunctionType, state: str) -> dict[str, Any]:
-    """Evaluate the annotations of a constructor, once for each ``state`` of them."""
+    """Evaluate the annotations of a constructor. ``state`` invalidates the cache when they change."""
     return typing.get_type_hints(constructor)
 
 
-def list_hinted(target: Any, cls: type) -> list[str]:
+def list_parameters_of_type(target: Any, cls: type) -> list[str]:
     """Return the parameters of a constructor that are annotated with a class, alone or in a union."""
     return _list_hinted_built_in(target, cls) if _is_built_in(target) else _list_hinted(target, cls)
 
 
 def _list_hinted(target: Any, cls: type) -> list[str]:
-    return [name for name, hint in known_hints(target).items() if cls in options(hint)]
+    return [name for name, hint in read_type_hints(target).items() if cls in options(hint)]
 
 
 _list_hinted_built_in = cache(_list_hinted)
 
 
-def constructor_advice(kind: str, target: Any, arguments: Sequence[Any], parameters: Mapping[str, Any]) -> str:
+def advise_on_constructor(kind: str, target: Any, arguments: Sequence[Any], parameters: Mapping[str, Any]) -> str:
     """Return the end of an error message that states the required signature; empty if the arguments fit."""
     try:
         inspect.signature(target).bind(*arguments, **parameters)
@@ -99,11 +99,11 @@ def constructor_advice(kind: str, target: Any, arguments: Sequence[Any], paramet
         takes = {"agent": "problem, streams, *, ", "environment": "streams, *, ", "trial": "*, "}[kind]
         known = "; problem.n_arms is the number of arms" if kind == "agent" else ""
         return f": the constructor must be __init__(self, {takes}parameters...){known}"
-    except ValueError:  # it tells nothing of its parameters
+    except ValueError:  # the constructor has no signature
         pass
     return ""
 
 
 def former_versions(target: Any) -> dict[int, Any]:
-    """The classes that play its lower versions. A subclass does not inherit them."""
+    """Return the classes that play the earlier versions of a class. Subclasses do not inherit former versions."""
     return dict(vars(target).get("former_versions", {})) if inspect.isclass(target) else {}

@@ -1,10 +1,11 @@
 """Compiled simulation loop: many rounds in one call, if both agent and environment provide kernels.
 
 A round costs Python five microseconds, however few replications play it. Here the four calls of a round are compiled
-into one loop. It calls the same kernels in the same order, so the bits are the same. It also records the
-checkpoints that it passes: returning to Python for one takes as long as a hundred rounds of a small batch.
+into one loop. The loop calls the same kernels in the same order, so the bits are the same. The loop also records the
+checkpoints that it passes: returning to Python for a checkpoint takes as long as a hundred rounds of a small batch.
 
-Where a round is many kernels, as with contexts or an LP, a `CapturedRound` fuses those that the four methods launch.
+Where a round is many kernels, as with contexts or an LP, a `CapturedRound` fuses the kernels that the four methods
+launch.
 
 Two wrappers stay inside the loop. The loop itself translates shuffled arms, between ``act`` and ``step``. A constant
 delay is captured as a part of ``update``.
@@ -33,18 +34,18 @@ from .record import Record, Rows, add_round
 from .validation import RoundValidator, first_invalid
 from .wrappers.shuffled_arms import Shuffled
 
-_WORK_OF_A_CALL = 2**23  # rounds times arms times lanes: some milliseconds, after which Ctrl-C is heard
+_WORK_PER_CALL = 2**23  # rounds times arms times lanes: some milliseconds, after which Ctrl-C is handled
 _FIRST_CAPTURED_ROUNDS = 16  # such a round may take milliseconds, so the length of later calls follows the clock
-_SECONDS_OF_A_CALL = 0.2
+_SECONDS_PER_CALL = 0.2
 _NO_STOPS = np.zeros(2, dtype=np.int64)  # for kernels that never stop for Python
 _NOT_SHUFFLED = np.zeros((0, 0), dtype=np.int64)
 _NO_ROWS = Rows(empty((0, 0)), empty((0, 0)), empty((0, 0)))
 
 
 def is_worth_compiling(horizon: int, replications: int, size: int) -> bool:
-    """Whether a cell gains enough: the loop takes a second to compile, once, and saves that in 200,000 rounds.
+    """Return whether compiling pays off: it takes a second, once, and saves a second in 200,000 rounds.
 
-    Few replications gain most of their time, and are played again and again, so shorter horizons will do for them.
+    Runs with few replications gain the most and are often repeated, so their threshold is lower.
     """
     batches = -(-replications // size)
     return horizon * batches >= (10_000 if replications <= 256 else 200_000)
@@ -55,7 +56,7 @@ class SupportsRevealingKernel(Protocol):
 
     @abstractmethod
     def revealing_kernel(self, revealed: Revealed) -> partial[Any] | None:
-        """Like ``round_kernel``, but the kernel also writes the side observations into these lists."""
+        """Return a kernel like ``round_kernel`` that also writes the side observations into ``revealed``."""
 
 
 class _Outcome(NamedTuple):
@@ -103,9 +104,10 @@ class CompiledLoop:
         self._kernels: RoundKernels | None = None
         self._captured = agent if isinstance(agent, CapturedRound) else None
         self._order = order
+
         self._played = np.zeros(size, dtype=np.int64)
         self._latest = Feedback(empty(size), empty(size))
-        self._most_rounds = max(1, _WORK_OF_A_CALL // (n_arms * size))
+        self._most_rounds = max(1, _WORK_PER_CALL // (n_arms * size))
         if self._captured is not None:
             self._most_rounds = min(self._most_rounds, _FIRST_CAPTURED_ROUNDS)
 
@@ -113,7 +115,7 @@ class CompiledLoop:
     def of(
         environment: Environment, agent: Agent, size: int, record: Record, validator: RoundValidator
     ) -> CompiledLoop | None:
-        """Return the compiled loop; None unless both have kernels, and a round plays one arm."""
+        """Return the compiled loop; None unless agent and environment have kernels, and a round plays one arm."""
         kernels = find_kernels(environment, agent)
         if kernels is None:
             return None
@@ -121,55 +123,68 @@ class CompiledLoop:
         return CompiledLoop(*kernels, environment.problem.n_arms, size, record, validator, order)
 
     def play(self, t: int, checkpoint: int, recorded: tuple[int, ...] = ()) -> int:
-        """Play on after round t.
+        """Play the rounds after round t.
 
         Args:
             t: The last round that was played.
             checkpoint: The round to play up to, at most.
-            recorded: All checkpoints. Those before the last round played are written into `Record.unwritten`.
+            recorded: All checkpoints. Rows before the last round played are written into `Record.unwritten`.
 
         Returns:
             The last round played; t if the agent or the environment has no kernel for the next one.
         """
         if self._has_no_step:
             return t
+
         last = min(checkpoint, t + self._most_rounds)
         if not isinstance(self._kernels, LastingKernels):
             self._kernels = self._agent.round_kernels(last)
-        if (agent := self._kernels) is None:
+        kernels = self._kernels
+        if kernels is None:
             return t
-        if (step := self._step_for(agent)) is None:
+        step = self._find_step_kernel(kernels)
+        if step is None:
             self._has_no_step = True  # asking the agent again in every round would cost more than the round
             return t
 
         passed = np.array(recorded[bisect_right(recorded, t) : bisect_left(recorded, last)], dtype=np.int64)
         captured = self._captured
-        loop = _compose(agent.act.func, step.func, agent.learn.func, captured is not None and captured.has_lists)
-        states = (agent.act.args, step.args, agent.learn.args)
+        has_lists = captured is not None and captured.has_lists
+        loop = _compile_loop(kernels.act.func, step.func, kernels.learn.func, has_lists)
+        states = (kernels.act.args, step.args, kernels.learn.args)
         rows = self._record.unwritten or _NO_ROWS
-        latest, stops = (self._latest, _NO_STOPS) if captured is None else (captured.feedback, captured.stops)
-        played = self._played if captured is None else captured.played
-        arms = (self._n_arms, self._order, agent.action)
+
+        if captured is None:
+            latest = self._latest
+            stops = _NO_STOPS
+            played = self._played
+        else:
+            latest = captured.feedback
+            stops = captured.stops
+            played = captured.played
+        arms = (self._n_arms, self._order, kernels.action)
         outcome = _Outcome(played, latest.reward, latest.regret, *self._record.totals)
+
         has_acted = captured is not None and captured.finish_act(t + 1)
         start = perf_counter()
         reached: int = loop(*states, t, last, has_acted, *arms, outcome, passed, rows, stops)
-        if reached == t and stops[0]:  # Python must not play that round from its start
+        if reached == t and stops[0]:  # `act` stopped halfway, so the Python loop must not restart the round
             return self.play(t, checkpoint, recorded)
         if reached < last:
             passed = passed[passed < reached]
             if not stops.any():
-                self._validator.action(agent.action)  # raises with the arm and the replication
+                self._validator.action(kernels.action)  # raises with the arm and the replication
+
         if captured is not None:
             rounds_per_second = (reached - t) / max(perf_counter() - start, 1e-6)
-            self._most_rounds = max(1, int(rounds_per_second * _SECONDS_OF_A_CALL))
+            self._most_rounds = max(1, int(rounds_per_second * _SECONDS_PER_CALL))
             captured.finish_update(reached)
         self._record.latest = latest.regret
         self._record.skip(len(passed))
         return reached
 
-    def _step_for(self, agent: RoundKernels) -> partial[Any] | None:
-        """Return the environment's kernel that gives the agent all that it reads."""
+    def _find_step_kernel(self, agent: RoundKernels) -> partial[Any] | None:
+        """Return the environment's kernel, with side observations if the agent reads them."""
         if agent.revealed is None:
             return self._environment.round_kernel()
         if supports(self._environment, SupportsRevealingKernel) and self._can_reveal:
@@ -178,7 +193,7 @@ class CompiledLoop:
 
 
 def find_kernels(environment: Environment, agent: Agent) -> tuple[SupportsRoundKernel, SupportsRoundKernels] | None:
-    """Return the sources of the environment's and the agent's kernels; None unless both stand for the code at hand."""
+    """Return the objects that provide the environment's and the agent's kernels; None unless both are valid."""
     problem = environment.problem
     if problem.absent or problem.n_places or problem.n_learners:
         return None
@@ -210,7 +225,7 @@ def find_kernels(environment: Environment, agent: Agent) -> tuple[SupportsRoundK
 
 
 def _has_capture(holder: object) -> bool:
-    """Return whether ``is_capturable`` counts. Only the package's code is known to follow the rules of a capture."""
+    """Return whether ``is_capturable`` is trusted. Only built-in code is known to follow the rules of a capture."""
     if not supports(holder, SupportsCapture):
         return False
     return is_built_in(holder.is_capturable) and stands_for(holder, "is_capturable")
@@ -228,30 +243,30 @@ def _translate_arms(order: IntArray, action: IntArray, played: IntArray) -> None
 
 
 @cache
-def _compose(act: Any, step: Any, learn: Any, has_lists: bool) -> Any:
-    """The loop around three kernels. It returns the last round that it has played.
+def _compile_loop(act: Any, step: Any, learn: Any, has_lists: bool) -> Any:
+    """Compile the loop around three kernels. The loop returns the last round that it has played.
 
-    It ends before a round whose action is no arm, or whose ``act`` sets the first of the ``stops``; and after a round
-    whose ``learn`` sets the second. If the agent ``has_acted``, the action of the first round is there already.
+    The loop ends before a round whose action is invalid or whose ``act`` sets ``stops[0]``, and after a round whose
+    ``learn`` sets ``stops[1]``. With ``has_acted``, ``action`` already holds the choice of the first round.
     """
 
     def play_rounds(
-        of_act: Any, of_step: Any, of_learn: Any, before: int, last: int, has_acted: bool, n_arms: int,
+        act_args: Any, step_args: Any, learn_args: Any, before: int, last: int, has_acted: bool, n_arms: int,
         order: IntArray, action: IntArray, outcome: _Outcome, checkpoints: IntArray, rows: Rows, stops: IntArray,
     ) -> int:  # fmt: skip  # arguments in rows that belong together
         played, reward, regret, total_reward, total_regret, pulls = outcome
         row = 0
         for t in range(before + 1, last + 1):
             if t > before + 1 or not has_acted:
-                act(*of_act, t, action)
+                act(*act_args, t, action)
             if stops[0] or first_invalid(action, n_arms, 0) >= 0:
                 return t - 1
             _translate_arms(order, action, played)
-            step(*of_step, t, played, reward, regret)
+            step(*step_args, t, played, reward, regret)
             add_round(reward, regret, total_reward, total_regret)
             if pulls.size:
                 count_pulls(played, pulls)
-            learn(*of_learn, t, action, reward, None)
+            learn(*learn_args, t, action, reward, None)
             if row < checkpoints.size and t == checkpoints[row]:
                 for b in range(action.size):
                     rows.reward[row, b] = total_reward[b]

@@ -1,6 +1,6 @@
 """Warnings about declarations without effect: attributes of `Abilities` or `Traits` with a wrong type, name or place.
 
-They are no errors, because a class may use such a name for data of its own.
+Such attributes are not errors, because a class may use the name for its own data.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from typing import Any
 
 from ..errors import nearest
 from ..interfaces import supports
-from ..protocol import Abilities, Traits, declared_type
+from ..protocol import Abilities, Traits, get_declared_type
 from ..text.wording import shortened
 from .state import SupportsStateViews
 
@@ -31,57 +31,63 @@ _READ_FROM_CLASS = (
     "plays_in_turn",
     "shares_outside_network",
 )
-_MOST_SLIPS = 2  # letters by which a misspelt name may be longer or shorter
-_SHORTEST_NAME = 8  # a shorter one, such as note, is a slip away from innocent words
+_MAX_LENGTH_DIFFERENCE = 2  # letters by which a misspelt name may be longer or shorter
+_SHORTEST_NAME = 8  # a shorter name, such as note, is one typo away from unrelated words
 
 
-def ignored_abilities(agent: Any) -> list[str]:
+def list_ignored_abilities(agent: object) -> list[str]:
     """Return a warning for each attribute of an agent that looks like a declaration, but has no effect."""
-    lines = list(_ignored(Abilities, agent))
+    lines = list(_find_ignored_attributes(Abilities, agent))
     of_object = Abilities.of(agent)
     of_class = Abilities.of(type(agent))
     for name in _READ_FROM_CLASS:
         if (value := getattr(of_object, name)) != getattr(of_class, name):
-            lines.append(f"{_setting(agent, name, value)} is ignored: set it in the body of the class, not on self")
-    if isinstance(gpus := getattr(agent, "gpus", None), int | float) and gpus > 0:
+            lines.append(
+                f"{_format_attribute(agent, name, value)} is ignored: set it in the body of the class, not on self"
+            )
+
+    gpus = getattr(agent, "gpus", None)
+    if isinstance(gpus, int | float) and gpus > 0:
         if not supports(agent, SupportsStateViews):
             remedy = "subclass bandits.neural.agents.TorchAgent or ModuleAgent, which get a device"
-            lines.append(f"{_setting(agent, 'gpus', gpus)} is ignored: {remedy}")
+            lines.append(f"{_format_attribute(agent, 'gpus', gpus)} is ignored: {remedy}")
         elif gpus != getattr(type(agent), "gpus", None):
-            lines.append(f"{_setting(agent, 'gpus', gpus)} is ignored: set it in the body of the class, not on self")
+            lines.append(
+                f"{_format_attribute(agent, 'gpus', gpus)} is ignored: set it in the body of the class, not on self"
+            )
     return lines
 
 
-def ignored_traits(environment: Any) -> list[str]:
+def ignored_traits(environment: object) -> list[str]:
     """Return a warning for each attribute of an environment that looks like a declaration, but has no effect."""
-    return list(_ignored(Traits, environment))
+    return list(_find_ignored_attributes(Traits, environment))
 
 
-def _ignored(kind: type[Abilities | Traits], holder: Any) -> Iterator[str]:
+def _find_ignored_attributes(kind: type[Abilities | Traits], holder: object) -> Iterator[str]:
     """Yield the warnings about wrong types and misspelt names."""
     fields = kind.__dataclass_fields__
     declared = kind.of(holder)
-    for name, value in _own_attributes(holder).items():
+    for name, value in _collect_user_attributes(holder).items():
         if name in fields:
             value = getattr(holder, name, None)  # the value of a property
-            types, expected = declared_type(name)
+            types, expected = get_declared_type(name)
             is_default = getattr(declared, name) is fields[name].default
             if value is not None and is_default and not isinstance(value, types):
-                yield f"{_setting(holder, name, value)} is ignored: make it {expected}, or rename it"
+                yield f"{_format_attribute(holder, name, value)} is ignored: make it {expected}, or rename it"
         elif meant := nearest(name, fields):
             is_unset = getattr(declared, meant) is fields[meant].default
             if is_unset and _is_near_miss(name, value, meant):
-                yield f"{_setting(holder, name, value)} declares nothing. Did you mean '{meant}'?"
+                yield f"{_format_attribute(holder, name, value)} declares nothing. Did you mean '{meant}'?"
 
 
-def _is_near_miss(name: str, value: Any, meant: str) -> bool:
+def _is_near_miss(name: str, value: object, meant: str) -> bool:
     """Return whether an attribute is close to a field, both in its name and in the type of its value."""
-    if len(meant) < _SHORTEST_NAME or abs(len(name) - len(meant)) > _MOST_SLIPS:
+    if len(meant) < _SHORTEST_NAME or abs(len(name) - len(meant)) > _MAX_LENGTH_DIFFERENCE:
         return False
-    return isinstance(value, declared_type(meant)[0]) or (meant == "most_rounds" and isinstance(value, float))
+    return isinstance(value, get_declared_type(meant)[0]) or (meant == "most_rounds" and isinstance(value, float))
 
 
-def _own_attributes(holder: Any) -> dict[str, Any]:
+def _collect_user_attributes(holder: object) -> dict[str, Any]:
     """Return the public attributes of an object and of its classes, without those that the package's classes set."""
     attributes: dict[str, Any] = {}
     for cls in reversed(type(holder).__mro__):
@@ -91,6 +97,6 @@ def _own_attributes(holder: Any) -> dict[str, Any]:
     return {name: value for name, value in attributes.items() if not name.startswith("_")}
 
 
-def _setting(holder: Any, name: str, value: Any) -> str:
+def _format_attribute(holder: object, name: str, value: object) -> str:
     shown = "a method" if callable(value) else shortened(" ".join(repr(value).split()), 40)
     return f"{type(holder).__name__}.{name} = {shown}"

@@ -36,7 +36,7 @@ class SpecifiedJob(Job):
     @property
     def user_code(self) -> list[object]:
         """The user's classes and functions that the cell plays."""
-        return [found.target for found in definitions_of(self.cell).values()]
+        return [definition.target for definition in definitions_of(self.cell).values()]
 
     @property
     def is_given_code(self) -> bool:
@@ -72,52 +72,56 @@ def definitions_in(specs: Iterable[Spec]) -> dict[Name, UserDefinition]:
     """
     definitions: dict[Name, UserDefinition] = {}
     for spec in specs:
-        if (own := find(spec.kind, spec.name)) is None:
+        if (outer_entry := find(spec.kind, spec.name)) is None:
             continue
-        entries = [own]
+
+        entries = [outer_entry]
         with suppress(UsageError):
             entries = spec.entries
         for entry in entries:
             if not entry.built_in:
                 definitions[entry.kind, entry.name] = UserDefinition(entry.target, entry.origin)
-        if spec.kind == "trial":  # it may ask for any trained model
+        if spec.kind == "trial":  # a trial may ask for any trained model
             definitions |= _list_recipes()
-        for word in _words(spec):
-            if cls := _user_class(word):
+
+        for word in _find_identifiers(spec):
+            if cls := _find_user_class(word):
                 definitions[CLASS, word] = UserDefinition(cls, cls.__module__)
-        for reference in _references(spec):
-            with suppress(ValueError):  # the plan says that it is missing
+        for reference in _find_references(spec):
+            with suppress(ValueError):  # the plan reports missing code
                 code = find_code(reference)
                 if not is_installed(module := getattr(code, "__module__", None) or "builtins"):
                     definitions[CLASS, f"{reference.module}.{reference.label}"] = UserDefinition(code, module)
     return definitions
 
 
-def _references(spec: Spec) -> Iterator[Reference]:
+def _find_references(spec: Spec) -> Iterator[Reference]:
     """Yield the references to the functions and classes that were given as parameters."""
     for name, value in spec.given.items():
-        yield from _references(value) if isinstance(value, Spec) else list_references(spec.types.get(name))
+        yield from _find_references(value) if isinstance(value, Spec) else list_references(spec.types.get(name))
 
 
 def _list_recipes() -> dict[Name, UserDefinition]:
-    own = [entry for entry in registered() if entry.kind == "recipe" and not entry.built_in]
-    return {(entry.kind, entry.name): UserDefinition(entry.target, entry.origin) for entry in own}
+    recipes = [entry for entry in registered() if entry.kind == "recipe" and not entry.built_in]
+    return {(entry.kind, entry.name): UserDefinition(entry.target, entry.origin) for entry in recipes}
 
 
-def _words(spec: Spec) -> Iterator[str]:
+def _find_identifiers(spec: Spec) -> Iterator[str]:
     """Yield the names in the texts among the parameters, as in ``oracle="MyRegressor(depth=3)"``."""
     for value in spec.given.values():
         if isinstance(value, Spec):
-            yield from _words(value)
+            yield from _find_identifiers(value)
         elif isinstance(value, str):
             yield from re.findall(r"[A-Za-z_]\w*", value)
 
 
-def _user_class(name: str) -> type | None:
+def _find_user_class(name: str) -> type | None:
     """Return the class of this name that a plug-in, one of its modules, or the notebook or script has."""
-    modules = [module for plugin in plugins() for module in (plugin.module, *(each.module for each in plugin.sources))]
+    modules = [
+        module for plugin in plugins() for module in (plugin.module, *(source.module for source in plugin.sources))
+    ]
     for module in (*modules, "__main__"):
-        found = getattr(sys.modules.get(module), "__dict__", {}).get(name)
-        if isinstance(found, type) and not is_installed(found.__module__):
-            return found
+        cls = getattr(sys.modules.get(module), "__dict__", {}).get(name)
+        if isinstance(cls, type) and not is_installed(cls.__module__):
+            return cls
     return None

@@ -23,8 +23,8 @@ from ..errors import BadParameter, BanditsError, UnsupportedProblem, UsageError,
 from ..interfaces import SupportsRemarks, supports
 from ..registry import lookup
 from .blocks import block_of
-from .cell import Cell, LeftOut, kind_of_problem
-from .declarations import ignored_abilities, ignored_traits
+from .cell import Cell, LeftOut, describe_problem_kind
+from .declarations import ignored_traits, list_ignored_abilities
 from .releases import check_release, warn_of_corrections
 from .sizes import MAX_HORIZON, MAX_REPLICATIONS, common, declared, log_spaced, read_checkpoints, whole
 from .specs import Spec, alike, only_known, written
@@ -34,6 +34,7 @@ from .unbatched import build_batched
 if TYPE_CHECKING:
     import pyarrow as pa
 
+    from ..protocol import Agent, Environment
     from ..scheduler.jobs import Job
     from ..scheduler.settings import Settings
 
@@ -69,7 +70,7 @@ class Experiment:
         figures: A function of the `Log` that yields pairs of a name and a matplotlib figure. ``bandits run`` writes
             them into the run's folder ``figures``.
         release: Play all built-in agents and environments in the versions of this release, such as "0.5.0", so that a
-            later release gives the same numbers. An agent's or environment's own ``version`` goes before it.
+            later release gives the same numbers. An agent's or environment's own ``version`` takes precedence.
 
     Example:
         >>> from bandits import Experiment, agent, environment
@@ -110,6 +111,7 @@ class Experiment:
         ):
             if unknown := sorted(set(named) - allowed):
                 raise BadParameter(f"{name} may contain {', '.join(sorted(allowed))}; got {unknown[0]!r}")
+
         vars(self).update(
             common(self.name, self.replications, self.seed),
             environments=declared("environment", self.environments, self.name),
@@ -120,14 +122,16 @@ class Experiment:
             extras=extras,
             block=whole("block", self.block, 1, MAX_REPLICATIONS),
         )
+
         specs = [*self.environments, *self.agents]
         vars(self)["tied"] = tuple(tuple(write_row(row, specs) for row in rows) for rows in self.tied)
         if self.release is not None:
             check_release(self.release)
             vars(self).update(self._pin_specs(self.release))
-        if over := self.replications % self.block:
-            less = self.replications - over
-            nearest = " or ".join(f"{n:,}" for n in (less, less + self.block) if n)
+
+        if remainder := self.replications % self.block:
+            rounded_down = self.replications - remainder
+            nearest = " or ".join(f"{n:,}" for n in (rounded_down, rounded_down + self.block) if n)
             raise BadParameter(
                 f"replications must be a multiple of the log's block size {self.block:,}, got {self.replications:,}: "
                 f"use {nearest}"
@@ -155,7 +159,7 @@ class Experiment:
     def shortened(self, **changes: Any) -> Experiment:
         """Return a copy with some fields replaced, which records no rounds beyond a shorter horizon.
 
-        If none of the listed rounds are left, it records as many as an experiment that lists none.
+        If no listed checkpoint is left, the copy has the default number of checkpoints.
         """
         if "horizon" in changes:
             whole("horizon", changes["horizon"], 1, MAX_HORIZON)
@@ -180,13 +184,13 @@ class Experiment:
         Raises:
             BadParameter: The target does not have the form ``name.parameter``, or is not in this experiment.
         """
-        return self._with_rows([{target: value}])
+        return self._apply_sweep_rows([{target: value}])
 
     def sweep(self, target: str, values: Sequence[Any]) -> Experiment:
         """Return a copy with an agent or environment for each value of ``name.parameter``: ``sweep("ucb1.c", [1, 2])``.
 
         You can call this several times: the result has every combination. If the experiment already has several values
-        of the parameter, the new ones replace them. Labels show the values. `Log.parameters` returns them as columns,
+        of the parameter, the new values replace them. Labels show the values. `Log.parameters` returns them as columns,
         such as ``agent.c`` or ``environment.gap``.
 
         An environment inside a layer goes by its name, ``linear.n_arms``, or by its path, ``multi_agent.of.n_arms``. A
@@ -200,22 +204,22 @@ class Experiment:
                 no value, or a row does not have one value for each parameter.
         """
         rows = rows_of(target, values)
-        swept = self._with_rows(rows)
+        swept = self._apply_sweep_rows(rows)
         if len(rows[0]) == 1:
             return swept
         return swept.replace(tied=[*swept.tied, rows])
 
-    def _with_rows(self, rows: Sequence[Mapping[str, Any]]) -> Experiment:
+    def _apply_sweep_rows(self, rows: Sequence[Mapping[str, Any]]) -> Experiment:
         """Replace each agent or environment that the targets name by a copy for each row of values."""
         names = {layer.name for spec in (*self.agents, *self.environments) for layer in spec.layers}
         check_targets(rows[0], names, "agent or environment", "ucb1.c=2.0")
         targets = list(rows[0])
         # A parameter that gets new values leaves its earlier joint sweep, which ends if only one parameter is left.
-        free = [[{t: v for t, v in row.items() if t not in targets} for row in tied] for tied in self.tied]
+        remaining = [[{t: v for t, v in row.items() if t not in targets} for row in tied] for tied in self.tied]
         return self.replace(
             agents=expanded(but_for(self.agents, targets), rows),
             environments=expanded(but_for(self.environments, targets), rows),
-            tied=[tied for tied in free if len(tied[0]) > 1],
+            tied=[tied for tied in remaining if len(tied[0]) > 1],
         )
 
     @cached_property
@@ -224,14 +228,16 @@ class Experiment:
         every = self.every
         if every is None and "trace" in self.extras and self.checkpoints == Experiment.checkpoints:
             every = 1  # a trace has every round, unless the user chose some
+
         if every is not None:
-            asked = self.horizon // every
+            n_checkpoints = self.horizon // every
         elif isinstance(self.checkpoints, int):
-            asked = self.checkpoints
+            n_checkpoints = self.checkpoints
         else:
-            asked = len(self.checkpoints)
-        if min(asked, self.horizon) > MAX_CHECKPOINTS:
+            n_checkpoints = len(self.checkpoints)
+        if min(n_checkpoints, self.horizon) > MAX_CHECKPOINTS:
             raise BadParameter(f"a log has at most {MAX_CHECKPOINTS:,} checkpoints: record fewer rounds")
+
         if every is not None:
             return tuple(sorted({*range(every, self.horizon + 1, every), self.horizon}))
         if isinstance(self.checkpoints, int):
@@ -247,7 +253,7 @@ class Experiment:
         """Build every pair once, as a check. Return the cells, and the pairs that an agent cannot play.
 
         Args:
-            unbuilt: Full labels of agents that are not to be built, since that ends the process.
+            unbuilt: Full labels of agents to skip building, because their constructors crash the process.
             lenient: Also leave out pairs with a wrong name or parameter, with the error as the reason.
             workers: Processes that will play on this machine, and share its memory.
 
@@ -261,33 +267,35 @@ class Experiment:
         self._check_size()
         warn_of_corrections(self.release)
         forget_outdated_code()
+
         cells: dict[str, Cell] = {}
         left_out = []
         inspected = set[int]()  # ids of the agents whose attributes were looked at
-        excused = (UsageError,) if lenient else ()
-        shared = self.seed, self.recorded_rounds, self.replications, self.extras, self.shuffle_arms, self.block
+        tolerated_errors = (UsageError,) if lenient else ()
+        cell_fields = self.seed, self.recorded_rounds, self.replications, self.extras, self.shuffle_arms, self.block
         tasks = len(self.environments) * len(self.agents) * self.replications  # at most
         for env_spec in self.environments:
             try:
                 env = build_batched(env_spec, Streams(self.seed, 2))  # the smallest batch will do for a check
-            except excused as error:
+            except tolerated_errors as error:
                 left_out += [LeftOut(env_spec.label, agent_spec.label, str(error)) for agent_spec in self.agents]
                 continue
+
             if not env_spec.built_in:
                 for line in ignored_traits(env):
                     warnings.warn(f"{env_spec.label}: {line}", stacklevel=2)
-            kind = kind_of_problem(env_spec, env.problem)
+            kind = describe_problem_kind(env_spec, env.problem)
             for agent_spec in (spec for spec in self.agents if in_step(self.tied, env_spec, spec)):
-                cell = Cell(env_spec, agent_spec, *shared, problem_kind=kind)
+                cell = Cell(env_spec, agent_spec, *cell_fields, problem_kind=kind)
                 try:
                     if agent_spec.full_label not in unbuilt:
                         player = cell.build_agent(env, Streams(self.seed, 2))
-                        ignored = [] if id(agent_spec) in inspected else _ignored_declarations(agent_spec, player)
+                        ignored = [] if id(agent_spec) in inspected else _list_ignored_declarations(agent_spec, player)
                         inspected.add(id(agent_spec))
-                        for remark in [*ignored, *_remarks(env, player)]:
+                        for remark in [*ignored, *_collect_remarks(env, player)]:
                             warnings.warn(f"{cell.label}: {remark}", stacklevel=2)
                         check_memory(cell.label, env, player, min(workers, tasks))
-                except (UnsupportedProblem, *excused) as error:
+                except (UnsupportedProblem, *tolerated_errors) as error:
                     left_out.append(LeftOut(env_spec.label, agent_spec.label, str(error.__cause__ or error)))
                     continue
                 except BanditsError:
@@ -297,6 +305,7 @@ class Experiment:
                 if cell.key in cells:
                     raise BadParameter(f"{cell.label} is declared twice: remove one, or change a parameter")
                 cells[cell.key] = cell
+
         if not cells and not lenient:
             why = left_out[0] if left_out else "no agent and environment share a group, or a row of the joint sweep"
             raise UnsupportedProblem(f"no agent of '{self.name}' can play: {why}")
@@ -360,10 +369,11 @@ class Experiment:
         extras = tuple(declared["extras"])
         shuffled = declared.get("shuffle_arms", False)
         block = declared.get("block", 1)
-        now = self.replace(**sizes, extras=extras, block=block, release=declared.get("release")).as_json()
+        current = self.replace(**sizes, extras=extras, block=block, release=declared.get("release")).as_json()
         parts = ("environments", "agents", "checkpoints", "tied")
-        if not all(alike(now.get(part), declared.get(part)) for part in parts):
+        if not all(alike(current.get(part), declared.get(part)) for part in parts):
             return None
+
         options: dict[str, Any] = {{"learners": "per-learner"}.get(extra, extra): True for extra in extras}
         if block > 1:
             if block != block_of(declared["replications"]):
@@ -410,9 +420,9 @@ class Experiment:
         )
 
 
-def _ignored_declarations(spec: Spec, player: Any) -> list[str]:
+def _list_ignored_declarations(spec: Spec, player: Agent) -> list[str]:
     """Return warnings about the attributes of a user's agent, which ``player`` is or wraps."""
-    from .agent_log import ignored_log, unwrap
+    from .agent_log import list_log_warnings, unwrap
     from .overrides import check_overrides
     from .pairing import find_chooser
 
@@ -420,15 +430,15 @@ def _ignored_declarations(spec: Spec, player: Any) -> list[str]:
     if entry.built_in or not isinstance(entry.target, type):
         return []
     check_overrides(unwrap(player))
-    return [*ignored_abilities(unwrap(player)), *ignored_log(player)]
+    return [*list_ignored_abilities(unwrap(player)), *list_log_warnings(player)]
 
 
-def _remarks(environment: Any, player: Any) -> list[str]:
+def _collect_remarks(environment: Environment, player: Agent) -> list[str]:
     """Return the environment's warnings about an agent. The run does not ask again, so a failure is reported here."""
     try:
         if not supports(environment, SupportsRemarks):
             return []
-    except BadParameter as error:  # a helper of that name, which changes no number
+    except BadParameter as error:  # the user has an unrelated method `remarks`, which changes no result
         return [str(error)]
     try:
         return list(environment.remarks(player))

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import numpy as np
 
 from ..errors import BadParameter
@@ -12,17 +10,17 @@ from ..protocol import Agent, Environment
 from ..text.wording import file_size
 from .state import leaves
 
-_FEW = 1000  # arms times learners times features: with fewer, it is not worth the time to count memory
-_SHARE = 0.8  # of the memory, for the arrays of all workers: the rest is for Python, logs and what a round needs
+_MIN_CHECKED_SIZE = 1000  # arms times learners times features: smaller problems are not worth checking
+_MEMORY_SHARE = 0.8  # for the arrays of all workers; the rest is for Python, logs and temporary arrays
 
 
 def check_memory(label: str, environment: Environment, agent: Agent, workers: int) -> None:
-    """Refuse a cell if so many workers cannot each hold the arrays of the smallest batch.
+    """Refuse a cell if the workers cannot each hold the arrays of the smallest batch.
 
     Args:
         label: The cell, for the message.
-        environment: Its environment, built for the smallest batch.
-        agent: Its agent, built for the same batch.
+        environment: The environment, built for the smallest batch.
+        agent: The agent, built for the same batch.
         workers: Processes that will share this machine's memory.
 
     Raises:
@@ -30,22 +28,25 @@ def check_memory(label: str, environment: Environment, agent: Agent, workers: in
     """
     problem = environment.problem
     n_features = problem.context.n_features if problem.context else 1
-    if problem.n_arms * (problem.n_learners or 1) * n_features < _FEW:
+    if problem.n_arms * (problem.n_learners or 1) * n_features < _MIN_CHECKED_SIZE:
         return
-    needed = _bytes_of((environment, agent))
+
+    needed = _count_array_bytes((environment, agent))
     available = memory()
     needs = f"{label} needs {file_size(needed)} of memory"
     remedy = "use fewer arms, features or learners"
     if needed > available:
         raise BadParameter(f"{needs}, but this machine has {file_size(available)}: {remedy}")
-    if workers > (fit := max(1.0, _SHARE * available / max(needed, 1))):
+
+    max_workers = max(1.0, _MEMORY_SHARE * available / max(needed, 1))
+    if workers > max_workers:
         raise BadParameter(
             f"{needs} in each of {workers} workers, but this machine has {file_size(available)}: use --workers "
-            f"{int(fit)}, or {remedy}"
+            f"{int(max_workers)}, or {remedy}"
         )
 
 
-def _bytes_of(holder: Any) -> int:
+def _count_array_bytes(holder: object) -> int:
     """Return the size of the arrays in an object. Views of one array count once, memory-mapped files not at all."""
     arrays = (leaf.value for leaf in leaves(holder) if isinstance(leaf.value, np.ndarray))
     owners = (array.base if isinstance(array.base, np.ndarray) else array for array in arrays)

@@ -28,7 +28,7 @@ def note(answer: IntArray, t: int, answers: IntArray, samples: IntArray, playing
     return left
 
 
-def _best_arm_of(environment: Environment) -> Callable[[int], IntArray] | None:
+def _find_best_arm_method(environment: Environment) -> Callable[[int], IntArray] | None:
     """Return the method that names the right recommendation; None if the environment does not know one."""
     problem = environment.problem
     if problem.n_places is not None:  # the best slate does not say which arm is best
@@ -45,16 +45,17 @@ class Answers:
 
     Args:
         agent: An agent with a method ``answer``.
-        environment: The environment. It knows whether an answer is right if it has ``best_single_arm``, or
+        environment: The environment. Answers can be judged if it has ``best_single_arm``, or
             ``best_action`` and contexts that do not change. With ``gap_of``, several arms may be best.
         size: Number of replications B.
     """
 
     def __init__(self, agent: SupportsRecommendation, environment: Environment, size: int) -> None:
         self._ask = agent.answer
-        self._best = _best_arm_of(environment)
+        self._best = _find_best_arm_method(environment)
         self._gap = environment.gap_of if supports(environment, SupportsGaps) else None
         self._n_arms = environment.problem.n_arms
+
         self._answers = np.full(size, -1)
         self._samples = np.zeros(size, dtype=np.int64)
         self._playing = np.ones(size)
@@ -74,8 +75,9 @@ class Answers:
             raise PlayError(f"answer() must return int64 of shape {self._answers.shape}: an arm, or -1 for undecided")
         if answer.max() >= self._n_arms:
             raise PlayError(f"the agent's answer is arm {answer.max()}, expected -1..{self._n_arms - 1}")
+
         left = note(answer, t, self._answers, self._samples, self._playing)
-        if left < self._left and self._best is not None:  # judged by the arms of the round in which it was given
+        if left < self._left and self._best is not None:  # judge new answers by the arms of this round
             new = (self._samples == t) & (self._answers >= 0)
             if self._gap is None:
                 self._wrong[new] = (self._answers != self._best(t))[new]
@@ -95,7 +97,7 @@ class Answers:
         return self._playing > 0.0
 
     def log(self, t: int, regret: FloatArray | None = None) -> dict[str, Any]:
-        """Log columns after round t, each (B,). Until there is an answer, simple regret is the mean of ``regret``."""
+        """Return the log columns after round t, each (B,). Before an answer, simple regret is ``regret / t``."""
         columns: dict[str, Any] = {"samples": self._samples.copy(), "answer": self._answers.copy()}
         if self._best is None:
             return columns

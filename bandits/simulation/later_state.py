@@ -1,4 +1,4 @@
-"""The mark of agent state that was added after a release, as ``later_parameters`` is that of parameters."""
+"""A marker for agent state that was added after a release, so that older policy files still load."""
 
 from __future__ import annotations
 
@@ -8,4 +8,4 @@ import numpy as np
 
 
 class LaterArray(np.ndarray[Any, Any]):
-    """A view of state that policies of earlier releases did not save. If a file lacks it, it stays as it begins."""
+    """A state array that earlier releases did not save. If a policy file lacks it, the initial values stay."""

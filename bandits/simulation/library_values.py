@@ -42,12 +42,12 @@ def _match_types(module: str, *names: str) -> Callable[[object], bool]:
 
 
 def is_table(value: object) -> bool:
-    """Whether it is a series, frame or index of pandas."""
+    """Return whether a value is a series, frame or index of pandas."""
     return type(value).__module__.startswith("pandas") and hasattr(value, "equals")
 
 
 def is_opaque(value: object) -> bool:
-    """Whether an object counts as one value in an agent's state, because its attributes are a library's caches."""
+    """Return whether an object is one value in an agent's state, because its attributes are a library's caches."""
     return isinstance(value, Path | Enum) or is_table(value)
 
 
@@ -62,7 +62,7 @@ def _take_graph_apart(graph: nx.Graph) -> tuple[Any, ...]:
 
 
 def _list_edges_in_order(graph: nx.Graph) -> list[list[Hashable]]:
-    """List the edges in an order of insertion that gives each node its order of neighbours, unlike ``graph.edges``."""
+    """List the edges in an insertion order that restores each node's neighbour order, unlike ``graph.edges``."""
     nodes = list(graph)
     number = {node: i for i, node in enumerate(nodes)}
     chains = [[(number[u], number[v]) for v in graph.adj[u]] for u in nodes]
@@ -96,7 +96,7 @@ def _assemble_graph(content: dict[str, Any], kind: str, attributes: dict[Hashabl
 
 
 def _is_distribution(value: Any) -> bool:
-    """Whether it is a frozen distribution of one of the named univariate families of `scipy.stats`."""
+    """Return whether a value is a frozen distribution of one of the named univariate families of `scipy.stats`."""
     stats = sys.modules.get("scipy.stats")
     if stats is None or not isinstance(value, stats.distributions.rv_frozen):
         return False

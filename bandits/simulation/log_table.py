@@ -17,11 +17,11 @@ def to_table(log: dict[str, Any], numbers: range, checkpoints: tuple[int, ...]) 
 
     Args:
         log: Arrays of shape (C, B), or (C, N, B) with learners; counts per arm have K before the last axis.
-        numbers: Numbers of the replications, or of the first in each block.
+        numbers: Numbers of the replications, or of the first replication in each block.
         checkpoints: The C recorded rounds.
     """
     n_learners = log["reward"].shape[1] if log["reward"].ndim == 3 else None
-    columns = dict(_index_columns(numbers, checkpoints, n_learners))
+    columns = dict(_build_index_columns(numbers, checkpoints, n_learners))
     for name, values in log.items():
         by_replication = np.ascontiguousarray(np.moveaxis(values, -1, 0))
         if values.ndim > log["reward"].ndim:
@@ -32,6 +32,7 @@ def to_table(log: dict[str, Any], numbers: range, checkpoints: tuple[int, ...]) 
             columns[name] = pa.ListArray.from_arrays(starts, column(flat))
         else:
             columns[name] = column(by_replication.reshape(-1))
+
     fields = [
         pa.field(str(name), values.type, metadata={"logged_by": "agent"} if isinstance(name, AgentColumn) else None)
         for name, values in columns.items()
@@ -39,8 +40,8 @@ def to_table(log: dict[str, Any], numbers: range, checkpoints: tuple[int, ...]) 
     return pa.Table.from_arrays(list(columns.values()), schema=pa.schema(fields))
 
 
-@lru_cache(maxsize=1)  # the small cells of a sweep all have the same
-def _index_columns(numbers: range, checkpoints: tuple[int, ...], n_learners: int | None) -> dict[str, pa.Array]:
+@lru_cache(maxsize=1)  # the small cells of a sweep all have the same index
+def _build_index_columns(numbers: range, checkpoints: tuple[int, ...], n_learners: int | None) -> dict[str, pa.Array]:
     """Return the columns ``replication``, ``t`` and, unless ``n_learners`` is None, ``learner``."""
     rows_of_a_round = n_learners or 1
     columns: dict[str, np.ndarray] = {

@@ -1,6 +1,6 @@
 """Comparison of the compiled loop with the Python loop, before the compiled loop plays a cell with a user's code.
 
-`bandits.fast_paths` sees which methods are in force. It cannot see whether kernels that a user has written do what the
+`bandits.fast_paths` detects overridden methods, but cannot see whether kernels that a user has written do what the
 user's methods do. So the first rounds are played in both loops, once in a process for each agent and environment.
 """
 
@@ -26,12 +26,12 @@ _verdicts: dict[Hashable, str | None] = {}
 
 
 def compare_loops(cell: Cell, n_arms: int, play_in_python: Play, play_compiled: Play) -> str | None:
-    """Return a warning if the loops log other bits in the first rounds of a cell; None if they agree."""
+    """Return a warning if the loops log different bits in the first rounds of a cell; None if they agree."""
     arrivals = cell.environment.arrivals
     delay = 0 if arrivals is None else arrivals.constant
     opening = n_arms * (1 + delay)  # an arm is played until its first reward arrives
     rounds = min(cell.horizon, opening + _ROUNDS)
-    key = (_identify(cell.agent), _identify(cell.environment), cell.problem_kind, delay, rounds)
+    key = (_make_cache_key(cell.agent), _make_cache_key(cell.environment), cell.problem_kind, delay, rounds)
     if key not in _verdicts:
         _verdicts[key] = _describe_difference(rounds, play_in_python, play_compiled)
 
@@ -43,8 +43,8 @@ def compare_loops(cell: Cell, n_arms: int, play_in_python: Play, play_compiled: 
     )
 
 
-def _identify(spec: Spec) -> Hashable:
-    """Return what a verdict depends on: for a user's class, also its parameters and the present code of its methods."""
+def _make_cache_key(spec: Spec) -> Hashable:
+    """Return the cache key of a verdict. For a user's class, the key includes the parameters and the code."""
     if spec.built_in:
         return spec.name
     classes = [cls for entry in spec.entries for cls in getattr(entry.target, "__mro__", [entry.target])]
@@ -57,11 +57,11 @@ def _describe_difference(rounds: int, play_in_python: Play, play_compiled: Play)
     checkpoints = tuple(np.unique(np.geomspace(1, rounds, 20).round().astype(int)).tolist())
     expected = play_in_python(_LANES, checkpoints)
     try:
-        found = play_compiled(_LANES, checkpoints)
+        actual = play_compiled(_LANES, checkpoints)
     except PlayError as error:
         return f"fails ({error})"
 
     for row, t in enumerate(checkpoints):
-        if any(values[row].tobytes() != found[name][row].tobytes() for name, values in expected.items()):
+        if any(values[row].tobytes() != actual[name][row].tobytes() for name, values in expected.items()):
             return f"gives other numbers by round {t}"
     return None

@@ -29,7 +29,7 @@ def check_noise_matrix(problem: Problem) -> None:
     """Check that ``observation_sd`` holds noise levels, and warn if it looks like a multiple of an adjacency matrix.
 
     Raises:
-        ValueError: It has another shape or a negative entry, or it is an adjacency matrix.
+        ValueError: The matrix has the wrong shape or a negative entry, or is an adjacency matrix.
     """
     given = vars(problem)["observation_sd"]
     n_arms = problem.n_arms
@@ -52,7 +52,7 @@ def check_noise_matrix(problem: Problem) -> None:
 
 
 def guard_step(environment: Environment, *, warns: bool = True) -> Step:
-    """Return an environment's ``step``; if a user's code makes side observations there, with their validation.
+    """Return an environment's ``step``, wrapped in a check of the side observations if a user wrote it.
 
     Args:
         environment: The environment of a batch.
@@ -114,7 +114,7 @@ class _ValidatedStep:
         return cleaned
 
     def _check_edges(self, t: int, action: IntArray, revealed: Revealed) -> None:
-        """Refuse lists that leave the graph, or are not sorted: agents walk along both at once."""
+        """Refuse revealed arms that are not sorted neighbours: agents traverse the list and the graph together."""
         problem = self._problem
         graph = self._graph if problem.graph_at is None else problem.graph_at(t)
         for b, played in enumerate(action.tolist()):
@@ -127,7 +127,7 @@ class _ValidatedStep:
                 )
 
     def _check_values(self, action: IntArray, revealed: Revealed) -> None:
-        """Refuse an observation that is no number, and warn once of one that the declared law cannot give."""
+        """Refuse non-finite observations, and warn once of a value that the declared distribution cannot produce."""
         values = revealed.values
         is_listed = np.arange(len(values))[:, None] < revealed.count
 

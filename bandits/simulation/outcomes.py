@@ -16,7 +16,7 @@ Outcomes = Callable[[int], tuple[FloatArray, FloatArray]]
 
 
 def why_no_outcomes(environment: object) -> str | None:
-    """Return the reason why an environment has no ``outcomes`` that stand for its ``step``; None if it has.
+    """Return the reason why an environment has no ``outcomes`` that match its ``step``, or None.
 
     A wrapper passes on the reason of the environment inside it, in an attribute with the name of this function.
     """
@@ -36,7 +36,7 @@ def find_outcomes(environment: Environment, label: str, size: int) -> Outcomes:
 
     Args:
         environment: The environment of a batch.
-        label: Its name in messages.
+        label: The environment's name in messages.
         size: Number of lanes B.
 
     Raises:
@@ -52,7 +52,7 @@ def find_outcomes(environment: Environment, label: str, size: int) -> Outcomes:
 
 
 def _call_and_check(outcomes: Outcomes, shape: tuple[int, int], t: int) -> tuple[FloatArray, FloatArray]:
-    """Call a user's method. Its means may be one column for all replications."""
+    """Call a user's ``outcomes`` and check the shapes. The means may be one column for all replications."""
     result = outcomes(t)
     got = type(result).__name__
     if isinstance(result, tuple | list) and len(result) == 2:

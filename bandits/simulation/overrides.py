@@ -13,7 +13,7 @@ from ..fast_paths import is_built_in
 from ..protocol import method
 from .used_names import list_functions, list_names
 
-# What the engine calls from outside. Only a figure asks for the index itself, so that call decides nothing.
+# The methods that the engine calls. `index` is left out: only figures call it directly, which changes no result.
 _OPTIONAL = {name for protocol in vars(interfaces).values() for name in getattr(protocol, "__abstractmethods__", ())}
 _INTERNAL = {"is_capturable", "lanes_for", "learns_all", "learn_all"}
 _ENTRY_POINTS = {"__init__", "act", "update", *_OPTIONAL, *_INTERNAL} - {"index"}

@@ -1,7 +1,8 @@
 """The parameters of a specification on their way to the constructor: stored as data, checked, completed, restored.
 
-Built-in classes get plain data, with a tuple for the outermost list. That is the meaning of a parameter without a form,
-and so of all that releases up to 0.5.0 stored. A user's class gets each value as it was given: see `typed_values`.
+Each value is stored as plain data and a *form*, which records the original types: see `typed_values`. A user's class
+gets each value as it was given. A value without a form arrives as plain data, with a tuple for the outermost list.
+Parameters of built-in classes have no form, and neither have parameters that releases up to 0.5.0 stored.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from ..errors import BadParameter, did_you_mean
 from ..interfaces import SupportsResolve, supports
 from ..io.plugins.callables import Code, Reference
 from ..registry import Entry
-from .classes import inherited_keywords, keywords, known_hints
+from .classes import keywords, list_inherited_parameters, read_type_hints
 from .delays.schedule import Arrivals
 from .hints import asks_for_list, asks_for_tuple, coerced
 from .typed_values import Form, Typed, copy_value, join_value, list_references, split_value
@@ -47,7 +48,7 @@ class Resolved:
         _check_writable(entry, self.data)
 
     def is_current(self, entry: Entry) -> bool:
-        """Whether the class and its defaults are still the objects that the parameters were completed from."""
+        """Return whether the class and its defaults are unchanged since the parameters were completed."""
         return list(map(id, self._definition)) == list(map(id, _list_definition(entry)))
 
     @cached_property
@@ -56,7 +57,7 @@ class Resolved:
         return dict(written(self.data))
 
     def __getstate__(self) -> dict[str, Any]:
-        """Travel to workers without a second copy of the data."""
+        """Pickle without the cached JSON copy of the data."""
         return {name: value for name, value in vars(self).items() if name != "written"}
 
 
@@ -75,21 +76,21 @@ def store_given(entry: Entry, given: Mapping[str, Any], forms: Mapping[str, Form
     Raises:
         BadParameter: A file cannot be read, or a value cannot be stored.
     """
-    own = keywords(entry.target)
+    accepted = keywords(entry.target)
     typed = {name: Typed(value, forms[name]) for name, value in given.items() if forms.get(name)}
     values = dict(given) | {name: restore_value(entry, name, value) for name, value in typed.items()}
     _replace_aliases(entry, values)
     try:
         resolved = entry.target.resolve(dict(values)) if supports(entry.target, SupportsResolve) else values
-        if entry.kind == "environment" and "delay" not in own:  # else the name means something of its own
+        if entry.kind == "environment" and "delay" not in accepted:  # else `delay` is the class's own parameter
             resolved = Arrivals.resolve(resolved)
     except (ValueError, TypeError, OverflowError) as error:
         raise BadParameter(f"{entry.kind} '{entry.name}': {error}") from error
 
     stored = {}
     for name, value in resolved.items():
-        is_plain = entry.built_in or name not in own or (name in forms and name not in typed)
-        with _naming(entry, name):
+        is_plain = entry.built_in or name not in accepted or (name in forms and name not in typed)
+        with _locate_errors(entry, name):
             if name in typed and value is values[name]:
                 stored[name] = typed[name]
             elif is_plain:
@@ -111,7 +112,7 @@ def _replace_aliases(entry: Entry, values: dict[str, Any]) -> None:
 
 
 def _store_value(value: object) -> Typed:
-    """Split a value. If it cannot be stored, the reason stands for it, until the parameters are checked."""
+    """Split a value into data and form. If that fails, store the reason, to be raised when parameters are checked."""
     try:
         return _mark_outer_list(split_value(value))
     except ValueError as error:
@@ -127,10 +128,10 @@ def _adapt_sequence(entry: Entry, name: str, value: Any) -> Any:
     is_array = (isinstance(value, np.ndarray) and value.ndim > 0) or hasattr(value, "to_numpy")
     if not is_array and type(value) not in (list, tuple, range):
         return value
-    if name in inherited_keywords(entry.target):
+    if name in list_inherited_parameters(entry.target):
         return tuple(plain(value))
 
-    hints = known_hints(entry.target)
+    hints = read_type_hints(entry.target)
     parameter = keywords(entry.target)[name]
     hint = hints.get(name, parameter.annotation)
     if asks_for_tuple(hint):
@@ -141,7 +142,7 @@ def _adapt_sequence(entry: Entry, name: str, value: Any) -> Any:
 
 
 def _mark_outer_list(value: Typed) -> Typed:
-    """Give a list a form, and a tuple none: a parameter without a form arrives as a tuple."""
+    """Mark an outermost list with a form. A tuple needs no form, because tuples are the default."""
     if value.form is None and isinstance(value.data, list):
         return Typed(value.data, _LIST)
     return Typed(value.data) if value.form == _TUPLE else value
@@ -164,16 +165,16 @@ def complete_parameters(entry: Entry, given: Mapping[str, Typed], defaults: Mapp
         BadParameter: A parameter is unknown, missing, or of the wrong type.
     """
     accepted = keywords(entry.target)
-    hints = known_hints(entry.target)
+    hints = read_type_hints(entry.target)
     if entry.kind == "environment":  # arrivals are listed only where they are given: other cells keep their keys
-        late = {name: p for name, p in keywords(Arrivals).items() if name not in accepted and name in given}
-        accepted = accepted | late
-        hints = known_hints(Arrivals) | hints
+        delay_parameters = {name: p for name, p in keywords(Arrivals).items() if name not in accepted and name in given}
+        accepted = accepted | delay_parameters
+        hints = read_type_hints(Arrivals) | hints
     for name in given:
         if name not in accepted:
             raise _describe_unknown(entry, name, list(accepted))
 
-    later = getattr(entry.target, "later_parameters", ())  # listed only where they change something, too
+    later = getattr(entry.target, "later_parameters", ())  # omitted at their defaults, so that old keys stay
     complete = {}
     for name, parameter in accepted.items():
         value = given.get(name) or defaults.get(name)
@@ -217,19 +218,19 @@ def _describe_unknown(entry: Entry, name: str, accepted: list[str]) -> BadParame
 def _store_default(entry: Entry, parameter: inspect.Parameter) -> Typed:
     if entry.built_in:
         return Typed(plain(parameter.default))
-    with _naming(entry, parameter.name):
+    with _locate_errors(entry, parameter.name):
         if isinstance(parameter.default, Iterator):
             raise ValueError("its default is an iterator, which can be read only once: use a tuple")
         return _mark_outer_list(split_value(parameter.default, _refer_to_default))
 
 
 def _refer_to_default(code: Code) -> Reference:
-    """Name a function or class in a default. The default travels with its constructor, so nothing need find it."""
+    """Name a function or class in a default. The name is never looked up, for the constructor has the default."""
     return Reference(_OF_DEFAULT, code.__name__)
 
 
 def _is_default(entry: Entry, parameter: inspect.Parameter, value: Typed) -> bool:
-    """Whether a value is the constructor's present default."""
+    """Return whether a value is the constructor's present default."""
     if isinstance(parameter.default, Iterator):
         return False
     with suppress(BadParameter, TypeError):  # a default that cannot be stored equals no stored value
@@ -246,14 +247,14 @@ def make_arguments(entry: Entry, parameters: Mapping[str, Typed]) -> dict[str, A
         if value is None:
             if isinstance(parameter.default, list | dict | set | np.ndarray):
                 arguments[name] = copy_value(parameter.default)
-        elif _has_code_of_default(value) and _is_default(entry, parameter, value):
+        elif _refers_to_default_code(value) and _is_default(entry, parameter, value):
             arguments[name] = copy_value(parameter.default)
         else:
             arguments[name] = restore_value(entry, name, value)
     return arguments
 
 
-def _has_code_of_default(value: Typed) -> bool:
+def _refers_to_default_code(value: Typed) -> bool:
     if value.form is None:
         return False
     return any(reference.module == _OF_DEFAULT for reference in list_references(value.form))
@@ -263,7 +264,7 @@ def restore_value(entry: Entry, name: str, value: Typed) -> Any:
     """Return a stored parameter as its constructor gets it."""
     restored = value.data
     if not entry.built_in:
-        with _naming(entry, name):
+        with _locate_errors(entry, name):
             restored = join_value(*value)
     return tuple(restored) if value.form is None and isinstance(restored, list) else restored
 
@@ -272,13 +273,13 @@ def outline_value(value: object) -> Any:
     """Return the data that a user's class would store for a value; a text if it cannot be stored."""
     try:
         return split_value(value).data
-    except ValueError:  # it is refused where it is a parameter
+    except ValueError:  # reported when the value is used as a parameter
         return type(value).__name__
 
 
 @contextmanager
-def _naming(entry: Entry, name: str) -> Iterator[None]:
-    """Put the class and the parameter before the errors that a value, or its stored form, raises inside."""
+def _locate_errors(entry: Entry, name: str) -> Iterator[None]:
+    """Prefix errors about a value with the names of the class and the parameter."""
     try:
         yield
     except (ValueError, TypeError, LookupError, OverflowError) as error:

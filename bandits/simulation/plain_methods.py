@@ -8,23 +8,23 @@ from contextlib import suppress
 from typing import Any
 
 from ..protocol import method
-from .wrappers.binding import by_position, is_name_of, parameters_of
+from .wrappers.binding import is_name_for_role, parameters_of, select_positional
 from .wrappers.external_agent import SELECTING
 
 
-def has_plain_methods(holder: Any) -> bool:
+def has_plain_methods(holder: object) -> bool:
     """Return whether an agent or its class chooses or learns with the methods of an external agent."""
     if not method(holder, "act"):
         return any(method(holder, name) for name in SELECTING)
-    own = ("self",) if inspect.isclass(holder) else ()
+    self_argument = ("self",) if inspect.isclass(holder) else ()
     update = method(holder, "update")
-    if update is None or accepts(update, (*own, "t", "action", "feedback")):
+    if update is None or accepts_arguments(update, (*self_argument, "t", "action", "feedback")):
         return False
-    return any(is_name_of("reward", name) for name in positional_names(update))
+    return any(is_name_for_role("reward", name) for name in list_positional_names(update))
 
 
-def accepts(function: Any, arguments: Sequence[str]) -> bool:
-    """Return whether a function can be called with so many positional arguments."""
+def accepts_arguments(function: Any, arguments: Sequence[str]) -> bool:
+    """Return whether a function can be called with these positional arguments."""
     try:
         with suppress(ValueError):  # compiled, without a signature
             inspect.signature(function).bind(*arguments)
@@ -33,6 +33,6 @@ def accepts(function: Any, arguments: Sequence[str]) -> bool:
     return True
 
 
-def positional_names(function: Any) -> list[str]:
+def list_positional_names(function: Any) -> list[str]:
     """Return the names of the parameters that a function or class takes by position."""
-    return [parameter.name for parameter in by_position(parameters_of(function, ()))]
+    return [parameter.name for parameter in select_positional(parameters_of(function, ()))]

@@ -1,9 +1,10 @@
 """Pre-run check of user-defined agents and environments for shared state, unseeded randomness and leaks.
 
-Some replications are played for a while, then a few of them in pairs, where the agent gets copies of what the
-environment gives. What a pair sees and does must be the same. Where it is not, replications share state, or randomness
-comes from elsewhere than the streams, or the agent touches what is not its own: slips that give a wrong curve without
-an error. What shows only later, or in the last bits alone, is found by ``bandits verify``.
+The probe plays a batch for some rounds. It then replays a few pairs of replications on their own, and gives the agent
+copies of the environment's arrays. Each pair must see and do the same in both plays. A difference means that
+replications share state, that randomness bypasses the streams, or that the agent misuses the environment's arrays. Such
+bugs give a wrong curve without an error. ``bandits verify`` finds differences that appear later, or only in the last
+bits.
 """
 
 from __future__ import annotations
@@ -26,12 +27,12 @@ from ..errors import PlayError
 from ..problem import SparseFeedback
 from ..protocol import Abilities, Agent, Feedback, IntArray
 
-MOST_SECONDS = 0.25  # of the first play: a slow agent or environment is looked at for fewer rounds
+MOST_SECONDS = 0.25  # limit of the first play: a slow agent or environment is probed for fewer rounds
 _ENGINE_COLUMNS = ("reward", "regret", "optimal", "bound_constant")
 
 Log = Mapping[str, NDArray[Any]]
 Play = Callable[[int, int, int, Callable[[Agent], Agent]], Log]
-"""``play(first, size, rounds, watched)`` plays a batch with the agent that ``watched`` makes of the cell's own."""
+"""``play(first, size, rounds, watched)`` plays a batch, with the cell's agent wrapped by ``watched``."""
 
 
 class _Note(NamedTuple):
@@ -45,12 +46,12 @@ _Notes = dict[int, list[_Note]]  # by the first replication of a pair
 
 @dataclass
 class _Recorder:
-    """Plays a batch as the agent does, and notes what pairs of replications see and do, in the order of the protocol.
+    """Wraps an agent, and records what pairs of replications see and do, in the order of the protocol.
 
     Attributes:
-        first, size: First replication of the batch, and how many it has.
+        first, size: First replication of the batch, and the number of replications.
         pairs: The first replication of each pair.
-        apart: Give the agent copies, and a wrong regret.
+        isolated: Give the agent copies of the environment's arrays, and a false regret.
         seconds: Time after which to end the play.
         rewards: Interval that holds the rewards, as the environment declares it; None if they are unbounded.
     """
@@ -58,19 +59,19 @@ class _Recorder:
     first: int
     size: int
     pairs: Sequence[int]
-    apart: bool = False
+    isolated: bool = False
     seconds: float = math.inf
     rewards: tuple[float, float] | None = None
 
     def watch(self, play: Play, rounds: int) -> _Notes:
-        """Play so many rounds, and return the notes."""
+        """Play some rounds, and return the notes."""
         self._notes: _Notes = {pair: [] for pair in self.pairs}
         self.log: Log | None = None  # stays None if the time is up
         with suppress(_TimeIsUp):
-            self.log = play(self.first, self.size, rounds, self._around)
+            self.log = play(self.first, self.size, rounds, self._wrap_agent)
         return self._notes
 
-    def _around(self, agent: Agent) -> Agent:
+    def _wrap_agent(self, agent: Agent) -> Agent:
         self._agent = agent
         self._end = time.monotonic() + self.seconds
         self._chooses_points = Abilities.of(agent).chooses_points
@@ -81,7 +82,7 @@ class _Recorder:
         if t > 1 and time.monotonic() > self._end:
             raise _TimeIsUp
         self._context = copy.copy(context)
-        return self._agent.act(t, copy.copy(context) if self.apart else context)
+        return self._agent.act(t, copy.copy(context) if self.isolated else context)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         """Let the agent learn.
@@ -92,11 +93,12 @@ class _Recorder:
         if self.rewards is not None:
             low, high = self.rewards
             slack = 1e-9 * max(1.0, abs(low), abs(high))
-            outside = ~((feedback.reward >= low - slack) & (feedback.reward <= high + slack))  # also what is no number
+            outside = ~((feedback.reward >= low - slack) & (feedback.reward <= high + slack))  # also catches NaN
             if outside.any():
                 got = f"{feedback.reward[outside][0]:.6g}"
                 raise PlayError(f"the environment returned reward {got}, but declares reward_range=({low:g}, {high:g})")
-        self._note(t, "context", self._context)  # the last one: how often it is asked depends on the batch
+
+        self._note(t, "context", self._context)  # only the last context: the number of retries depends on the batch
         self._note(t, "action", action)
         if self._chooses_points:
             self._note(t, "point", self._agent.point)  # type: ignore[attr-defined]  # which such an agent has
@@ -108,7 +110,8 @@ class _Recorder:
             self._note(t, "observations", revealed.sum(axis=0))  # the length of the lists depends on the batch
         else:
             self._note(t, "observations", getattr(feedback, "observations", None))
-        if self.apart:
+
+        if self.isolated:
             feedback = copy.deepcopy(feedback)
             feedback.regret = 1.0 - feedback.regret  # not NaN: argmax takes it for the largest, often the best arm's
         self._agent.update(t, action, feedback)
@@ -121,7 +124,7 @@ class _Recorder:
 
 
 class _TimeIsUp(BaseException):
-    """Ends a play: no `Exception`, which would be reported as a failure."""
+    """Ends a play. An `Exception` would be reported as a failure, so this is a `BaseException`."""
 
 
 def probe(
@@ -150,33 +153,38 @@ def probe(
     size = min(max(replications, 4), 32) if any_batch else 4
     if size == n_arms:
         size += 1
-    pairs = sorted({1 + i * (size - 3) // 3 for i in range(4)})  # on their own they stand elsewhere in the batch
-    whole = _Recorder(0, size, pairs, seconds=MOST_SECONDS, rewards=rewards)
-    together = whole.watch(play, rounds)
-    rounds = together[pairs[0]][-1].t
-    regrets = np.array([note.value for notes in together.values() for note in notes if note.what == "regret"])
+    pairs = sorted({1 + i * (size - 3) // 3 for i in range(4)})  # from 1, so a pair changes lanes when played alone
+    batch_recorder = _Recorder(0, size, pairs, seconds=MOST_SECONDS, rewards=rewards)
+    batch_notes = batch_recorder.watch(play, rounds)
+    rounds = batch_notes[pairs[0]][-1].t
+
+    regrets = np.array([note.value for notes in batch_notes.values() for note in notes if note.what == "regret"])
     if gaps and (regrets <= 0).all() and (regrets < -1e-9).any():
         raise PlayError("the environment's regret is negative: it must be the best mean minus the played arm's mean")
-    others = [_Recorder(0, size, pairs, apart=True)]
+
+    replays = [_Recorder(0, size, pairs, isolated=True)]
     if any_batch:
-        others = [_Recorder(first, 2, [first], apart=True) for first in pairs]
-    for other in others:
-        first = other.pairs[0]
-        note = _difference(together, other.watch(play, rounds))
+        replays = [_Recorder(first, 2, [first], isolated=True) for first in pairs]
+    for replay in replays:
+        first = replay.pairs[0]
+        note = _find_first_difference(batch_notes, replay.watch(play, rounds))
         if note is None:
             continue
+
         # Find the cause by taking back one change at a time: first the same batch again, then the pair without copies.
-        if _difference(together, _Recorder(0, size, pairs).watch(play, rounds)):
+        if _find_first_difference(batch_notes, _Recorder(0, size, pairs).watch(play, rounds)):
             cause = "random"
-        elif any_batch and _difference(together, _Recorder(first, 2, [first]).watch(play, rounds)):
+        elif any_batch and _find_first_difference(batch_notes, _Recorder(first, 2, [first]).watch(play, rounds)):
             cause = "shared"
         else:
             cause = "touched"
-        who = "agent" if note.what in ("action", "point") or cause == "touched" else "environment"
-        raise PlayError(f"replications {first}-{first + 1}, round {note.t}: {_explanation(cause, who)}", t=note.t)
+        culprit = "agent" if note.what in ("action", "point") or cause == "touched" else "environment"
+        raise PlayError(
+            f"replications {first}-{first + 1}, round {note.t}: {_explain_difference(cause, culprit)}", t=note.t
+        )
 
     if any_batch:
-        _check_columns(play, rounds, whole, others)
+        _check_columns(play, rounds, batch_recorder, replays)
 
 
 def _check_columns(play: Play, rounds: int, whole: _Recorder, pairs: Sequence[_Recorder]) -> None:
@@ -198,30 +206,31 @@ def _check_columns(play: Play, rounds: int, whole: _Recorder, pairs: Sequence[_R
     names = [name for name in pairs[0].log or () if name not in _ENGINE_COLUMNS]
     if not names:
         return
-    together = whole.log or play_batch(0, whole.size)
+    batch_log = whole.log or play_batch(0, whole.size)
     play_again = cache(play_batch)
 
     for name, pair in product(names, pairs):
-        expected = together[name][..., pair.first : pair.first + 2]
-        if pair.log is None or _same(expected, pair.log[name]):
+        expected = batch_log[name][..., pair.first : pair.first + 2]
+        if pair.log is None or _are_close(expected, pair.log[name]):
             continue
-        if _same(expected, play_again(pair.first, 2)[name]):  # the agent logs the regret, which was falsified
+        if _are_close(expected, play_again(pair.first, 2)[name]):  # the agent logs the regret, which was falsified
             continue
-        if together[name].tobytes() == play_again(0, whole.size)[name].tobytes():  # else a time, or the like
+        is_reproducible = batch_log[name].tobytes() == play_again(0, whole.size)[name].tobytes()
+        if is_reproducible:  # a timing, for example, differs in every play
             raise PlayError(
                 f"the logged column '{name}' of replication {pair.first} depends on the other replications of its "
                 "batch: keep their axis, the last one, as in width.max(axis=0)"
             )
 
 
-def _difference(notes: _Notes, others: _Notes) -> _Note | None:
-    """The first note in which another play of the same pairs differs."""
+def _find_first_difference(notes: _Notes, others: _Notes) -> _Note | None:
+    """Return the first note in which another play of the same pairs differs."""
     both = (pair for first in others for pair in zip(notes[first], others[first], strict=False))
-    return next((a for a, b in both if a[:2] != b[:2] or not _same(a.value, b.value)), None)
+    return next((a for a, b in both if a[:2] != b[:2] or not _are_close(a.value, b.value)), None)
 
 
-def _same(a: Any, b: Any) -> bool:
-    """Equal but for rounding: the last bits of a product of matrices depend on their size."""
+def _are_close(a: Any, b: Any) -> bool:
+    """Compare arrays up to rounding: the last bits of a matrix product depend on the size of the matrices."""
     if a.tobytes() == b.tobytes():
         return True
     if a.shape != b.shape or "f" not in (a.dtype.kind, b.dtype.kind):
@@ -230,7 +239,7 @@ def _same(a: Any, b: Any) -> bool:
     return np.allclose(a, b, rtol=1e-6, atol=1e-6 * scale, equal_nan=True)
 
 
-def _explanation(cause: str, who: str) -> str:
+def _explain_difference(cause: str, who: str) -> str:
     """Return the message for a difference: the symptom, the likely cause and its remedy."""
     does, stream = ("chooses", "agent") if who == "agent" else ("responds", "reward")
     if cause == "random":

@@ -39,12 +39,12 @@ def warn_of_corrections(release: str | None) -> None:
 
 
 def is_up_to(release: str, last: str) -> bool:
-    """Whether a release is ``last`` or an earlier one."""
+    """Return whether a release is ``last`` or an earlier one."""
     return [*map(int, re.findall(r"\d+", release))] <= [*map(int, re.findall(r"\d+", last))]
 
 
 def find_version(entry: Entry, release: str | None) -> int:
-    """Return the version that a release had; the first one if the name came later, and today's for None."""
+    """Return the version in a release: the first version if the entry is newer, the current version for None."""
     for version, former in sorted(former_versions(entry.target).items()):
         last = vars(former).get("last_release")
         if release and last and is_up_to(release, last):
@@ -53,7 +53,7 @@ def find_version(entry: Entry, release: str | None) -> int:
 
 
 def select_version(entry: Entry, version: object, release: str | None) -> Entry:
-    """Return the entry with the class that plays a version, or without one the version of a release.
+    """Return the entry with the class of ``version``; if that is None, with the class of ``release``.
 
     A user's subclass of a built-in class gets the parent of that release.
 
@@ -70,7 +70,7 @@ def select_version(entry: Entry, version: object, release: str | None) -> Entry:
         raise BadParameter(f"{entry.kind} '{entry.name}' has no version {version!r}: use {known}", parameter="version")
 
     entry = replace(entry, target=classes[version], version=version)
-    return entry if release is None else _with_parent_of(entry, release)
+    return entry if release is None else _pin_parent(entry, release)
 
 
 def find_parent(entry: Entry) -> tuple[Entry, int] | None:
@@ -91,10 +91,10 @@ def _list_built_in_classes(kind: Kind) -> dict[type, tuple[Entry, int]]:
     }
 
 
-def _with_parent_of(entry: Entry, release: str) -> Entry:
-    if (found := find_parent(entry)) is None:
+def _pin_parent(entry: Entry, release: str) -> Entry:
+    if (ancestry := find_parent(entry)) is None:
         return entry
-    parent, inherited = found
+    parent, inherited = ancestry
     version = find_version(parent, release)
     if version >= inherited:
         return entry
@@ -115,7 +115,7 @@ def _insert_parent(cls: type, former: type) -> type:
 
 
 def versions_differ(entry: Entry, parameters: Mapping[str, Any]) -> bool:
-    """Whether the version matters for these parameters. If it does not, each version counts as version 1."""
+    """Return whether the version matters for these parameters. If not, every version counts as version 1."""
     differs = getattr(entry.target, "differs_between_versions", None)
     return differs is None or bool(differs(parameters))
 
@@ -123,22 +123,22 @@ def versions_differ(entry: Entry, parameters: Mapping[str, Any]) -> bool:
 def list_versions(entry: Entry, parameters: Mapping[str, Any]) -> dict[str, int]:
     """Return the version of a class, and that of its built-in parent, by name."""
     versions = {entry.name: entry.version}
-    if found := find_parent(entry):
-        parent, inherited = found
+    if ancestry := find_parent(entry):
+        parent, inherited = ancestry
         versions[parent.name] = inherited
     return versions if versions_differ(entry, parameters) else dict.fromkeys(versions, 1)
 
 
-def parent_in_key(entry: Entry) -> int | None:
-    """Return the inherited version of a user's subclass; None for the version that keys without one stand for."""
-    if (found := find_parent(entry)) is None:
+def find_parent_version(entry: Entry) -> int | None:
+    """Return the parent's version for the key of a user's subclass; None if old keys imply that version."""
+    if (ancestry := find_parent(entry)) is None:
         return None
-    parent, inherited = found
+    parent, inherited = ancestry
     return None if inherited == find_version(parent, _LAST_WITHOUT_PARENTS) else inherited
 
 
 def find_former_defaults(entry: Entry, release: str) -> dict[str, Any]:
-    """Return the defaults of a built-in class that were others in a release."""
+    """Return the defaults that a built-in class had in a release, where they have changed since."""
     defaults: dict[str, Any] = {}
     for kind, name, last, values in _FORMER_DEFAULTS:
         if entry.built_in and (kind, name) == (entry.kind, entry.name) and is_up_to(release, last):
@@ -146,8 +146,8 @@ def find_former_defaults(entry: Entry, release: str) -> dict[str, Any]:
     return defaults
 
 
-def digest_in_release(digest: str, release: str) -> str:
-    """Return the digest under which a table's file is read as a release read it."""
+def pin_digest(digest: str, release: str) -> str:
+    """Convert a table's digest so that the file is read in the same way as in a release."""
     if is_up_to(release, _LAST_WITHOUT_MULTI_HOT):
         digest = digest.removesuffix(MULTI_HOT)
     return digest.removesuffix(REVISED) if is_up_to(release, _LAST_WITH_FORMER_READERS) else digest

@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 from ..errors import location_in
 from ..numerics.streams import STREAM_NUMBERS, Stream, Streams
 
-_KEPT_ROUNDS = 8  # no more, for a frame keeps its arrays alive
+_KEPT_ROUNDS = 8  # few, because a frame keeps its arrays alive
 _FUNCTIONS_OF_THE_ROUND = ("observe", "absent", "best_action", "outcomes")  # a second call wants the same numbers
 _DISTRIBUTIONS = (
     "uniform", "uniforms", "normal", "normals", "exponential", "exponentials", "gammas", "bernoulli", "integers",
@@ -55,11 +55,13 @@ class RepeatedDraws:
 
         def draw_and_note(t: int, *arguments: Any, **keywords: Any) -> Any:
             numbers = draw(t, *arguments, **keywords)
-            now = _find_origin()
-            if t in latest and _is_slip(latest[t], now):
-                self.warnings.setdefault((name, distribution), _describe_slip(name, distribution, t, latest[t], now))
+            origin = _find_origin()
+            if t in latest and _is_accidental_repeat(latest[t], origin):
+                self.warnings.setdefault(
+                    (name, distribution), _describe_repeat(name, distribution, t, latest[t], origin)
+                )
 
-            latest[t] = now
+            latest[t] = origin
             if len(latest) > _KEPT_ROUNDS:
                 del latest[next(iter(latest))]
             return numbers
@@ -87,7 +89,7 @@ def _get_module(frame: FrameType) -> str:
     return str(frame.f_globals.get("__name__"))
 
 
-def _is_slip(first: _Draw, second: _Draw) -> bool:
+def _is_accidental_repeat(first: _Draw, second: _Draw) -> bool:
     if not first.is_by_user and not second.is_by_user:
         return False
     if {first.call.f_code.co_name, second.call.f_code.co_name} == {"outcomes", "step"}:  # two forms of one draw
@@ -95,7 +97,7 @@ def _is_slip(first: _Draw, second: _Draw) -> bool:
     return first.call is second.call or first.location != second.location
 
 
-def _describe_slip(name: str, distribution: str, t: int, first: _Draw, second: _Draw) -> str:
+def _describe_repeat(name: str, distribution: str, t: int, first: _Draw, second: _Draw) -> str:
     places = " and ".join(dict.fromkeys([first.location, second.location]))
     return (
         f"two calls of streams.{name}.{distribution} for round {t} return the same random numbers ({places}). For "

@@ -19,12 +19,12 @@
         def update(state, t, arm, reward, p):
             ...
 
-They use the subset of Python that numba compiles. ``p`` has ``n_arms``, ``horizon`` (0 where unknown) and what the
-constructor passed on. Randomness comes from ``uniform(draw, slot)`` and its companions below: the same numbers as
+The functions use the subset of Python that numba compiles. ``p`` has ``n_arms``, ``horizon`` (0 where unknown) and what
+the constructor passed on. Randomness comes from ``uniform(draw, slot)`` and its companions below: the same numbers as
 ``streams.agent.uniforms(t, n)[slot]``, so a NumPy agent and a scalar one can be the same to the bit. The logarithm
 to use is `bandits.numerics.kernels.log`.
 
-Every index is checked, which costs nothing that can be measured: one outside an array is an error with its line.
+Every index is checked, at no measurable cost. An index out of bounds raises an error that names its line.
 """
 
 from __future__ import annotations
@@ -57,32 +57,32 @@ class Draw(NamedTuple):
 
 @inline
 def uniform(draw: Draw, slot: Word) -> Word:
-    """Uniform on (0, 1): ``streams.agent.uniforms(t, n)[slot]``."""
+    """Draw a uniform number in (0, 1): ``streams.agent.uniforms(t, n)[slot]``."""
     return uniform_at(draw.key, draw.lane, draw.t, slot)
 
 
 @inline
 def normal(draw: Draw, slot: Word) -> Word:
-    """Standard normal: ``streams.agent.normals(t, n)[slot]``."""
+    """Draw a standard normal number: ``streams.agent.normals(t, n)[slot]``."""
     even, odd = normal_pair(draw.key, draw.lane, draw.t, slot >> 1)
     return odd if slot & 1 else even
 
 
 @inline
 def integer(draw: Draw, slot: Word, n: Word) -> Word:
-    """Uniform on 0..n-1, from the uniform at the same slot."""
+    """Draw an integer in 0..n-1, from the uniform number of the same slot."""
     return int(uniform(draw, slot) * n)
 
 
 @kernel
 def beta(draw: Draw, slot: Word, a: Word, b: Word) -> Word:
-    """Beta(a, b): ``streams.agent.betas(t, ...)[slot]``."""
+    """Draw from Beta(a, b): ``streams.agent.betas(t, ...)[slot]``."""
     return beta_at(draw.key, draw.lane, draw.t, slot, a, b)
 
 
 @cache
-def _parameter_type(names: tuple[str, ...]) -> Any:
-    """One type per set of names: numba compiles afresh for every new type."""
+def _make_parameter_type(names: tuple[str, ...]) -> Any:
+    """Return a named tuple type. The type is cached, because numba compiles again for every new type."""
     return namedtuple("Parameters", names)
 
 
@@ -125,15 +125,17 @@ class ScalarAgent:
     """
 
     rows: ClassVar[int] = 1
-    _user_state = ("_state",)  # private, but no scratch: a policy saves it
+    _user_state = ("_state",)  # a policy saves this attribute despite the underscore
 
     def __init__(self, problem: Problem, streams: Streams, **parameters: Any) -> None:
         if not self._functions:
             raise BadParameter(f"{type(self).__name__} needs a @staticmethod 'init', 'act' and 'update'")
+
         self._parameters = {"n_arms": problem.n_arms, "horizon": problem.horizon or 0, **parameters}
         self._key = streams.agent.key
         self._action = np.empty(streams.size, dtype=np.int64)
         self._state = np.zeros((streams.size, self.rows, problem.n_arms))
+
         self._compile()
         try:
             self._loops["init"].for_all(self._state, self._p)
@@ -142,8 +144,10 @@ class ScalarAgent:
             raise
 
     def _compile(self) -> None:
-        self._p = _parameter_type(tuple(self._parameters))(*self._parameters.values())
-        self._loops = {name: _loop(name, function, _made_of(function)) for name, function in self._functions.items()}
+        self._p = _make_parameter_type(tuple(self._parameters))(*self._parameters.values())
+        self._loops = {
+            name: _compile_loop(name, function, _hash_function(function)) for name, function in self._functions.items()
+        }
         self._returns_arms = False
 
     def __getstate__(self) -> dict[str, Any]:
@@ -156,11 +160,12 @@ class ScalarAgent:
     def __init_subclass__(cls, **options: Any) -> None:
         """Keep the three functions apart from the batched ``act`` and ``update`` that the engine calls.
 
-        A class without any may be a base of others, or on its way to a worker: there it gets them a moment later.
+        A class may have none of the functions: a base class, or a class that a worker is still unpickling.
         """
         super().__init_subclass__(**options)
         functions = dict(cls._functions)
-        for name in ("init", "act", "update") if {"init", "act", "update"} & set(vars(cls)) else ():
+        names = ("init", "act", "update") if {"init", "act", "update"} & set(vars(cls)) else ()
+        for name in names:
             function = vars(cls).get(name)
             if isinstance(function, staticmethod):
                 functions[name] = function.__func__
@@ -183,7 +188,7 @@ class ScalarAgent:
         return self._action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        """Absorb one round."""
+        """Learn from one round."""
         try:
             self._loops["update"].for_all(self._state, t, action, feedback.reward, self._p)
         except Exception:  # as in __init__
@@ -191,7 +196,7 @@ class ScalarAgent:
             raise
 
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
-        """Absorb one round in the replications that ``seen`` marks."""
+        """Learn from one round in the replications that ``seen`` marks."""
         before = self._state[~seen]
         self.update(t, action, feedback)
         self._state[~seen] = before
@@ -211,11 +216,11 @@ class ScalarAgent:
         self._returns_arms = True
 
     def _run_plainly(self, name: str, arguments: Callable[[int], tuple[Any, ...]]) -> None:
-        """Run a function that failed as plain Python, lane by lane: that raises an error with the index and the line.
+        """Rerun a failed function in plain Python, lane by lane, to raise an error with the index and the line.
 
-        Where it does not, the compiler's error has to do.
+        If the function does not fail again, the caller raises the original error.
         """
-        with np.errstate(all="ignore"), suppress(ZeroDivisionError):  # a division by 0 is none where it is compiled
+        with np.errstate(all="ignore"), suppress(ZeroDivisionError):  # compiled code allows division by 0
             for b in range(self._action.size):
                 self._functions[name](self._state[b], *arguments(b))
 
@@ -227,19 +232,19 @@ class _Loop(NamedTuple):
     for_all: Any
 
 
-def _made_of(function: Any) -> str | None:
-    """Hash of a function and of all that it uses, such as constants of a notebook, whose values are compiled in."""
+def _hash_function(function: Any) -> str | None:
+    """Hash a function with all that it uses, such as constants of a notebook, whose values are compiled in."""
     from ..numerics.kernel_cache import fingerprint_or_none
 
     return fingerprint_or_none(function)
 
 
 @cache
-def _loop(name: str, function: Any, made_of: str | None) -> _Loop:
-    """Compile a function, once per process (up to a second), and again if it is ``made_of`` something else.
+def _compile_loop(name: str, function: Any, fingerprint: str | None) -> _Loop:
+    """Compile a function, once per process (up to a second), and again if its ``fingerprint`` changes.
 
-    Not cached on disk: numba would not notice that a captured function has changed. Indices are checked. That is free
-    for ``act`` as a function of its own and for ``update`` as a part of its loop; the other way round it costs 4 ns.
+    Nothing is cached on disk: numba would not notice that a captured function has changed. Bounds checks are free if
+    ``update`` is inlined into its loop and ``act`` is not; the other way round, they cost 4 ns.
     """
     from numba import njit
 
@@ -247,19 +252,19 @@ def _loop(name: str, function: Any, made_of: str | None) -> _Loop:
 
     recompile_helpers(function)
     inlined = name == "update"
-    own = njit(error_model="numpy", boundscheck=True, inline="always" if inlined else "never")(function)
+    for_one = njit(error_model="numpy", boundscheck=True, inline="always" if inlined else "never")(function)
 
     def init(state: Any, p: Any) -> None:
         for b in range(state.shape[0]):
-            own(state[b], p)
+            for_one(state[b], p)
 
     def act(state: Any, t: Any, p: Any, key: Any, action: Any) -> None:
         for b in range(state.shape[0]):
-            action[b] = own(state[b], t, p, Draw(key, b, t))
+            action[b] = for_one(state[b], t, p, Draw(key, b, t))
 
     def update(state: Any, t: Any, action: Any, reward: Any, p: Any) -> None:
         for b in range(state.shape[0]):
-            own(state[b], t, action[b], reward[b], p)
+            for_one(state[b], t, action[b], reward[b], p)
 
     loops: dict[str, Any] = {"init": init, "act": act, "update": update}
-    return _Loop(own, njit(error_model="numpy", boundscheck=inlined or None)(loops[name]))
+    return _Loop(for_one, njit(error_model="numpy", boundscheck=inlined or None)(loops[name]))

@@ -43,22 +43,22 @@ def declared(kind: SpecKind, specs: Any, experiment: str) -> tuple[Spec, ...]:
     """Return the agents, environments or trials of an experiment as a tuple; a single one needs no list."""
     if not isinstance(specs, Iterable) or isinstance(specs, str):
         specs = [specs]
-    declared = tuple(as_spec(kind, spec) for spec in specs)
-    if not declared:
+    checked = tuple(as_spec(kind, spec) for spec in specs)
+    if not checked:
         raise BadParameter(f"experiment '{experiment}' has no {kind}s: give it at least one")
-    if (title := _shared_title(declared)) is not None:
+    if (title := _find_duplicate_title(checked)) is not None:
         raise BadParameter(f"two {kind}s of '{experiment}' are called '{title}': give each its own title")
-    return declared
+    return checked
 
 
-def _shared_title(specs: Sequence[Spec]) -> str | None:
-    """The first title that is a label of another declaration, too; labels are built once each, and only for titles."""
+def _find_duplicate_title(specs: Sequence[Spec]) -> str | None:
+    """Return the first title that is also another spec's label, or None. Without titles, no label is built."""
     titles = [spec.title for spec in specs if spec.title is not None]
     if not titles:
         return None
-    others = {id(spec): spec for spec in specs}.values()
-    called = Counter(label for spec in others for label in {spec.label, spec.full_label})
-    return next((title for title in titles if called[title] > 1), None)
+    distinct = {id(spec): spec for spec in specs}.values()
+    label_counts = Counter(label for spec in distinct for label in {spec.label, spec.full_label})
+    return next((title for title in titles if label_counts[title] > 1), None)
 
 
 def whole(name: str, value: Any, low: int, high: int) -> int:

@@ -1,4 +1,4 @@
-"""Texts about specifications: the call that makes one, and advice where one is taken for the object that plays."""
+"""Formatting of specifications, and advice for users who mistake a `Spec` for a live agent or environment."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _ADVICE = {
     "agent": "an agent. Run it with simulate(), watch it with step_through(), or call it through a Policy",
     "trial": "a trial. Put it into a NeuralExperiment, and run that",
 }
-# What the objects that play have, here and in other libraries
+# Typical attributes of agents and environments, here and in other libraries
 _ATTRIBUTES = frozenset(
     {"step", "reset", "observe", "pull", "draw", "sample", "render", "bound", "problem", "n_arms", "means"}
     | {"action_space", "observation_space", "run", "play", "simulate"}

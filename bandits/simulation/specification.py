@@ -14,7 +14,7 @@ from ..interfaces import SupportsLogExport, SupportsRecommendation, supports
 from ..numerics.streams import Streams
 from ..registry import Entry, find, lookup
 from . import releases
-from .classes import constructor_advice, keywords, known_hints, list_hinted
+from .classes import advise_on_constructor, keywords, list_parameters_of_type, read_type_hints
 from .delays.schedule import Arrivals
 from .hints import options
 from .library_values import CODECS, Codec
@@ -42,18 +42,18 @@ class Spec:
     """An agent, environment or trial with its parameters.
 
     Attributes:
-        kind, name: Its kind and its registered name.
+        kind, name: The kind and the registered name.
         given: Parameters that were given, as plain data; also ``version``, if one was asked for.
-        title: Name in tables and figures, if it has one; see `named`.
-        changed: Parameters that were changed since then, which the title ends with.
-        defaults: Of a declaration that was read from a file, the defaults of that time, as `written`. None stands for
-            those of today.
-        version: Of a declaration that was read from a file, one of the ``former_versions`` of its class. None stands
-            for that of today.
-        groups: Groups of an experiment that it belongs to; see `in_group`.
-        types: The forms that restore the values of ``given`` and ``defaults`` for a user's class.
-        release: The release whose versions and defaults it plays; see `Experiment`.
-        former_key: Whether a stored run has it under a key that lacks the version of its parent class.
+        title: Name in tables and figures, or None; see `named`.
+        changed: Parameters that were changed after the title was set. The title ends with their values.
+        defaults: For a spec that was read from a file, the defaults of that time as JSON. None means the current
+            defaults.
+        version: For a spec that was read from a file, one of the ``former_versions`` of the class. None means the
+            current version.
+        groups: The groups of an experiment that the spec belongs to; see `in_group`.
+        types: The forms (type records) that restore the values of ``given`` and ``defaults`` for a user's class.
+        release: The release whose versions and defaults apply; see `Experiment`.
+        former_key: Whether the key omits the version of the parent class, as in some stored runs.
     """
 
     kind: SpecKind
@@ -69,10 +69,10 @@ class Spec:
     former_key: bool = False
 
     def __post_init__(self) -> None:
-        """Replace files and third-party objects by their contents, now, whatever becomes of them.
+        """Replace files and third-party objects by their contents, so that later changes to them have no effect.
 
-        What fails is reported once the parameters are needed: a worker, or ``resume``, loads an experiment's file
-        without the files that it names, and has its parameters from elsewhere.
+        Errors are deferred until the parameters are needed: a worker, or ``resume``, may load an experiment's file
+        without the data files, and gets the parameters from elsewhere.
 
         Raises:
             BadParameter: Agents or environments are nested more than `MAX_NESTING` deep.
@@ -80,12 +80,12 @@ class Spec:
         if find(self.kind, self.name) is not None:  # a trial may be declared before its own file is imported
             with suppress(UsageError):
                 self._store_given()
-        if _nesting(self) > MAX_NESTING:
+        if _measure_nesting(self) > MAX_NESTING:
             nested = "environments" if self.inner_environment else "agents"
             raise BadParameter(f"{self.kind} '{self.name}' nests {nested} more than {MAX_NESTING} deep: use fewer")
 
     def __repr__(self) -> str:
-        """Return the call that makes it."""
+        """Return the call that makes this spec."""
         values = [f"{name}={format_value(data, self.types.get(name))}" for name, data in self.given.items()]
         if self.version is not None and "version" not in self.given:
             values.append(f"version={self.version}")
@@ -99,13 +99,13 @@ class Spec:
     if not TYPE_CHECKING:  # a type checker would accept any attribute
 
         def __getattr__(self, name: str) -> object:
-            """Say what to do if it is taken for the agent or environment that it describes."""
+            """Give advice if the spec is mistaken for the agent or environment that it describes."""
             if advice := advise_on_attribute(vars(self).get("kind"), name):
                 raise AttributeError(advice)
             return object.__getattribute__(self, name)
 
     def __getstate__(self) -> dict[str, Any]:
-        """Travel to workers as data. Each process reads the defaults of a user's class itself."""
+        """Pickle as plain data. Each process reads the defaults of a user's class itself."""
         self._store_new_values()
         resolved = vars(self).get("_last_resolved")
         return vars(self) | {"_last_resolved": resolved if resolved and resolved.is_final else None}
@@ -113,18 +113,18 @@ class Spec:
     def _store_given(self) -> None:
         """Turn the given values into data and forms, and nested agents and environments into specifications."""
         entry = self._entry
-        nested = {name: _as_nested(entry, name, self.given[name]) for name in _list_nested(entry, self.given)}
+        nested = {name: _read_nested_spec(entry, name, self.given[name]) for name in _list_nested(entry, self.given)}
         stored = store_given(entry, {**self.given, **nested}, {**self.types, **dict.fromkeys(nested)})
         vars(self)["given"] = {name: value.data for name, value in stored.items()}
         vars(self)["types"] = {**self.types, **{name: value.form for name, value in stored.items()}}
 
     def _store_new_values(self) -> None:
         """Store the values of a user's class that was registered after the declaration, or raise what is wrong."""
-        if self.given.keys() - self.types.keys() and self._is_users:
+        if self.given.keys() - self.types.keys() and self._is_user_defined:
             self._store_given()
 
     @property
-    def _is_users(self) -> bool:
+    def _is_user_defined(self) -> bool:
         entry = find(self.kind, self.name)
         return entry is not None and not entry.built_in
 
@@ -139,7 +139,7 @@ class Spec:
 
     @property
     def _resolved(self) -> Resolved:
-        """All parameters with their forms. They are kept while the class and its defaults stay the same."""
+        """All parameters with their forms, cached while the class and its defaults stay the same."""
         entry = self._entry
         resolved: Resolved | None = vars(self).get("_last_resolved")
         if resolved is None or not resolved.is_current(entry):
@@ -152,41 +152,44 @@ class Spec:
         given = dict(self.given)
         if self._asks_for_version:
             del given["version"]
+
         defaults = {}
         if self.release is not None:
             defaults = releases.find_former_defaults(entry, self.release)
             if isinstance(given.get("digest"), str):
-                given["digest"] = releases.digest_in_release(given["digest"], self.release)
+                given["digest"] = releases.pin_digest(given["digest"], self.release)
         if self.defaults is not None:  # a declaration from a file goes on with the defaults of its time
             defaults = {**getattr(entry.target, "former_defaults", {}), **self.defaults}
 
-        complete = complete_parameters(entry, self._with_forms(given), self._with_forms(defaults))
+        complete = complete_parameters(entry, self._attach_forms(given), self._attach_forms(defaults))
         for name, value in complete.items():
             if self.release is not None and list_forms(value.form, "spec"):
                 complete[name] = split_value(_pin_specs(restore_value(entry, name, value), self.release))
         for name in _list_nested(entry, complete):
-            if inner := _as_nested(entry, name, complete[name].data):
+            if inner := _read_nested_spec(entry, name, complete[name].data):
                 if self.release is not None:
                     inner = dataclasses.replace(inner, release=self.release, former_key=self.former_key)
-                _ = inner.parameters  # its mistakes show with those of the outer one
+                _ = inner.parameters  # raises the errors of the nested spec now
                 complete[name] = Typed(inner)
         return complete
 
-    def _with_forms(self, values: Mapping[str, Any]) -> dict[str, Typed]:
+    def _attach_forms(self, values: Mapping[str, Any]) -> dict[str, Typed]:
         return {name: Typed(data, self.types.get(name)) for name, data in values.items()}
 
     def takes(self, parameter: str) -> bool:
-        """Whether it has this parameter: `parameters` lacks later ones that have their defaults."""
+        """Return whether the constructor has a parameter. `parameters` omits ``later_parameters`` at defaults."""
         return parameter in keywords(self._entry.target)
 
     @property
     def declared(self) -> dict[str, Any]:
-        """Its `parameters` as `written`, without those that later versions have added."""
-        known = self._resolved.written | {name: _spelt_out(inner) for name, inner in self._inner.items()}
+        """The `parameters` as JSON data, without any that were added after the spec was stored."""
+        current = self._resolved.written | {name: _format_with_defaults(inner) for name, inner in self._inner.items()}
         if self.defaults is None:
-            return known
-        then = {name: value for name, value in self.defaults.items() if name not in self.given}
-        return {name: value for name, value in known.items() if name in self.given or name in then} | then
+            return current
+        stored_defaults = {name: value for name, value in self.defaults.items() if name not in self.given}
+        return {
+            name: value for name, value in current.items() if name in self.given or name in stored_defaults
+        } | stored_defaults
 
     @property
     def _declared_forms(self) -> dict[str, Form]:
@@ -196,8 +199,8 @@ class Spec:
 
     @property
     def identity(self) -> list[Any]:
-        """Its part of a cell's key: name, parameters, versions and types."""
-        identity: list[Any] = [self.name, self._without_names(self.declared)]
+        """The spec's part of a cell's key: name, parameters, versions and types."""
+        identity: list[Any] = [self.name, self._drop_naming_parameters(self.declared)]
         versions = [entry.version for entry in self.entries]
         if not releases.versions_differ(self._entry, self.parameters) or self.version == versions[0] == 0:
             versions[0] = 1  # all versions play these parameters alike, or a stored run has version 0 under this key
@@ -213,37 +216,37 @@ class Spec:
         if self._entry.built_in and not self.types and not self._inner:
             return {}
 
-        forms = self._without_names(self._declared_forms)
+        forms = self._drop_naming_parameters(self._declared_forms)
         details: dict[str, Any] = {name: form_in_key(form) for name, form in forms.items()}
         details |= {name: inner._key_details or None for name, inner in self._inner.items()}
         if not self.former_key and releases.versions_differ(self._entry, self.parameters):
-            details["parent version"] = releases.parent_in_key(self._entry)
+            details["parent version"] = releases.find_parent_version(self._entry)
         return {name: detail for name, detail in details.items() if detail is not None}
 
     @property
     def versions(self) -> dict[str, int]:
-        """The versions that it plays, by name: of its class, of a built-in parent, and of the agents in it."""
+        """The versions by name: of the class, of a built-in parent, and of nested agents."""
         inner = {name: version for spec in self._inner.values() for name, version in spec.versions.items()}
         return inner | releases.list_versions(self._entry, self.parameters)
 
-    def _without_names(self, parameters: Mapping[str, Any]) -> dict[str, Any]:
+    def _drop_naming_parameters(self, parameters: Mapping[str, Any]) -> dict[str, Any]:
         """Leave out the ``naming_parameters`` of its class."""
-        naming = self._class_attribute("naming_parameters")
+        naming = self._get_class_attribute("naming_parameters")
         return {name: value for name, value in parameters.items() if name not in naming}
 
-    def _class_attribute(self, name: str) -> tuple[str, ...]:
-        """Return a list of parameters that its class declares; empty also if the class is not registered yet."""
+    def _get_class_attribute(self, name: str) -> tuple[str, ...]:
+        """Return a class attribute that lists parameters; empty if it is missing or the class is not registered."""
         entry = find(self.kind, self.name)
         return tuple(getattr(entry and entry.target, name, ()))
 
     @property
     def entries(self) -> list[Entry]:
-        """Its registry entry, followed by those of the agents and environments among its parameters."""
+        """The registry entry, followed by the entries of nested agents and environments."""
         return [self._entry, *(entry for inner in self._inner.values() for entry in inner.entries)]
 
     @property
     def _entry(self) -> Entry:
-        """Its registry entry; of a former version, with the class that plays that one today."""
+        """The registry entry, with the class of the requested version."""
         asked = plain(self.given["version"]) if self._asks_for_version else None
         version = self.version if asked is None else asked
         return releases.select_version(lookup(self.kind, self.name), version, self.release)
@@ -256,18 +259,18 @@ class Spec:
     @property
     def _inner(self) -> dict[str, Spec]:
         """The agents and environments among its parameters, by parameter."""
-        names = list_hinted(self._entry.target, Spec)
+        names = list_parameters_of_type(self._entry.target, Spec)
         return {name: value for name in names if isinstance(value := self.parameters.get(name), Spec)}
 
     @property
     def inner_environment(self) -> Spec | None:
-        """The environment that a layer is put on; None if this is no layer."""
+        """The environment that this layer wraps; None if the spec is not a layer."""
         inner = self.given.get(INNER)
         return inner if isinstance(inner, Spec) and inner.kind == "environment" else None
 
     @property
     def layers(self) -> list[Spec]:
-        """This specification, followed by the environments that it is put on, from the outside in."""
+        """This specification, followed by the environments that it wraps, from the outside in."""
         inner = self.inner_environment
         return [self] if inner is None else [self, *inner.layers]
 
@@ -278,8 +281,8 @@ class Spec:
         Raises:
             BadParameter: Two layers state delays.
         """
-        own = keywords(self._entry.target)
-        others = {name: value for name, value in self.parameters.items() if name not in own}
+        accepted = keywords(self._entry.target)
+        others = {name: value for name, value in self.parameters.items() if name not in accepted}
         outer = Arrivals.of(others) if others else None
         inner = self.inner_environment.arrivals if self.inner_environment else None
         if outer and inner:
@@ -288,12 +291,12 @@ class Spec:
 
     @property
     def built_in(self) -> bool:
-        """True if it comes with the package; False if it, or an agent in it, comes from a plug-in or script."""
+        """Whether the class and all nested agents come with the package, not from a plug-in or script."""
         return all(entry.origin.startswith("bandits.") for entry in self.entries)
 
     @property
     def gives_answers(self) -> bool:
-        """Whether it is a best-arm identification agent, which stops and recommends an arm."""
+        """Whether this is a best-arm identification agent, which stops and recommends an arm."""
         return supports(self._entry.target, SupportsRecommendation)
 
     @property
@@ -301,7 +304,7 @@ class Spec:
         """The title, or the name with the parameters that were given: ``ucb1(c=4)``."""
         if self.title is not None:
             return self.title
-        shown = self._without_names(self.given)
+        shown = self._drop_naming_parameters(self.given)
         return f"{self.name}({inside(shown)})" if shown else self.name
 
     @property
@@ -309,8 +312,8 @@ class Spec:
         """Like `label`, with every number of every list."""
         if self.title is not None:
             return self.title
-        shown = self._without_names(self.given)
-        return format_call(self.name, {name: _in_full(value) for name, value in shown.items()})
+        shown = self._drop_naming_parameters(self.given)
+        return format_call(self.name, {name: _format_full_value(value) for name, value in shown.items()})
 
     def named(self, title: str) -> Spec:
         """Return a copy with a title for tables, figures and reports: ``environment(...).named("E12")``.
@@ -347,7 +350,7 @@ class Spec:
         return dataclasses.replace(self, groups=groups)
 
     def meets(self, other: Spec) -> bool:
-        """Whether the groups of an agent and an environment let them play: see `in_group`."""
+        """Return whether the groups of an agent and an environment let them play: see `in_group`."""
         if not self.groups or not other.groups:
             return True
         return not set(self.groups).isdisjoint(other.groups)
@@ -355,18 +358,19 @@ class Spec:
     def with_parameters(self, **changes: Any) -> Spec:
         """Return a copy with other parameters. The title shows them, as in ``E12(sigma=2)``.
 
-        A parameter among the ``alternatives`` of the class replaces the others of these. A name with a dot, such as
+        A parameter among the ``alternatives`` of the class replaces the other alternatives. A name with a dot, such as
         ``of.n_arms``, is a parameter of a nested environment or agent.
         """
-        alternatives = set(self._class_attribute("alternatives"))
+        alternatives = set(self._get_class_attribute("alternatives"))
         replaced = alternatives if alternatives & changes.keys() else set()
-        if self.kind == "environment" and "data" in changes and not self._is_users:
-            replaced.add("digest")  # that of the former table
+        if self.kind == "environment" and "data" in changes and not self._is_user_defined:
+            replaced.add("digest")  # which belongs to the former table
+
         kept = {name: value for name, value in self.given.items() if name not in replaced}
         types = {name: form for name, form in self.types.items() if name not in {*changes, *replaced}}
         copy = dataclasses.replace(self, given=self._apply_changes(kept, changes), types=types)
 
-        if self._is_users:
+        if self._is_user_defined:
             changes = {name: outline_value(value) for name, value in changes.items()}
         vars(copy)["changed"] = {**self.changed, **changes}
         if self.title:
@@ -381,8 +385,8 @@ class Spec:
             if not dot:
                 continue
             inner = None
-            if name in list_hinted(self._entry.target, Spec):
-                inner = _as_nested(self._entry, name, changed.get(name) or self.parameters.get(name))
+            if name in list_parameters_of_type(self._entry.target, Spec):
+                inner = _read_nested_spec(self._entry, name, changed.get(name) or self.parameters.get(name))
             if inner is None:
                 raise BadParameter(f"cannot set {path}: {self.label} has no agent or environment as its '{name}'")
             changed[name] = inner.with_parameters(**{rest: value})
@@ -392,11 +396,11 @@ class Spec:
         """Return a copy with delayed feedback, as given by these parameters of `Arrivals`.
 
         Raises:
-            BadParameter: One of them is a parameter of the environment itself, and means something else.
+            BadParameter: The environment has its own parameter with one of these names.
         """
-        own = keywords(self._entry.target)
+        accepted = keywords(self._entry.target)
         for name in arrivals:
-            if name in own:
+            if name in accepted:
                 raise BadParameter(
                     f"rewards of {self.label} cannot be delayed: it has its own parameter '{name}'. To change that, "
                     f"use --set {self.name}.{name}={arrivals[name]}"
@@ -418,7 +422,7 @@ class Spec:
             raise type(error)(f"{self.kind} {self.label}: {error}") from error
         except (ValueError, TypeError) as error:
             where = "" if entry.origin.startswith("bandits.") else location_of(error)
-            remedy = constructor_advice(self.kind, entry.target, arguments, parameters)
+            remedy = advise_on_constructor(self.kind, entry.target, arguments, parameters)
             raise BadParameter(f"{self.kind} {self.label}: {error}{where}{remedy}") from error
         except MemoryError as error:
             raise BadParameter(
@@ -426,7 +430,7 @@ class Spec:
             ) from error
         except (Exception, SystemExit) as error:
             if self.kind == "agent":
-                raise  # costs its own cells only, and is reported with them
+                raise  # fails only this agent's cells, and is reported with them
             raise BadParameter(f"{self.kind} {self.label}: {with_location(error)}") from error
 
     def bandit_feedback(self) -> dict[str, Any]:
@@ -437,13 +441,14 @@ class Spec:
         return dict(built.bandit_feedback())
 
     def as_json(self) -> dict[str, Any]:
-        """The declaration as plain data, for `from_json`."""
+        """Return the declaration as plain data, for `from_json`."""
         self._store_new_values()
         types = {name: form for name, form in self.types.items() if form}
         declared: dict[str, Any] = {"name": self.name, "parameters": written(self.given)}
-        with suppress(UsageError):  # the mistake is reported when it is played
+        with suppress(UsageError):  # the mistake is reported when the spec is played
             declared["defaults"] = {name: v for name, v in self.declared.items() if name not in self.given}
             types |= {name: form for name, form in self._declared_forms.items() if form}
+
         optional = {
             "title": self.title,
             "version": self.version,
@@ -456,13 +461,13 @@ class Spec:
     @staticmethod
     def from_json(kind: SpecKind, data: Mapping[str, Any]) -> Spec:
         """Read back what `as_json` wrote. Defaults that have changed since then stay as they were."""
-        as_they_are = ("defaults", "version", "release")
-        only_known(data, ("name", "parameters", "title", "groups", "types", *as_they_are), f"{kind} '{data['name']}'")
+        copied_fields = ("defaults", "version", "release")
+        only_known(data, ("name", "parameters", "title", "groups", "types", *copied_fields), f"{kind} '{data['name']}'")
         if "release" in data:
             releases.check_release(data["release"])
 
         types = dict.fromkeys(data["parameters"]) | data.get("types", {})
-        optional = {name: data[name] for name in as_they_are if name in data}
+        optional = {name: data[name] for name in copied_fields if name in data}
         spec = Spec(kind, data["name"], data["parameters"], types=types, **optional)
         if data.get("groups"):
             spec = spec.in_group(*data["groups"])
@@ -479,25 +484,25 @@ CODECS["spec"] = Codec(  # for parameters that are not annotated as `Spec`, and 
 
 
 def only_known(data: Mapping[str, Any], known: Iterable[str], what: str) -> None:
-    """Refuse a declaration that says more than this version understands: it would play something else.
+    """Refuse a stored declaration with unknown fields: ignoring a field would change the results.
 
     Args:
         data: The stored declaration.
         known: The fields that this version reads.
-        what: Its subject, for the message.
+        what: Name of the declaration, for the message.
 
     Raises:
-        BadParameter: It has another field.
+        BadParameter: A field is unknown.
     """
     if unknown := sorted(data.keys() - set(known)):
         raise BadParameter(f"{what} has '{unknown[0]}', which this version does not know")
 
 
-def from_text(kind: SpecKind, text: str) -> Spec | None:
+def parse_spec(kind: SpecKind, text: str) -> Spec | None:
     """Read a specification such as ``ucb1(c=1)``; return None if the text has another form.
 
     Raises:
-        BadParameter: It is nested too deeply.
+        BadParameter: The text is nested too deeply.
     """
     try:
         name, parameters = read_call(text)
@@ -508,9 +513,9 @@ def from_text(kind: SpecKind, text: str) -> Spec | None:
     return Spec(kind, name, parameters)
 
 
-def _nesting(spec: Spec) -> int:
-    """Return the largest number of specifications in each other, this one included."""
-    return 1 + max((_nesting(value) for value in spec.given.values() if isinstance(value, Spec)), default=0)
+def _measure_nesting(spec: Spec) -> int:
+    """Return the nesting depth of a specification, which is 1 without nested specs."""
+    return 1 + max((_measure_nesting(value) for value in spec.given.values() if isinstance(value, Spec)), default=0)
 
 
 def _pin_specs(value: Any, release: str) -> Any:
@@ -526,7 +531,7 @@ def _pin_specs(value: Any, release: str) -> Any:
 
 def _list_nested(entry: Entry, among: Mapping[str, object]) -> list[str]:
     """Return the names of those parameters that take agents or environments."""
-    return [name for name in list_hinted(entry.target, Spec) if name in among]
+    return [name for name in list_parameters_of_type(entry.target, Spec) if name in among]
 
 
 def find_nested_kind(outer: str, parameter: str) -> Literal["agent", "environment"]:
@@ -534,25 +539,26 @@ def find_nested_kind(outer: str, parameter: str) -> Literal["agent", "environmen
     return "environment" if outer == "environment" and parameter == INNER else "agent"
 
 
-def _as_nested(outer: Entry, parameter: str, value: Any) -> Spec | None:
+def _read_nested_spec(outer: Entry, parameter: str, value: Any) -> Spec | None:
     """Return the value of a parameter that takes an agent or an environment.
 
     Args:
         outer: The class that has the parameter.
-        parameter: Its name.
+        parameter: Name of the parameter.
         value: A `Spec`, a text, a class, or the output of `Spec.as_json`; None if the parameter is optional.
     """
     kind = find_nested_kind(outer.kind, parameter)
-    optional = type(None) in options(known_hints(outer.target)[parameter])
+    optional = type(None) in options(read_type_hints(outer.target)[parameter])
     if (value is None and optional) or (isinstance(value, Spec) and value.kind == kind):
         return value
+
     if isinstance(value, type):
-        from .class_names import name_class  # here, for the wrappers that it imports are seldom needed
+        from .class_names import name_class  # imported late: it loads wrappers that are seldom needed
 
         return Spec(kind, name_class(kind, value), {})
     if isinstance(value, Mapping) and {"name", "parameters"} <= value.keys():
         return Spec.from_json(kind, plain(value))  # which limits the depth
-    if isinstance(value, str) and (inner := from_text(kind, value)):
+    if isinstance(value, str) and (inner := parse_spec(kind, value)):
         return inner
 
     got = f"the {value.kind} {value.label}" if isinstance(value, Spec) else f"{value!r:.200}"
@@ -562,10 +568,10 @@ def _as_nested(outer: Entry, parameter: str, value: Any) -> Spec | None:
     )
 
 
-def _in_full(value: Any) -> str:
+def _format_full_value(value: Any) -> str:
     return value.full_label if isinstance(value, Spec) else json.dumps(written(value))
 
 
-def _spelt_out(spec: Spec) -> str:
+def _format_with_defaults(spec: Spec) -> str:
     """Return a nested specification with all its parameters, as text that `read_call` reads."""
     return format_call(spec.name, {name: repr(value) for name, value in sorted(spec.declared.items())})

@@ -11,8 +11,8 @@ A class that also accepts files or objects has a static method ``resolve``, whic
 contents when the declaration is made. So the run does not need the file later, and does not notice if it changes.
 
 A parameter that is annotated as `Spec` is itself an agent, as in ``agent("gossip", learner=agent("ucb1", c=1))``. It
-can also be given as text, ``"ucb1(c=1)"``. Its parameters, defaults and version count like those of the outer one.
-In the same way, an environment's parameter ``of`` is an environment: the outer one is then a *layer*.
+can also be given as text, ``"ucb1(c=1)"``. The inner agent's parameters, defaults and version are part of the key.
+In the same way, an environment's parameter ``of`` is an environment: the outer environment is then a *layer*.
 
 Parameters that a class lists in ``naming_parameters``, such as the names of arms, change no result. They are stored,
 but are no part of keys and labels.
@@ -23,7 +23,7 @@ from __future__ import annotations
 from typing import Any, Literal
 
 from ..errors import BadParameter
-from .specification import Spec, SpecKind, from_text, only_known
+from .specification import Spec, SpecKind, only_known, parse_spec
 from .values import alike, key_of, plain, written
 
 __all__ = ["Spec", "SpecKind", "agent", "alike", "environment", "key_of", "only_known", "plain", "written"]
@@ -34,7 +34,7 @@ def agent(name: str | type, **parameters: Any) -> Spec:
 
     Args:
         name: Registered name; ``bandits list agents`` shows all. Or a class of your own: an agent on arrays, a plain
-            class or a learner. If it is not registered yet, it is now: ``MyUCB`` as ``my_ucb``.
+            class or a learner. An unregistered class is registered now: ``MyUCB`` as ``my_ucb``.
         **parameters: Keyword arguments of the agent's constructor; ``bandits list agents NAME`` shows them.
             ``version=2`` plays a former version, unless the constructor has a parameter of that name.
 
@@ -49,7 +49,7 @@ def agent(name: str | type, **parameters: Any) -> Spec:
         >>> agent("ucb1", c=0.5).named("UCB").label
         'UCB'
     """
-    return Spec("agent", _name_of("agent", name), parameters)
+    return Spec("agent", _resolve_name("agent", name), parameters)
 
 
 def environment(name: str | type, **parameters: Any) -> Spec:
@@ -72,27 +72,27 @@ def environment(name: str | type, **parameters: Any) -> Spec:
         >>> environment("bernoulli", means=[0.9, 0.8], delay=100).parameters["delay"]
         100.0
     """
-    return Spec("environment", _name_of("environment", name), parameters)
+    return Spec("environment", _resolve_name("environment", name), parameters)
 
 
 def as_spec(kind: SpecKind, given: object) -> Spec:
-    """Return the specification of an agent or environment that is given as one, as a class, or as a text.
+    """Convert an agent or environment to a `Spec`. It may be given as a `Spec`, a class or a text.
 
     Raises:
-        BadParameter: It is none of these.
+        BadParameter: The value has another type or kind.
     """
     if isinstance(given, Spec) and given.kind == kind:
         return given
     if isinstance(given, Spec) and "trial" not in (kind, given.kind):
         raise BadParameter(f"expected an {kind}, got {given!r:.80}. Pass the environment first, and then the agent")
     if kind != "trial" and isinstance(given, type):
-        return Spec(kind, _name_of(kind, given), {})
-    if kind != "trial" and isinstance(given, str) and (spec := from_text(kind, given)):
+        return Spec(kind, _resolve_name(kind, given), {})
+    if kind != "trial" and isinstance(given, str) and (spec := parse_spec(kind, given)):
         return spec
     raise BadParameter(f"{kind}s must be declared with {kind}(...), got {given!r:.80}")
 
 
-def _name_of(kind: Literal["agent", "environment"], given: object) -> str:
+def _resolve_name(kind: Literal["agent", "environment"], given: object) -> str:
     """Return the name of an agent or environment that is given by its name or its class."""
     if isinstance(given, str):
         return given
@@ -103,6 +103,7 @@ def _name_of(kind: Literal["agent", "environment"], given: object) -> str:
         elif callable(given):
             remedy = "make a class of a formula with @index_policy" if kind == "agent" else "use external_environment"
         raise BadParameter(f"{kind}(...) takes a name or a class, got {given!r:.60}: {remedy}")
-    from .class_names import name_class  # here, for the wrappers that it imports are seldom needed
+
+    from .class_names import name_class  # imported late: it loads wrappers that are seldom needed
 
     return name_class(kind, given)

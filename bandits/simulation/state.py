@@ -25,10 +25,10 @@ class Leaf(NamedTuple):
     """A leaf of an agent's state: any value other than the containers that are traversed.
 
     Attributes:
-        holder: The object, list or dictionary that has it.
-        name: Its attribute, index or key there.
-        value: An array, a number or a text; a source of random numbers; or what hides its contents, such as a file.
-        path: The names that lead to it from the agent.
+        holder: The object, list or dictionary that contains the value.
+        name: The attribute, index or key of the value in ``holder``.
+        value: An array, a number or a text; a source of random numbers; or an opaque object, such as a file.
+        path: The names that lead from the agent to the value.
         holders: The object or container that has each of these names.
     """
 
@@ -44,11 +44,11 @@ class SupportsStateViews(Protocol):
 
     @abstractmethod
     def view_of_state(self, value: Any) -> Any:
-        """Return a part of the state as an array that shares its memory, or as a dict of parts; others as they are."""
+        """Convert a part of the state to an array that shares its memory or to a dict, or return it unchanged."""
 
 
 def leaves(
-    holder: Any,
+    holder: object,
     path: tuple[Any, ...] = (),
     seen: set[int] | None = None,
     viewer: SupportsStateViews | None = None,
@@ -58,46 +58,47 @@ def leaves(
 
     Args:
         holder: The object.
-        path: The names that lead to it.
+        path: The names that lead to the object.
         seen: Ids of the objects that were traversed.
-        viewer: The agent around it that shows its state as views, if there is one.
+        viewer: The enclosing agent that shows its state as views, if there is one.
         outer: The holders that lead to the object.
     """
     if seen is None:
         seen = {id(holder)}
     if supports(holder, SupportsStateViews):
         viewer = holder
+
     holders = (*outer, holder)
-    for name, original in _parts(holder):
+    for name, original in _list_members(holder):
         value = original if viewer is None else viewer.view_of_state(original)
         if isinstance(value, _CONSTANT) or _is_code(value):
             continue
-        here = (*path, name)
-        closed = isinstance(value, _CLOSED) or is_opaque(value)
-        if closed or not _is_open(value):
-            yield Leaf(holder, name, value, here, holders)
-        if not closed and id(original) not in seen:
+        value_path = (*path, name)
+        is_atomic = isinstance(value, _ATOMIC) or is_opaque(value)
+        if is_atomic or not _is_traversable(value):
+            yield Leaf(holder, name, value, value_path, holders)
+        if not is_atomic and id(original) not in seen:
             seen.add(id(original))
-            yield from leaves(value, here, seen, viewer, holders)
+            yield from leaves(value, value_path, seen, viewer, holders)
 
 
-def is_deterministic(agent: Any) -> bool:
-    """Whether an agent holds no source of random numbers: what is neither an array nor a number may be one."""
+def is_deterministic(agent: object) -> bool:
+    """Return whether an agent holds only arrays, numbers and texts: any other object may draw random numbers."""
     return all(isinstance(leaf.value, _DATA) for leaf in leaves(agent))
 
 
 def part(holder: Any, name: Any) -> Any:
-    """An attribute of an object, or an entry of a list or dictionary."""
+    """Return an attribute of an object, or an entry of a list or dictionary."""
     return holder[name] if isinstance(holder, dict | list | tuple) else getattr(holder, name)
 
 
 _CONSTANT = (Problem, FeedbackGraph, type)
 _DATA = (np.ndarray, np.generic, str, bytes, int, float, type(None))
-_CLOSED = (*_DATA, Stream, Streams, Key, GlobalGenerators, ModuleType, Logger)
+_ATOMIC = (*_DATA, Stream, Streams, Key, GlobalGenerators, ModuleType, Logger)
 
 
 def _is_code(value: object) -> bool:
-    """Whether a value is a function, or the globals of a module, from which the whole process can be reached.
+    """Return whether a value is a function, or the globals of a module, from which the whole process can be reached.
 
     An object of the user's with a method ``__call__``, such as a running mean, is state.
     """
@@ -112,7 +113,7 @@ def _is_from_library(cls: type) -> bool:
     return any(is_installed(base.__module__) for base in cls.__mro__ if base not in (object, ABC))
 
 
-def _parts(holder: Any) -> list[tuple[Any, Any]]:
+def _list_members(holder: object) -> list[tuple[Any, Any]]:
     """Return the members of an object or container, each with its name or index."""
     if isinstance(holder, dict):
         return list(holder.items())
@@ -122,8 +123,8 @@ def _parts(holder: Any) -> list[tuple[Any, Any]]:
     return [*getattr(holder, "__dict__", {}).items(), *((name, getattr(holder, name)) for name in slots)]
 
 
-def _is_open(value: Any) -> bool:
-    """Whether `_parts` shows all that an object has: not that of a generator of random numbers, a set or a file."""
+def _is_traversable(value: object) -> bool:
+    """Return whether `_list_members` shows an object's whole state, unlike for a random generator, a set or a file."""
     if isinstance(value, dict | list | tuple):
         return True
     plain = getattr(type(value), "__reduce__", None) is object.__reduce__

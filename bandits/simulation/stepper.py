@@ -12,7 +12,8 @@ import numpy as np
 from ..interfaces import supports
 from ..numerics.compiled import forget_outdated_code
 from ..numerics.streams import Streams
-from .agent_log import SupportsPlainObjects, find_log, ignored_log, unwrap
+from ..protocol import Agent, Environment, IntArray
+from .agent_log import SupportsPlainObjects, find_log, list_log_warnings, unwrap
 from .cell import Cell
 from .identification import Answers
 from .loop import MIN_LANES, guard_act
@@ -37,8 +38,8 @@ class Round:
         regret: The regret of this round, likewise.
         observations: The side observations, a dict from each revealed arm to its value; None if there are none.
         log: The columns that the agent's ``log(t)`` returns; empty if it has none.
-        agent: The live agent. Of an agent on arrays, entry 0 of the last axis is this replication. Of a plain class
-            it is the object of this replication, or the list of the learners' objects.
+        agent: The live agent. For an agent on arrays, entry 0 of the last axis is this replication. For a plain class,
+            this is the replication's object, or the list of the learners' objects.
         environment: The live environment.
     """
 
@@ -70,7 +71,7 @@ def step_through(
     Args:
         environment: An environment, as for `simulate`.
         agent: An agent, as for `simulate`.
-        horizon: Number of rounds T. Give that of the run, if the agent or the environment depends on it.
+        horizon: Number of rounds T. Use the run's horizon, if the agent or the environment depends on it.
         replication: Number of the replication, from 0.
         seed: Seed of the run.
         shuffle_arms: Whether the run shuffles the arms.
@@ -100,28 +101,29 @@ def step_through(
         replications=replication + 1,
         shuffle_arms=shuffle_arms,
     )
+
     forget_outdated_code()
     world = cell.build_environment(Streams(cell.seed, MIN_LANES, replication))
     check_environment(cell.environment, world)
     player = cell.build_agent(world, Streams(cell.seed, MIN_LANES, replication, used=1))
     check_overrides(unwrap(player))
-    for line in ignored_log(player):
+    for line in list_log_warnings(player):
         warnings.warn(line, stacklevel=2)
     return _play_rounds(world, player, cell.horizon, replication)
 
 
-def _play_rounds(environment: Any, player: Any, horizon: int, replication: int) -> Iterator[Round]:
+def _play_rounds(environment: Environment, player: Agent, horizon: int, replication: int) -> Iterator[Round]:
     """Play a batch as `bandits.simulation.loop.play` does, and yield the rounds of its first lane."""
     problem = environment.problem
     validator = RoundValidator(problem, MIN_LANES, replication)
     answers = Answers.of(player, environment, MIN_LANES)
     log = find_log(player, problem, MIN_LANES)
-    agent = _users_objects(player, problem.n_learners)
+    agent = _find_user_objects(player, problem.n_learners)
     context = None
 
-    def act_and_keep_context(t: int, shown: Any) -> Any:  # an environment that rejects actions shows several
+    def act_and_keep_context(t: int, shown: Any) -> IntArray:  # an environment that rejects actions shows several
         nonlocal context
-        context = _first_lane(shown)
+        context = _copy_first_lane(shown)
         return player.act(t, shown)
 
     act = guard_act(act_and_keep_context, environment, validator, MIN_LANES, replication)
@@ -129,38 +131,41 @@ def _play_rounds(environment: Any, player: Any, horizon: int, replication: int) 
     for t in range(1, horizon + 1):
         action = validator.action(act(t, validator.context(environment.observe(t), last=True)))
         feedback = validator.feedback(step(t, action))
+
         played = {  # before `update`, which may reuse the arrays
-            "action": _first_lane(problem.mask_idle(t, action)),
-            "reward": _first_lane(feedback.reward),
-            "regret": _first_lane(feedback.regret),
+            "action": _copy_first_lane(problem.mask_idle(t, action)),
+            "reward": _copy_first_lane(feedback.reward),
+            "regret": _copy_first_lane(feedback.regret),
             "observations": None,
         }
         if problem.has_side_observations and problem.n_learners is not None:
-            played["observations"] = _first_lane(feedback.observations)
+            played["observations"] = _copy_first_lane(feedback.observations)
         elif problem.has_side_observations:
             played["observations"] = feedback.revealed(problem, action).of_replication(0)
+
         player.update(t, action, feedback)
-        columns = {} if log is None else {name: _first_lane(values) for name, values in log(t).items()}
+        columns = {} if log is None else {name: _copy_first_lane(values) for name, values in log(t).items()}
         yield Round(t=t, context=context, log=columns, agent=agent, environment=environment, **played)
         if answers is not None and (answers.all_given(t) or not answers.playing[0]):
             return
 
 
-def _users_objects(player: Any, n_learners: int | None) -> Any:
-    """Return `Round.agent`."""
+def _find_user_objects(player: Agent, n_learners: int | None) -> object:
+    """Return the unwrapped agent, or the user's objects of the first replication: see `Round.agent`."""
     agent = unwrap(player)
+    is_wrapped = agent is not player
     if not supports(agent, SupportsPlainObjects):
         return agent
     if n_learners is None or isinstance(player, ArrivingCopies):
         return agent.objects_of(0)[0]
-    if agent is player:
+    if not is_wrapped:
         return agent.objects_of(0)
     return [agent.objects_of(lane)[0] for lane in range(n_learners)]  # independent copies have a lane each
 
 
-def _first_lane(values: Any) -> Any:
+def _copy_first_lane(values: Any) -> Any:
     """Return a copy of the first replication's entries: a Python number if there is one. None stays None."""
     if values is None:
         return None
-    own = np.array(values[..., 0])
-    return own if own.ndim else own.item()
+    entries = np.array(values[..., 0])
+    return entries if entries.ndim else entries.item()

@@ -23,7 +23,7 @@ from ..errors import BadParameter, UsageError, did_you_mean
 from .experiment import Experiment
 from .hints import coerced
 from .releases import check_release
-from .specification import Spec, SpecKind, find_nested_kind, from_text
+from .specification import Spec, SpecKind, find_nested_kind, parse_spec
 from .sweeps import check_count, find_paths
 from .toml_lines import KeyPath, find_line
 
@@ -59,7 +59,7 @@ def read_spec(kind: SpecKind, value: Any) -> Spec:
     """Read an agent or environment from text such as ``ucb1(c=1)``, or from a table of name, title and parameters."""
     if _is_spec_table(value):
         return _read_spec_table(kind, value)
-    if isinstance(value, str) and (spec := from_text(kind, value.strip())):
+    if isinstance(value, str) and (spec := parse_spec(kind, value.strip())):
         return spec
     example = "ucb1(c=1)" if kind == "agent" else "bernoulli(means=[0.3, 0.6])"
     if isinstance(value, dict):
@@ -94,15 +94,17 @@ class _StudyFile:
     def build_experiment(self) -> Experiment:
         """Return the experiment, with its sweeps expanded."""
         self._reject_dates(self._data, ())
-        if "release" in self._data:  # first, for it decides which parameters there are
+        if "release" in self._data:  # first, because the release decides which parameters exist
             with self._locate_errors("release"):
                 check_release(self._data["release"])
+
         given = self._read_fields(self._data, (), allowed=[*_FIELDS, "sweep"])
         for key, example in _REQUIRED.items():
             if key not in given:
                 raise BadParameter(f"{self._path} has no {key}: add a line such as {key} = {example} at its top")
         if "smoke" in given:
             given["smoke"] = self._read_fields(self._get_table("smoke"), ("smoke",), allowed=_FIELDS)
+
         study = self._apply_fields(given)
         self._check_smoke(study)
         self._check_sweep_sizes()
@@ -164,7 +166,7 @@ class _StudyFile:
         return spec
 
     def _check_parameters(self, spec: Spec) -> None:
-        """Check the name and the parameters of a spec. It may lack one that a sweep is going to give it."""
+        """Check the name and the parameters of a spec. A parameter that a sweep will set may be missing."""
         try:
             _ = spec.parameters
         except BadParameter as error:
@@ -172,7 +174,7 @@ class _StudyFile:
                 raise
 
     def _is_swept(self, spec: Spec, parameter: str | None) -> bool:
-        """Whether a sweep, alone or joint, sets this parameter of a specification or of one that is nested in it."""
+        """Return whether a sweep, alone or joint, sets this parameter of a spec or of a nested spec."""
         targets = [target.strip() for path in self._sweeps for target in ".".join(path).split(",")]
         return any(path.rpartition(".")[2] == parameter for path in find_paths(spec, targets).values())
 

@@ -12,9 +12,9 @@ from .parameters import outline_value
 from .specification import INNER
 from .specs import Spec, written
 
-MAX_CELLS = 20_000  # each has a file, and a row in every table
+MAX_CELLS = 20_000  # each cell has a file, and a row in every table
 
-Rows = Sequence[Mapping[str, Any]]  # of a sweep: each has a value for each target, ``name.parameter``
+Rows = Sequence[Mapping[str, Any]]  # each row of a sweep has a value for each target, ``name.parameter``
 
 _REMEDY = "sweep fewer values, or split them over several runs, which 'bandits show' reads together"
 
@@ -30,7 +30,7 @@ def rows_of(target: str, values: Any) -> list[dict[str, Any]]:
 
 
 def table(targets: Sequence[str], values: Sequence[Any]) -> list[dict[str, Any]]:
-    """Return a row for each value of a sweep. Of several targets, each gets its entry, or all get the one value."""
+    """Return a row for each value of a sweep. With several targets, a value is a list, or is shared by all."""
     if len(targets) == 1:
         return [{targets[0]: value} for value in values]
     rows = [list(value) if _is_list(value) else [value] * len(targets) for value in values]
@@ -45,7 +45,7 @@ def _is_list(value: Any) -> bool:
 
 
 def check_targets(targets: Iterable[str], names: Collection[str], kinds: str, example: str) -> None:
-    """Refuse a target that is not ``name.parameter`` with one of the names, which are those of such ``kinds``."""
+    """Refuse a target that is not ``name.parameter`` with a known name. ``kinds`` is for the message."""
     for target in targets:
         name, dot, parameter = target.partition(".")
         if not dot or not all(map(str.isidentifier, parameter.split("."))):
@@ -75,30 +75,32 @@ def check_pairs(name: str, tied: Sequence[Rows], environments: Sequence[Spec], a
 
 
 def expanded(specs: Sequence[Spec], rows: Rows) -> list[Spec]:
-    """Return the `versions` of all specifications.
+    """Return the copies of all specifications for the rows of a sweep.
 
     Raises:
-        BadParameter: They would be more than `MAX_CELLS`.
+        BadParameter: There would be more than `MAX_CELLS` copies.
     """
     by_targets = Counter(tuple(find_paths(spec, rows[0])) for spec in specs)
     copies = 0
     for targets, count in by_targets.items():
-        copies += count * len({_hashable([row[target] for target in targets]) for row in rows})
+        copies += count * len({_make_hashable([row[target] for target in targets]) for row in rows})
     check_count(", ".join(rows[0]), copies)
     return [version for spec in specs for version in versions(spec, rows)]
 
 
 def versions(spec: Spec, rows: Sequence[Mapping[str, Any]]) -> list[Spec]:
-    """Return a copy of a specification for each row; only itself if no target is its own or ``*``."""
+    """Return a copy of a specification for each row, or only the original if no target concerns it."""
     paths = find_paths(spec, rows[0])
     if not paths:
         return [spec]
+
     copies = [spec.with_parameters(**{path: row[target] for target, path in paths.items()}) for row in rows]
     if len(rows[0]) == 1:
         return copies
+
     distinct: dict[Hashable, Spec] = {}  # the rows of a joint sweep may differ for other specifications only
     for copy in copies:
-        distinct.setdefault(_hashable(copy), copy)
+        distinct.setdefault(_make_hashable(copy), copy)
     return list(distinct.values())
 
 
@@ -146,17 +148,17 @@ def _hash_without(spec: Spec, paths: Collection[str]) -> Hashable:
             value = _hash_without(value, inner_paths)
         if name not in paths:
             rest[name] = [value, spec.types.get(name)]
-    return spec.name, spec.groups, _hashable(rest)
+    return spec.name, spec.groups, _make_hashable(rest)
 
 
-def _hashable(value: Any) -> Hashable:
+def _make_hashable(value: Any) -> Hashable:
     """Return a stand-in that is equal for equal values, so that duplicates are found in linear time."""
     if isinstance(value, Spec):
-        return (value.name, value.title, value.version, value.groups, _hashable([value.given, value.types]))
+        return (value.name, value.title, value.version, value.groups, _make_hashable([value.given, value.types]))
     if isinstance(value, Mapping):
-        return frozenset((key, _hashable(item)) for key, item in value.items())
+        return frozenset((key, _make_hashable(item)) for key, item in value.items())
     if isinstance(value, list | tuple):
-        return tuple(map(_hashable, value))
+        return tuple(map(_make_hashable, value))
     return value if isinstance(value, Hashable) else id(value)
 
 
@@ -172,14 +174,14 @@ def write_row(row: Mapping[str, Any], specs: Sequence[Spec]) -> dict[str, Any]:
 
 
 def in_step(tied: Sequence[Sequence[Mapping[str, Any]]], environment: Spec, agent: Spec) -> bool:
-    """Whether a pair is to play: its groups allow it, and it has the values of one row of each joint sweep."""
+    """Return whether a pair plays: its groups allow it, and it matches one row of each joint sweep."""
     if not agent.meets(environment):
         return False
     return all(any(_has_values(environment, row) and _has_values(agent, row) for row in rows) for rows in tied)
 
 
 def _has_values(spec: Spec, row: Mapping[str, Any]) -> bool:
-    """Whether the given parameters of a specification agree with a row of a joint sweep."""
+    """Return whether the given parameters of a specification agree with a row of a joint sweep."""
     for target, path in find_paths(spec, row).items():
         owner, parameter = _find_owner(spec, path)
         if parameter not in owner.given:

@@ -22,7 +22,7 @@ class Traced:
 
     Args:
         agent: The agent, with its other wrappers.
-        problem: The problem that it plays.
+        problem: The agent's problem.
         checkpoints: The recorded rounds.
         size: Number of replications B.
         first: Number of the first replication, for messages.
@@ -34,23 +34,24 @@ class Traced:
         self._mask_idle = problem.mask_idle
         self.update = agent.update
         self.answer = agent.answer if supports(agent, SupportsRecommendation) else None
+
         self._positions = {t: j for j, t in enumerate(checkpoints)}
-        several = problem.n_places or problem.n_learners
-        action_shape = (several, size) if several else (size,)
+        arms_per_round = problem.n_places or problem.n_learners
+        action_shape = (arms_per_round, size) if arms_per_round else (size,)
         self._actions = np.full((len(checkpoints), *action_shape), -1, dtype=np.int32)
         self._propensities = np.full((len(checkpoints), size), np.nan)
-        self._propensity = _propensity_of(agent, single_arm=not several)
+        self._propensity = _make_propensity_function(agent, single_arm=not arms_per_round)
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        """Choose as the agent does. Where an environment refuses actions, the last of a round stands."""
+        """Choose as the agent does. Where an environment refuses actions, the round's last action is kept."""
         action = self._validator.action(self._agent.act(t, context))
         if (j := self._positions.get(t)) is not None:
             self._actions[j] = self._mask_idle(t, action)
             self._propensities[j] = self._propensity(t, action)
         return action
 
-    def added_to(self, log: dict[str, Any]) -> dict[str, Any]:
-        """The log of the batch with ``action`` and ``propensity``, which are -1 and NaN after an agent has stopped."""
+    def add_columns(self, log: dict[str, Any]) -> dict[str, Any]:
+        """Return the log with ``action`` and ``propensity``, which are -1 and NaN after an agent has stopped."""
         actions, propensities = self._actions, self._propensities
         if self.answer is not None:
             stopped = log["samples"] < np.array(list(self._positions))[:, None]
@@ -63,27 +64,28 @@ class Traced:
         return log | {"action": actions, "propensity": propensities}
 
 
-def _propensity_of(agent: Any, *, single_arm: bool) -> Callable[[int, IntArray], FloatArray | float]:
-    """The probability of the action that an agent has just chosen, (B,); NaN unless it is known exactly."""
+def _make_propensity_function(agent: Agent, *, single_arm: bool) -> Callable[[int, IntArray], FloatArray | float]:
+    """Return a function for the probability of the latest action, (B,), which is NaN unless known exactly."""
     if isinstance(agent, DelayedAgent | ObservationUpdates):
-        return _propensity_of(agent.agent, single_arm=single_arm)
+        return _make_propensity_function(agent.agent, single_arm=single_arm)
     if isinstance(agent, Shuffled):
-        inner = _propensity_of(agent.agent, single_arm=single_arm)
+        inner = _make_propensity_function(agent.agent, single_arm=single_arm)
         return lambda t, action: inner(t, agent.own(action))
-    distribution = _distribution_of(agent)
+
+    distribution = _find_action_distribution(agent)
     if distribution is None or not single_arm:
         known = 1.0 if is_deterministic(agent) else np.nan
         return lambda t, action: known
 
-    def of_action(t: int, action: IntArray) -> FloatArray:
+    def compute_propensity(t: int, action: IntArray) -> FloatArray:
         p = distribution(t)
         share: FloatArray = p[action, np.arange(action.size)] / p.sum(axis=0)
         return share
 
-    return of_action
+    return compute_propensity
 
 
-def _distribution_of(agent: Any) -> Callable[[int], FloatArray] | None:
+def _find_action_distribution(agent: Agent) -> Callable[[int], FloatArray] | None:
     """Return a function for the probabilities (K, B) of round t, whether the agent stores or computes them."""
     if name := Abilities.of(agent).drawn_from:
         return lambda t: getattr(agent, name)

@@ -93,7 +93,7 @@ class _Splitter:
         values = self._split_collection(list(mapping.values()))
         names = _name_keys(keys.data)
         data = dict(zip(names, values.data, strict=True))
-        if keys == Typed(sorted(names)) and values.form is None:  # the key of a cell does not see any other order
+        if keys == Typed(sorted(names)) and values.form is None:  # cell keys sort dicts, so other orders need a form
             return Typed(data)
         return Typed(data, {"type": "dict", "keys": written(list(keys)), "values": values.form})
 
@@ -214,13 +214,13 @@ def list_forms(form: object, name: str) -> list[dict[str, Any]]:
     if isinstance(form, dict):
         return [form] if form.get("type") == name else list_forms(list(form.values()), name)
     if isinstance(form, list):
-        return [found for part in form for found in list_forms(part, name)]
+        return [inner for part in form for inner in list_forms(part, name)]
     return []
 
 
 def list_references(form: Form) -> list[Reference]:
     """Return the references to the functions and classes in a value."""
-    return [Reference(*found["reference"]) for found in list_forms(form, "code")]
+    return [Reference(*code_form["reference"]) for code_form in list_forms(form, "code")]
 
 
 def copy_value(value: Any) -> Any:
@@ -235,7 +235,7 @@ def copy_value(value: Any) -> Any:
 
 
 def copy_parameters(parameters: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the parameters for one of the many objects of a batch, which must not change those of the others."""
+    """Copy the parameters for one object of a batch, so that the objects cannot affect each other."""
     copies = {}
     for name, value in parameters.items():
         if isinstance(value, np.ndarray) and value.nbytes > MOST_COPIED_BYTES and not value.dtype.hasobject:

@@ -6,31 +6,31 @@ import inspect
 import traceback
 from collections.abc import Callable, Mapping
 from functools import cache
-from typing import Any
+from typing import Any, cast
 
 import numpy as np
 
 from ..errors import BadParameter, UnsupportedProblem
 from ..numerics.streams import Streams
-from ..protocol import Problem, method
+from ..protocol import Agent, Environment, Problem, method
 from ..registry import lookup
 from .observation_checks import check_noise_matrix
-from .plain_methods import accepts, has_plain_methods, positional_names
+from .plain_methods import accepts_arguments, has_plain_methods, list_positional_names
 from .specs import Spec
-from .wrappers.binding import is_name_of
+from .wrappers.binding import is_name_for_role
 
 REMEDY = "For a class that plays one replication, use external_environment(name, cls), not @register_environment"
 _NEEDS_BATCHED_METHODS = "needs act(t, context) and update(t, action, feedback) for all replications at once"
 
 
-def build_batched(spec: Spec, streams: Streams) -> Any:
+def build_batched(spec: Spec, streams: Streams) -> Environment:
     """Construct an environment, and check that it has what the protocol needs.
 
     Raises:
-        BadParameter: It cannot be constructed, or lacks a part.
+        BadParameter: The constructor fails, or a required method or attribute is missing.
     """
     try:
-        environment = spec.build(streams)
+        environment: Environment = spec.build(streams)
     except BadParameter as error:
         entry = lookup("environment", spec.name)
         if error.__cause__ is None or "streams" in inspect.signature(entry.target).parameters:
@@ -40,14 +40,14 @@ def build_batched(spec: Spec, streams: Streams) -> Any:
     return environment
 
 
-def check_environment(spec: Spec, environment: Any) -> None:
+def check_environment(spec: Spec, environment: Environment) -> None:
     """Raise `BadParameter` unless an environment has a problem, and methods for all replications at once."""
     if spec.built_in:  # the contract tests have checked it
         return
     if not isinstance(getattr(environment, "problem", None), Problem):
         raise BadParameter(f"environment {spec.label} has no attribute 'problem' of type Problem. {REMEDY}")
     for name, arguments in (("step", ("t", "action")), ("observe", ("t",))):
-        if not accepts(method(environment, name), arguments):
+        if not accepts_arguments(method(environment, name), arguments):
             needs = f"needs a method {name}({', '.join(arguments)}) for all replications at once"
             raise BadParameter(f"environment {spec.label} {needs}. {REMEDY}")
 
@@ -61,49 +61,56 @@ def check_environment(spec: Spec, environment: Any) -> None:
         raise BadParameter(f"environment {spec.label}: {error}") from error
 
 
-def build_batched_agent(spec: Spec, problem: Problem, streams: Streams) -> Any:
+def build_batched_agent(spec: Spec, problem: Problem, streams: Streams) -> Agent:
     """Construct an agent, and check that a user's class is not one for a single replication.
 
     Raises:
-        BadParameter: It is such a class.
-        UnsupportedProblem: It cannot play the problem.
+        BadParameter: The class is written for a single replication.
+        UnsupportedProblem: The agent cannot play the problem.
     """
     entry = lookup("agent", spec.name)
-    if entry.built_in or not inspect.isclass(cls := entry.target):
-        return spec.build(problem, streams)
+    cls = entry.target
+    if entry.built_in or not inspect.isclass(cls):
+        return cast(Agent, spec.build(problem, streams))
+
     remedy = (
         f'For a class that plays one replication, use external_agent("{spec.name}", {cls.__name__}), not register_agent'
     )
     try:
-        agent = spec.build(problem, streams)
+        agent: Agent = spec.build(problem, streams)
     except UnsupportedProblem:
         raise
     except Exception as error:
         if has_plain_methods(cls):
             raise BadParameter(f"agent {spec.label} {_NEEDS_BATCHED_METHODS}. {remedy}") from None
-        if isinstance(error, BadParameter) and any(is_name_of("n_arms", name) for name in positional_names(cls)):
+        if isinstance(error, BadParameter) and any(
+            is_name_for_role("n_arms", name) for name in list_positional_names(cls)
+        ):
             raise BadParameter(f"{error}. {remedy}") from error
         raise
+
     if has_plain_methods(agent):
         raise BadParameter(f"agent {spec.label} {_NEEDS_BATCHED_METHODS}. {remedy}")
     return agent
 
 
-def takes_array_for_number(environment: Any, error: BaseException) -> bool:
-    """Whether the error arose because the environment's code used an array as a single number."""
+def takes_array_for_number(environment: Environment, error: BaseException) -> bool:
+    """Return whether the error arose because the environment's code used an array as a single number."""
     frames = traceback.walk_tb(error.__traceback__)
-    return str(error) in _complaints() and any(frame.f_locals.get("self") is environment for frame, _ in frames)
+    return str(error) in _collect_scalar_errors() and any(
+        frame.f_locals.get("self") is environment for frame, _ in frames
+    )
 
 
-def has_one_number(feedback: Any) -> bool:
-    """Whether a step returned a single reward, in any wrapping."""
+def has_scalar_reward(feedback: object) -> bool:
+    """Return whether a step returned a single reward, in any wrapping."""
     reward = feedback[0] if isinstance(feedback, tuple) and feedback else getattr(feedback, "reward", feedback)
     return isinstance(reward, int | float | np.number | np.bool_)
 
 
 @cache
-def _complaints() -> set[str]:
-    """The messages for an array that is used as a condition, number, index or key; they vary with NumPy's version."""
+def _collect_scalar_errors() -> set[str]:
+    """Collect this NumPy version's messages for an array that is used as a condition, number, index or key."""
     uses: list[Callable[[Any], object]] = [bool, float, range, hash, {0: 0}.get, np.ndarray.item]
     messages = set()
     for use in uses:

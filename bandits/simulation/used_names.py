@@ -9,7 +9,7 @@ from types import CodeType, FunctionType, MethodType
 
 
 def is_package_code(code: type | FunctionType) -> bool:
-    """Whether a class or function comes with the package."""
+    """Return whether a class or function comes with the package."""
     module = code.__module__ if isinstance(code, type) else code.__globals__.get("__name__")
     return str(module).startswith("bandits.")
 

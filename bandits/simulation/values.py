@@ -34,10 +34,10 @@ def plain(value: Any) -> Any:
     Raises:
         BadParameter: The value is nested more than `MAX_DEPTH` levels deep, or contains itself.
     """
-    return _plain(value, 0)
+    return _convert_to_plain(value, 0)
 
 
-def _plain(value: Any, depth: int) -> Any:
+def _convert_to_plain(value: Any, depth: int) -> Any:
     if depth > MAX_DEPTH:
         raise BadParameter(TOO_DEEP)
     if type(value) in SCALARS:
@@ -45,7 +45,8 @@ def _plain(value: Any, depth: int) -> Any:
     if type(value) is list and depth < MAX_DEPTH:  # short cuts for long lists
         if depth + 1 < MAX_DEPTH and _is_edge_list(value):
             return list(map(list, value))
-        return [v if type(v) in SCALARS else _plain(v, depth + 1) for v in value]
+        return [v if type(v) in SCALARS else _convert_to_plain(v, depth + 1) for v in value]
+
     if hasattr(value, "to_numpy"):
         value = value.to_numpy()
     if isinstance(value, np.ndarray):
@@ -53,16 +54,16 @@ def _plain(value: Any, depth: int) -> Any:
     if isinstance(value, np.generic):
         return value.item()
     if isinstance(value, Mapping):
-        return {str(k): _plain(v, depth + 1) for k, v in value.items()}
+        return {str(k): _convert_to_plain(v, depth + 1) for k, v in value.items()}
     if isinstance(value, set | frozenset):
-        return sorted((_plain(v, depth + 1) for v in value), key=repr)
+        return sorted((_convert_to_plain(v, depth + 1) for v in value), key=repr)
     if isinstance(value, Iterable) and not isinstance(value, str):
-        return [_plain(v, depth + 1) for v in value]
+        return [_convert_to_plain(v, depth + 1) for v in value]
     return value
 
 
 def _is_edge_list(value: Any) -> bool:
-    """Whether it is a list of lists of ints, as the many edges of a graph are: it is plain, and written, as it is."""
+    """Return whether a value is a list of lists of ints, such as a graph's edges, which needs no conversion."""
     if type(value) is not list or set(map(type, value)) != {list}:
         return False
     return set(map(type, chain.from_iterable(value))) <= {int}
@@ -70,18 +71,18 @@ def _is_edge_list(value: Any) -> bool:
 
 @singledispatch
 def written(value: Any) -> Any:
-    """Like `plain`, with the word "inf" for infinity, which JSON has no number for."""
+    """Convert a value like `plain`, but with the text "inf" for infinity, which JSON lacks."""
     if isinstance(value, Mapping) and any(map(_is_edge_list, value.values())):
         return {str(name): written(item) for name, item in value.items()}
-    return list(value) if _is_edge_list(value) else _written(plain(value))
+    return list(value) if _is_edge_list(value) else _convert_to_json(plain(value))
 
 
-def _written(value: Any) -> Any:
-    """`written` of a value that is `plain` already."""
+def _convert_to_json(value: Any) -> Any:
+    """Convert plain data to JSON data: see `written`."""
     if isinstance(value, list):
-        return [_written(v) for v in value]
+        return [_convert_to_json(v) for v in value]
     if isinstance(value, dict):
-        return {k: _written(v) for k, v in value.items()}
+        return {k: _convert_to_json(v) for k, v in value.items()}
     if isinstance(value, float):
         return str(value) if math.isinf(value) else value
     is_registered = type(value) not in SCALARS and written.dispatch(type(value)) is not written.dispatch(object)
@@ -89,7 +90,7 @@ def _written(value: Any) -> Any:
 
 
 def alike(now: Any, then: Any) -> bool:
-    """Whether two declarations say the same, as JSON; those of version 0.1.0 say nothing of defaults."""
+    """Return whether two declarations in JSON are equal. Release 0.1.0 stored no defaults, so these may be missing."""
     if isinstance(now, Mapping) and isinstance(then, Mapping):
         names = (now.keys() | then.keys()) - ({"defaults"} - then.keys())
         return all(alike(now.get(name), then.get(name)) for name in names)
@@ -99,7 +100,7 @@ def alike(now: Any, then: Any) -> bool:
 
 
 def key_of(identity: Mapping[str, Any]) -> str:
-    """Hash plain data into a key: a letter first, so that no reader takes it for a number."""
+    """Hash plain data into a key: a letter comes first, so that no tool parses the key as a number."""
     text = json.dumps(identity, sort_keys=True, separators=(",", ":"))
     return "c" + hashlib.sha256(text.encode()).hexdigest()[:15]
 
@@ -131,7 +132,7 @@ def parse(text: str) -> ast.expr:
 
     Raises:
         SyntaxError: The text is no expression.
-        BadParameter: It is nested more than `MAX_DEPTH` levels deep.
+        BadParameter: The text is nested more than `MAX_DEPTH` levels deep.
     """
     try:
         tree = ast.parse(text, mode="eval").body
@@ -141,6 +142,7 @@ def parse(text: str) -> ast.expr:
         if "too many nested" in error.msg:
             raise BadParameter(TOO_DEEP) from None
         raise
+
     level: list[ast.AST] = [tree]
     for _ in range(MAX_DEPTH):
         children = (child for node in level for child in ast.iter_child_nodes(node))
@@ -162,18 +164,18 @@ def read_call(text: str) -> tuple[str, dict[str, Any]]:
     """
     if "(" not in text:
         return text, {}
-    call = _call_in(text) or _call_in(_STRING_OR_VALUE.sub(_quoted, text))
+    call = _parse_call(text) or _parse_call(_STRING_OR_VALUE.sub(_quote_value, text))
     if call is None:
         raise ValueError(text)
     return call
 
 
-def _call_in(text: str) -> tuple[str, dict[str, Any]] | None:
+def _parse_call(text: str) -> tuple[str, dict[str, Any]] | None:
     """Return the name and parameters of a call in Python's syntax; None for any other text."""
     try:
         match parse(text):
             case ast.Call(func=ast.Name(id=name), args=[], keywords=keywords) if all(key.arg for key in keywords):
-                return name, {str(key.arg): _literal(key.value) for key in keywords}
+                return name, {str(key.arg): _read_literal(key.value) for key in keywords}
     except BadParameter:
         raise
     except (SyntaxError, TypeError, ValueError):
@@ -181,7 +183,7 @@ def _call_in(text: str) -> tuple[str, dict[str, Any]] | None:
     return None
 
 
-def _quoted(match: re.Match[str]) -> str:
+def _quote_value(match: re.Match[str]) -> str:
     """Put quotes around a value that is a path or a label, and that Python would not read as a name or a number."""
     value = match[0].strip()
     if not _PATH_OR_LABEL.fullmatch(value) or not any(map(str.isalpha, value)) or value in ("True", "False", "None"):
@@ -194,12 +196,14 @@ def _quoted(match: re.Match[str]) -> str:
     return repr(value)
 
 
-def _literal(value: ast.expr) -> Any:
+def _read_literal(value: ast.expr) -> Any:
     """Return a number, a list and the like. A name or a call is kept as text, for the parameter that takes it."""
     if isinstance(value, ast.List):
-        return [_literal(item) for item in value.elts]
+        return [_read_literal(item) for item in value.elts]
     if isinstance(value, ast.Dict) and all(value.keys):
-        return {_literal(key): _literal(item) for key, item in zip(value.keys, value.values, strict=True) if key}
+        return {
+            _read_literal(key): _read_literal(item) for key, item in zip(value.keys, value.values, strict=True) if key
+        }
     if isinstance(value, ast.Name) and value.id in ("true", "false", "null"):  # as in JSON, and in messages
         return json.loads(value.id)
     if _is_name(value.func if isinstance(value, ast.Call) else value):
@@ -208,5 +212,5 @@ def _literal(value: ast.expr) -> Any:
 
 
 def _is_name(node: ast.expr) -> bool:
-    """Whether it is a word, or words with dots such as ``flowers.csv``."""
+    """Return whether a node is a word, or words with dots such as ``flowers.csv``."""
     return isinstance(node, ast.Name) or (isinstance(node, ast.Attribute) and _is_name(node.value))

@@ -1,7 +1,7 @@
 """Preload what every worker needs: the fork server imports this module once.
 
-That saves each of them a second or two: the built-in agents and environments, numba's runtime, which the first call of
-a kernel compiles, and what the first log rows load.
+Preloading saves each worker a second or two. It covers the built-in agents and environments, numba's runtime, which the
+first call of a kernel compiles, and the libraries that write log rows.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from . import job  # noqa: F401 - workers run it
 
 notice.wanted = False  # the run says which cell a worker compiles
 
-with suppress(Exception):  # what is broken is reported where it is needed
+with suppress(Exception):  # an error recurs, and is reported, where the code is used
     for kind in ("agent", "environment"):
         load_builtin(kind)
 

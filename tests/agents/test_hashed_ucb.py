@@ -16,7 +16,7 @@ from bandits.agents.contextual._stacked.stack import restack
 from bandits.agents.contextual.hashed_ucb import HashedUCB
 from bandits.applications.serving import file
 from bandits.numerics.sparse_rows import SparseRows
-from bandits.simulation.delays.queues import _bits, _value
+from bandits.simulation.delays.queues import _decode_note, _encode_note
 
 MODELS = ((0.3, 0.0), (0.1, 0.0), (3.0, 0.5), (30.0, 0.5))  # variances of the noise and of a shared weight
 
@@ -149,7 +149,7 @@ def test_bits_do_not_depend_on_the_batch(late):
 def test_a_late_reward_meets_its_own_context():
     """The queue of random delays packs a context into words, and moves them between lanes."""
     context = np.stack([SparseRows.of_matrix(np.array([[0.5, 0.0, b + 1.0]]))[0] for b in range(3)], axis=1)
-    assert (_value(_bits(context)[:, ::-1], context.dtype) == context[:, ::-1]).all()
+    assert (_decode_note(_encode_note(context)[:, ::-1], context.dtype) == context[:, ::-1]).all()
 
 
 def test_a_full_table_shares_weights_and_grows_no_more():

@@ -113,6 +113,14 @@ def test_the_reference_is_what_the_docstrings_say():
     assert not stale, f"docs/reference/ is out of date, run 'make docs': {', '.join(stale)}"
 
 
+def test_the_reference_groups_optional_methods_by_setting_without_internal_ones():
+    assert make_reference.group_hooks()["Side observations"] == ["SupportsOutcomes", "SupportsAdjacency"]
+    page = make_reference.python_page()
+    assert "## Optional methods: side observations\n\n### SupportsOutcomes" in page
+    assert "Attributes for side observations:\n\n- `reads_revealed`" in page
+    assert "SupportsLogExport" not in page + make_reference.python_list()
+
+
 def test_every_parameter_in_the_reference_says_what_it_means():
     for kind in ("agent", "environment"):
         page = make_reference.pages()[f"{kind}s.md"]

@@ -7,7 +7,7 @@ from bandits import Experiment, Streams, agent, environment, register_agent, sim
 from bandits.errors import BadParameter, UnsupportedProblem
 from bandits.feedback_graph import FeedbackGraph, Revealed
 from bandits.simulation.compiled_loop import CompiledLoop
-from bandits.simulation.instances import plays_alone
+from bandits.simulation.instances import needs_own_batch
 from bandits.simulation.job import SimulationJob
 from bandits.theory.information_lp import lower_bound
 
@@ -115,14 +115,14 @@ def test_a_users_class_gives_the_same_numbers_alone_and_in_a_batch():
     register_agent("batched_pooled_means")(BatchedPooledMeans)
     alone, batched = cell_of(FAMILY, "pooled_means"), cell_of(FAMILY, "batched_pooled_means")
     built = FAMILY.build(Streams(SEED, 2))
-    assert plays_alone(alone, built)
-    assert not plays_alone(batched, built)
+    assert needs_own_batch(alone, built)
+    assert not needs_own_batch(batched, built)
     assert rows_of(alone).equals(rows_of(batched))
 
 
 def test_graphs_without_self_loops_are_played_one_at_a_time():
     world = environment("gaussian_side_observations", graph="barabasi_albert", n_arms=6, self_loops=False, draw="each")
-    assert plays_alone(cell_of(world, "pooled_ucb"), world.build(Streams(SEED, 2)))
+    assert needs_own_batch(cell_of(world, "pooled_ucb"), world.build(Streams(SEED, 2)))
 
 
 def test_a_stack_of_graphs_has_no_single_matrix_but_one_for_each_replication():

@@ -9,7 +9,7 @@ import pytest
 from bandits import Experiment, agent, environment
 from bandits.scheduler.task_queue import TaskQueue
 from bandits.scheduler.tasks import Result
-from bandits.simulation.job import SimulationJob
+from bandits.simulation.job import SimulationJob, _Timing
 
 HORIZON, REPLICATIONS = 10**6, 200
 COINS = environment("bernoulli", means=[0.6, 0.5])
@@ -22,7 +22,7 @@ def tasks(monkeypatch, per_round, per_lane, stalls):
 
     def paced(job, lanes, recorded, horizon, clock):
         pace = (per_round + per_lane * lanes) * next(factors)
-        return pace * horizon, pace, {}
+        return _Timing(pace * horizon, pace, {})
 
     monkeypatch.setattr(SimulationJob, "_paced", paced)
     monkeypatch.setattr(SimulationJob, "prepare", lambda job: None)
@@ -54,7 +54,7 @@ def test_waits_for_a_core_do_not_count_as_the_cost_of_lanes(monkeypatch):
     def paced(job, lanes, recorded, horizon, clock):
         waits = 6 if clock is time.perf_counter and lanes == REPLICATIONS else 1
         pace = (26e-6 + 11e-6 * lanes) * waits
-        return pace * horizon, pace, {}
+        return _Timing(pace * horizon, pace, {})
 
     monkeypatch.setattr(SimulationJob, "_paced", paced)
     monkeypatch.setattr(SimulationJob, "prepare", lambda job: None)

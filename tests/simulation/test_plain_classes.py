@@ -32,13 +32,13 @@ from bandits.numerics import python_generator
 from bandits.simulation.cell import Cell
 from bandits.simulation.job import SimulationJob
 from bandits.simulation.wrappers.binding import bind_method
-from bandits.simulation.wrappers.external_agent import seeds_of
+from bandits.simulation.wrappers.external_agent import derive_seeds
 
 COINS = environment("bernoulli", means=[0.2, 0.5, 0.8])
 LINEAR = environment("linear", n_arms=4, n_features=4)  # square, so that swapped axes raise nothing
 WIDE = environment("linear", n_arms=5, n_features=3)
 FULL = environment("bernoulli_side_observations", means=[0.0, 0.5, 1.0], graph="full")
-SEED = seeds_of(Streams(0, 2))[0]
+SEED = derive_seeds(Streams(0, 2))[0]
 
 
 class Last:

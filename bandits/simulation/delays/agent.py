@@ -1,17 +1,16 @@
 """Delayed feedback for any agent: a wrapper that delivers rewards after a delay, in batches, or never.
 
-In the round in which rewards arrive, the agent learns from them one after the other, in the order of their plays. Fast
-agents take them all at once, with ``learn_each``. For the others, `update` is called for the first reward that arrived
-in each replication, then for the second, and so on. Replications without one stay as they are
-(`bandits.simulation.delays.masked_update`). An agent that needs more of the old round than action and feedback gets it
-back first (`bandits.simulation.delays.round_state`).
+The agent learns from the rewards that arrive in a round in the order of their plays. An agent with ``learn_each`` takes
+all these rewards in one call. For other agents, `update` is called for the first reward that arrived in each
+replication, then for the second, and so on. Replications without a reward stay unchanged
+(`bandits.simulation.delays.masked_update`). If the agent needs state from the round of the play, that state is restored
+first (`bandits.simulation.delays.round_state`).
 
-The second way works for every agent, also one with only `act` and `update`. But it needs as many calls in a round as
+Repeated calls of `update` work for every agent. But that takes as many calls in a round as
 the largest number of rewards that any replication receives, where ``learn_each`` needs one.
 
-Where an arm is replaced by a new one, the agent forgets the old one (`bandits.simulation.delays.arm_reset`), and
-pending rewards of the old one are dropped. With batched feedback, the reset happens at the end of the batch, like every
-update.
+When an arm is replaced, the agent forgets the old arm (`bandits.simulation.delays.arm_reset`), and the arm's pending
+rewards are dropped. With batched feedback, the reset happens at the end of the batch, like every update.
 
 With a constant delay, `update` can be captured for the compiled loop (`bandits.simulation.delays.delay_line`).
 """
@@ -45,7 +44,7 @@ class DelayedAgent:
 
     Args:
         agent: The agent.
-        problem: The problem that it plays.
+        problem: The agent's problem.
         arrivals: When rewards arrive.
         streams: Random streams of the batch; delays are drawn from ``delay``.
         horizon: Last round; rewards that would arrive later are dropped.
@@ -69,18 +68,20 @@ class DelayedAgent:
         self._every = arrivals.batch_every
         self._round_state = RoundState(agent, problem)
         self._learn_each = None if self._round_state.needed else learns_each(agent)
+
         in_turns = self._learn_each is None or self._every > 1 or renewed is not None
         self._queue: DelayQueue
         if arrivals.together:
             self._queue = ConstantDelayQueue(arrivals, streams.delay, horizon)
         else:
             self._queue = RandomDelayQueue(arrivals, streams.delay, horizon, in_turns=in_turns)
+
         self._masked_update = MaskedUpdate(agent, problem, streams.size)
         self._played = agent.played if supports(agent, SupportsPendingPlays) else None
         self._context: Any = None
         if supports(agent, SupportsRecommendation):
             self.answer = agent.answer
-        self._regret = np.full(streams.size, np.nan)  # for the log alone
+        self._regret = np.full(streams.size, np.nan)  # agents must not read regret
         self._lists = problem.n_places is not None
         self._problem = problem
         self._sparse = problem.has_side_observations and Abilities.of(agent).reads_revealed
@@ -99,7 +100,7 @@ class DelayedAgent:
         return self.agent.act(t, context)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        """Queue the reward, and let the agent learn from those that arrive in this round."""
+        """Queue the reward, and let the agent learn from the rewards that arrive in this round."""
         if t is ROUND:
             self._capture_update(action, feedback)
             return
@@ -109,13 +110,14 @@ class DelayedAgent:
         self._send(t, action, feedback)
         if t % self._every:
             return
+
         if self._arm_reset is not None:
             self._arm_reset.forget()
         if self._learn_each is not None:
             self._learn_all(t, self._learn_each)
             return
-        for then, rewards in self._receive(t):
-            self._update(then, rewards)
+        for update_round, rewards in self._receive(t):
+            self._update(update_round, rewards)
 
     def only_delays(self) -> bool:
         """Return whether the wrapper only postpones each update by a constant delay, so that it can be captured."""
@@ -140,7 +142,7 @@ class DelayedAgent:
         """Return the arrays beside action and reward that the agent needs to learn from a play."""
         notes = self._round_state.notes(self._context, action)
         if self._learn_each is None:
-            notes.extend(self._observations(action, feedback))
+            notes.extend(self._extract_observations(action, feedback))
         return notes
 
     def _send(self, t: int, action: IntArray, feedback: Feedback) -> None:
@@ -153,14 +155,14 @@ class DelayedAgent:
             action = action[0]  # a queue holds one arm for each play, so the slate travels as a note
         self._queue.send(t, action, feedback.reward, notes)
 
-    def _observations(self, action: IntArray, feedback: Feedback) -> Sequence[NDArray[Any]]:
+    def _extract_observations(self, action: IntArray, feedback: Feedback) -> Sequence[NDArray[Any]]:
         """Return the arrays with the observations beside the reward, in the form that the agent reads."""
         if self._sparse:
             return feedback.revealed(self._problem, action)
         return () if feedback.observations is None else (feedback.observations,)
 
-    def _feedback(self, reward: FloatArray, observations: Sequence[NDArray[Any]]) -> Feedback:
-        """Rebuild the feedback of a play from its reward and the arrays of `_observations`."""
+    def _rebuild_feedback(self, reward: FloatArray, observations: Sequence[NDArray[Any]]) -> Feedback:
+        """Rebuild the feedback of a play from its reward and the arrays of `_extract_observations`."""
         if self._sparse:
             return SparseFeedback(reward, self._regret, lists=Revealed(*observations), n_arms=self._problem.n_arms)
         return Feedback(reward, self._regret, *observations)
@@ -168,36 +170,37 @@ class DelayedAgent:
     def _receive(self, t: int) -> Iterator[tuple[int, DelayedRewards]]:
         """Yield the rewards that arrive in round t, each group with the round that it counts for.
 
-        Rewards of a batch count as those of its rounds: an agent that draws random numbers needs different ones.
+        Batched rewards are spread over the batch's rounds, so that each update draws different random numbers.
         """
         for turn, rewards in enumerate(self._queue.receive(t)):
             if self._arm_reset is not None:
-                rewards = self._without_replaced_arms(rewards, self._arm_reset.times)
+                rewards = self._mask_replaced_arms(rewards, self._arm_reset.times)
             if self._lists:
                 rewards = rewards._replace(action=rewards.notes[-1], notes=rewards.notes[:-1])
             yield min(t - self._every + 1 + turn, t), rewards
 
     def _learn_all(self, t: int, learn_each: Callable[..., None]) -> None:
-        """Pass on the rewards that arrive. Those for round t go in one call, so each has its own random number."""
-        last: list[tuple[IntArray, FloatArray, IntArray | None]] = []
-        for then, (action, reward, _, arrived, lanes) in self._receive(t):
+        """Deliver the arriving rewards. All rewards for round t share a call, so each has its own random number."""
+        current: list[tuple[IntArray, FloatArray, IntArray | None]] = []
+        for update_round, (action, reward, _, arrived, lanes) in self._receive(t):
             if arrived is not None:
                 lanes = np.flatnonzero(arrived)
                 action, reward = action[lanes], reward[lanes]
-            if then < t:
-                learn_each(then, action, reward, lanes)
+            if update_round < t:
+                learn_each(update_round, action, reward, lanes)
             else:
-                last.append((action, reward, lanes))
-        if len(last) == 1:
-            learn_each(t, *last[0])
-        elif last:
-            plays = [(action, reward, self._lane if lanes is None else lanes) for action, reward, lanes in last]
+                current.append((action, reward, lanes))
+
+        if len(current) == 1:
+            learn_each(t, *current[0])
+        elif current:
+            plays = [(action, reward, self._lane if lanes is None else lanes) for action, reward, lanes in current]
             learn_each(t, *(np.concatenate(parts) for parts in zip(*plays, strict=True)))
 
     def _update(self, t: int, rewards: DelayedRewards) -> None:
         """Call `update` for at most one play of each replication."""
         action, reward, notes, arrived, _ = rewards
-        feedback = self._feedback(reward, self._round_state.remind(t, notes))
+        feedback = self._rebuild_feedback(reward, self._round_state.remind(t, notes))
         if self._lists and arrived is not None and feedback.observations is not None:
             feedback.observations[:, ~arrived] = np.nan  # as if no position was examined
         if arrived is None or self._lists:
@@ -205,17 +208,17 @@ class DelayedAgent:
         else:
             self._masked_update.update(t, action, feedback, arrived)
 
-    def _without_replaced_arms(self, rewards: DelayedRewards, times: IntArray) -> DelayedRewards:
+    def _mask_replaced_arms(self, rewards: DelayedRewards, times: IntArray) -> DelayedRewards:
         """Mask the rewards of arms that were replaced after the play."""
-        *notes, then = rewards.notes
-        arrived = then == times[rewards.action, self._lane]
+        *notes, times_at_play = rewards.notes
+        arrived = times_at_play == times[rewards.action, self._lane]
         if rewards.arrived is not None:
             arrived &= rewards.arrived
         return rewards._replace(notes=notes, arrived=None if arrived.all() else arrived)
 
 
 def learns_each(agent: Agent) -> Callable[..., None] | None:
-    """The agent's ``learn_each``; None if it has none, or an `update` that was written after it."""
+    """Return the agent's ``learn_each``; None if it has none, or if a subclass overrides `update`."""
     if supports(agent, SupportsLearnEach) and stands_for(agent, "learn_each", ["update"]):
         return agent.learn_each
     return None

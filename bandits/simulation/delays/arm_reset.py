@@ -1,8 +1,7 @@
 """Mortal arms: reset an agent's state for an arm that has been replaced by a new one.
 
-What the agent keeps of this arm is put back to what it was before the first round. So it plays the new arm as one that
-it has never played. This needs agents that keep what they know of each arm apart: ``changes_played_arm_only``, see
-`bandits.protocol.Abilities`.
+The arm's statistics are reset to their initial values, so the agent treats the new arm as never played. The agent must
+keep separate statistics for each arm: see ``changes_played_arm_only`` of `bandits.protocol.Abilities`.
 """
 
 from __future__ import annotations
@@ -32,7 +31,7 @@ class ArmReset:
 
     Args:
         agent: The agent, before the first round.
-        problem: The problem that it plays.
+        problem: The agent's problem.
         size: Number of replications B.
 
     Attributes:
@@ -54,7 +53,7 @@ class ArmReset:
         self._numbers = [leaf for leaf in state if leaf.holder is agent and isinstance(leaf.value, int | float)]
 
     def replaced(self, arm: IntArray) -> None:
-        """Note that an arm is new in each replication, none where ``arm`` (B,) is -1."""
+        """Record the replaced arm of each replication, (B,), with -1 for none."""
         lanes = np.flatnonzero(arm >= 0)
         self.times[arm[lanes], lanes] += 1
         self._new.append(arm)
@@ -69,11 +68,11 @@ class ArmReset:
         lanes = np.flatnonzero(arm >= 0)
         for leaf in self._numbers:  # such as whether there are arms that were never played
             setattr(leaf.holder, leaf.name, leaf.value)
-        for leaf, start in self._arrays:
-            now = part(leaf.holder, leaf.name)
-            if now.shape != start.shape or start.shape[-1:] != self.times.shape[1:]:
+        for leaf, initial in self._arrays:
+            current = part(leaf.holder, leaf.name)
+            if current.shape != initial.shape or initial.shape[-1:] != self.times.shape[1:]:
                 continue
-            if start.shape[-2:] == self.times.shape:
-                now[..., arm[lanes], lanes] = start[..., arm[lanes], lanes]
-            else:  # what is known of the arms together, such as which one leads
-                now[..., lanes] = start[..., lanes]
+            if initial.shape[-2:] == self.times.shape:
+                current[..., arm[lanes], lanes] = initial[..., arm[lanes], lanes]
+            else:  # state that spans all arms, such as the leader
+                current[..., lanes] = initial[..., lanes]

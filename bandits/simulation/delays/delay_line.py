@@ -49,17 +49,17 @@ class DelayLine:
         self._rings = [np.zeros((self._n_slots, *array.shape), array.dtype) for array in example]
 
     def store_play(self, due: int, play: Play) -> None:
-        """Take over a play that arrives in round ``due``, without the observations that the example lacks."""
+        """Store a play that arrives in round ``due``, without the observations that the example lacks."""
         for ring, array in zip(self._rings, play, strict=False):
             ring[due % self._n_slots] = array
 
     def list_pending(self, t: int) -> Iterator[tuple[int, Play]]:
-        """Yield the plays that are pending before round t, each after its round of arrival."""
+        """Yield the plays that are pending before round t, as (round of arrival, play)."""
         for due in range(max(t, self._delay + 1), min(t + self._delay, self._horizon + 1)):
             yield due, [ring[due % self._n_slots] for ring in self._rings]
 
     def capture_round(self, play: Play, learn: Callable[[Play], object]) -> None:
-        """In a `Capture`, record the launches that store a play, and those of ``learn`` for the play that arrives."""
+        """In a `Capture`, record the launches that store a play and that ``learn`` from the play that arrives."""
         arrived = [np.zeros_like(ring[0]) for ring in self._rings]
         for ring, sent, out in zip(self._rings, play, arrived, strict=True):
             launch(_shift, ring.reshape(self._n_slots, -1), self._delay, self._horizon, ROUND, sent, out.reshape(-1))

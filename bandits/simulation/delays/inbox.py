@@ -39,19 +39,19 @@ class RewardInbox:
             self._queue = queue_class(arrivals, self._streams.delay, horizon)
 
     def collect(self, t: int, action: IntArray, reward: FloatArray, context: FloatArray | None = None) -> Plays:
-        """See `Inbox.collect`."""
+        """Queue the plays of round t, and return the plays whose rewards are due: see `Inbox.collect`."""
         arriving = self._problem.arriving_learner
         learner = self._learner if arriving is None else arriving(t)
         lane = self._lane
         arm = action[learner, lane]
         features = self._select_features(context, arm, learner)
-        now = Plays(learner, lane, np.full_like(lane, t), arm, reward[learner, lane], features)
+        current = Plays(learner, lane, np.full_like(lane, t), arm, reward[learner, lane], features)
         if self._queue is None:
-            return now
+            return current
 
-        notes = np.vstack([learner, now.round, features])
-        self._queue.send(t, arm, now.reward, [notes])
-        due = [[np.take(field, lane[:0], axis=-1) for field in now]]
+        notes = np.vstack([learner, current.round, features])
+        self._queue.send(t, arm, current.reward, [notes])
+        due = [[np.take(field, lane[:0], axis=-1) for field in current]]
         for late in self._queue.receive(t):
             late_learner, late_round = late.notes[0][:2].astype(np.int64)
             plays = Plays(late_learner, lane, late_round, late.action, late.reward, late.notes[0][2:])

@@ -27,7 +27,7 @@ from ...problem import SparseFeedback
 from ...protocol import Abilities, Agent, Feedback, Problem, method
 from ..state import Leaf, leaves, part
 
-Words = NDArray[np.uint64]  # floats and whole numbers alike, so that kernels are compiled once
+Words = NDArray[np.uint64]  # the raw bits of floats or integers, so that kernels are compiled once
 
 
 @kernel
@@ -55,7 +55,8 @@ def put_back(table: Words, lanes: IntArray, action: IntArray, aside: Words) -> N
 class SupportsFastMaskedUpdate(Protocol):
     """A built-in agent that can skip replications, which is faster than saving and restoring their state.
 
-    Unlike ``update_some``, the method asks nothing of a subclass: with another ``update``, the state is restored.
+    Unlike ``update_some``, a subclass need not override this method: if ``update`` is overridden, the engine falls back
+    to saving and restoring the state.
     """
 
     @abstractmethod
@@ -68,7 +69,7 @@ class MaskedUpdate:
 
     Args:
         agent: The agent.
-        problem: The problem that it plays.
+        problem: The agent's problem.
         size: Number of replications B.
     """
 
@@ -92,27 +93,30 @@ class MaskedUpdate:
         if self._own is not None:
             self._own(t, action, feedback, seen)
             return
-        if not (self._arrays and self._n_arms):  # else update may have replaced some
+
+        if not (self._arrays and self._n_arms):  # else update may have replaced some arrays
             self._arrays = [*self._find_arrays()]
         if not self._checked:
             self._check_restorable(t, action, feedback, seen)
             self._checked = bool(seen.any())
+
         lanes = np.flatnonzero(~seen)
-        aside = [
+        saved = [
             leaf.value[..., lanes] if table is None else put_aside(table, lanes, action) for leaf, table in self._arrays
         ]
         self._agent.update(t, action, feedback)
-        for (leaf, table), values in zip(self._arrays, aside, strict=True):
+        for (leaf, table), values in zip(self._arrays, saved, strict=True):
             if table is None:
                 leaf.value[..., lanes] = values
             else:
                 put_back(table, lanes, action, values)
+
         if self._n_arms:  # such an agent replaces no array
             return
         for leaf, _ in self._arrays:  # a new array in the place of an old one needs the old entries, too
-            now = part(leaf.holder, leaf.name)
-            if now is not leaf.value and isinstance(now, np.ndarray) and now.shape == leaf.value.shape:
-                now[..., lanes] = leaf.value[..., lanes]
+            current = part(leaf.holder, leaf.name)
+            if current is not leaf.value and isinstance(current, np.ndarray) and current.shape == leaf.value.shape:
+                current[..., lanes] = leaf.value[..., lanes]
 
     def _check_restorable(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         """Refuse an agent whose update changes state that cannot be restored: lists, objects, other axes.
@@ -124,6 +128,7 @@ class MaskedUpdate:
             "some rewards are delayed or missing: keep its state in arrays whose last axis is the replication, or "
             "define update_some(t, action, feedback, seen)"
         )
+
         low, high = self._problem.reward_range or (0.0, 1.0)
         n_arms = self._problem.n_arms
         other_action = np.where(seen, action, (action + 1) % n_arms)
@@ -134,26 +139,28 @@ class MaskedUpdate:
             other_feedback = SparseFeedback(other_feedback.reward, feedback.regret, lists=lists, n_arms=n_arms)
         elif feedback.observations is not None:
             other_feedback.observations = feedback.observations + ~seen
+
         rounds = (action, feedback), (other_action, other_feedback)
         before = {leaf.path: leaf.value for leaf in leaves(self._agent)}
         after: list[dict[Any, Any]] = []
         for arguments in rounds:
             try:
-                twin = copy.deepcopy(self._agent)
+                clone = copy.deepcopy(self._agent)
             except Exception as error:
                 raise PlayError(f"{name} cannot be copied, and {remedy}") from error
-            twin.update(t, *copy.deepcopy(arguments))
-            after.append({leaf.path: leaf.value for leaf in leaves(twin)})
+            clone.update(t, *copy.deepcopy(arguments))
+            after.append({leaf.path: leaf.value for leaf in leaves(clone)})
+
         for path in after[0].keys() | after[1].keys():
             states: list[Any] = [state.get(path) for state in (before, *after)]
             if all(getattr(state, "shape", ())[-1:] == (self._size,) for state in states):
-                states = [state[..., seen] for state in states]  # the rest is put back
-            if self._may_be_per_replication(path, states[1]) and not _same(*states[1:]):
-                does = "changes" if path in before else "grows"
-                raise PlayError(f"{name}.{path[0]} {does} with each update, but {remedy}")
+                states = [state[..., seen] for state in states]  # the other lanes are restored
+            if self._may_be_per_replication(path, states[1]) and not _are_equal(*states[1:]):
+                verb = "changes" if path in before else "grows"
+                raise PlayError(f"{name}.{path[0]} {verb} with each update, but {remedy}")
 
     def _may_be_per_replication(self, path: tuple[Any, ...], value: Any) -> bool:
-        """Whether a part of the state may hold data of single replications: a shared number or scratch does not."""
+        """Return whether a value may hold data of single replications, unlike a shared number or scratch array."""
         if any(isinstance(name, int) for name in path):
             return True
         if isinstance(value, np.ndarray):
@@ -161,13 +168,13 @@ class MaskedUpdate:
         return not isinstance(value, int | float | str | np.generic)
 
     def _find_arrays(self) -> Iterator[tuple[Leaf, Words | None]]:
-        """Every array whose last axis is the replication, and its memory as a table for `put_aside`, if it is one."""
+        """Yield each array whose last axis is the replication, with a view for `put_aside` where possible."""
         for leaf in leaves(self._agent):
             array = leaf.value
             if isinstance(array, np.ndarray) and array.shape[-1:] == (self._size,) and array.flags.writeable:
                 rows = self._n_arms if array.shape[-2:-1] == (self._n_arms,) else 1
-                of_words = array.itemsize == 8 and array.flags.c_contiguous
-                yield leaf, array.view(np.uint64).reshape(-1, rows, self._size) if of_words else None
+                is_viewable = array.itemsize == 8 and array.flags.c_contiguous
+                yield leaf, array.view(np.uint64).reshape(-1, rows, self._size) if is_viewable else None
 
 
 def _find_own_masked_update(agent: Agent) -> Callable[[int, IntArray, Feedback, BoolArray], None] | None:
@@ -192,8 +199,8 @@ def _skips_overridden_update(agent: Agent) -> bool:
     return code is not None and hasattr(type(agent), "update_some") and "update" not in code.co_names
 
 
-def _same(a: Any, b: Any) -> bool:
-    """Whether two parts of a state are equal; True if they cannot be compared, as open files cannot."""
+def _are_equal(a: Any, b: Any) -> bool:
+    """Return whether two parts of a state are equal; True if they cannot be compared, as open files cannot."""
     with suppress(Exception):
         return pickle.dumps(a) == pickle.dumps(b)
     return True

@@ -24,10 +24,10 @@ class DelayedRewards(NamedTuple):
     """Rewards that arrive in this round: at most one per replication, or any number with ``lanes``.
 
     Attributes:
-        action, reward: Of the plays, (B,), or (n,) with ``lanes``.
+        action, reward: The arms played and their rewards, (B,), or (n,) with ``lanes``.
         notes: Saved state of their rounds, arrays (.., B).
-        arrived: Where there is a play, (B,); None for everywhere. Elsewhere the rest is valid, but means nothing.
-        lanes: Replication of each play, (n,); None for one of each.
+        arrived: Mask of the replications with a reward, (B,); None for all. The others hold valid dummy values.
+        lanes: Replication of each play, (n,); None for one play per replication.
     """
 
     action: IntArray
@@ -100,9 +100,9 @@ class PendingBuffer(NamedTuple):
     """
 
     entries: IntArray  # replication, arm, and the bits of the reward and the notes, (S, _BLOCK_SIZE, 2 + n)
-    after: IntArray  # next block of the round, and last the first empty block, where -1 is none, (S + 1,)
+    after: IntArray  # each block's successor, or -1; the last entry is the first free block, (S + 1,)
     block: IntArray  # last block of each round, (T + 1,)
-    number: IntArray  # of plays whose rewards arrive in each round, (T + 1,)
+    number: IntArray  # number of plays whose rewards arrive in each round, (T + 1,)
 
 
 _BLOCK_SIZE = 32
@@ -113,7 +113,7 @@ def send(
     entries: IntArray, after: IntArray, block: IntArray, number: IntArray,
     t: int, delay: FloatArray, action: IntArray, values: IntArray, first: int,
 ) -> int:  # fmt: skip  # arguments in rows that belong together
-    """Store the plays of round t, from replication ``first`` on; return the one for which there is no block."""
+    """Store the plays of round t from lane ``first`` on. Return the lane at which the blocks ran out, or B."""
     for b in range(first, action.size):
         if not delay[b] < number.size - t:
             continue
@@ -140,7 +140,7 @@ def send(
 
 @kernel
 def receive(entries: IntArray, after: IntArray, block: int, plays: IntArray) -> None:
-    """Copy the plays of a round, of which the last block is given, as columns (2 + n, m), and empty its blocks."""
+    """Copy a round's plays into the columns (2 + n, m), and free its blocks. ``block`` is the round's last block."""
     at = after[unsigned(block)]
     after[unsigned(block)] = after[-1]
     after[-1] = at
@@ -154,11 +154,11 @@ def receive(entries: IntArray, after: IntArray, block: int, plays: IntArray) -> 
 
 
 @kernel
-def turns_of(lanes: IntArray, size: int) -> tuple[IntArray, int]:
-    """Deal out plays, given by their replications (n,): first plays of each replication, then second ones, and so on.
+def assign_turns(lanes: IntArray, size: int) -> tuple[IntArray, int]:
+    """Group plays into turns by their lanes (n,): each replication's first play, then its second, and so on.
 
     Returns:
-        The index of the play for each turn and replication, (turns, B), or -1; and how many turns lack none.
+        The index of the play for each turn and replication, (turns, B), or -1; and the number of full turns.
     """
     plays = np.zeros(size, dtype=np.int64)
     for lane in lanes:
@@ -174,7 +174,7 @@ def turns_of(lanes: IntArray, size: int) -> tuple[IntArray, int]:
 
 @kernel
 def take_turn(plays: IntArray, turn: IntArray) -> IntArray:
-    """The columns of (n, m) that a turn (B,) names, and for -1 the first; ``np.take`` needs three times as long."""
+    """Select the columns of (n, m) for a turn (B,), and column 0 for -1. ``np.take`` is three times slower."""
     taken = np.empty((len(plays), turn.size), dtype=np.int64)
     for j in range(len(plays)):
         for b in range(turn.size):
@@ -206,11 +206,13 @@ class RandomDelayQueue:
         delay, reward = self._arrivals.delays(t, reward, self._stream)
         values = reward[None].view(np.int64)
         if notes:
-            values = np.concatenate([values, *map(_bits, notes)])
+            values = np.concatenate([values, *map(_encode_note, notes)])
+
         if len(self._notes) < len(notes):
-            ends = np.cumsum([3, *(len(_bits(note)) for note in notes)]).tolist()
-            rows = [slice(*both) for both in pairwise(ends)]
-            self._notes = [(own, note.dtype, note.shape) for own, note in zip(rows, notes, strict=True)]
+            ends = np.cumsum([3, *(len(_encode_note(note)) for note in notes)]).tolist()
+            rows = [slice(*bounds) for bounds in pairwise(ends)]
+            self._notes = [(note_rows, note.dtype, note.shape) for note_rows, note in zip(rows, notes, strict=True)]
+
         first = 0
         while (first := send(*self._pending, t, delay, action, values, first)) < action.size:
             self._add_blocks(2 + len(values))
@@ -218,18 +220,23 @@ class RandomDelayQueue:
     def receive(self, t: int) -> Iterator[DelayedRewards]:
         """Yield the rewards that arrive in round t, in the order of their plays."""
         pending = self._pending
-        if not (n := int(pending.number[t])):
+        n = int(pending.number[t])
+        if not n:
             return
+
         plays = np.empty((pending.entries.shape[2], n), dtype=np.int64)
         receive(pending.entries, pending.after, int(pending.block[t]), plays)
         if not self._in_turns:
             yield DelayedRewards(plays[1], plays[2].view(np.float64), lanes=plays[0])
             return
-        turns, complete = turns_of(plays[0], self._stream.size)
+
+        turns, complete = assign_turns(plays[0], self._stream.size)
         for number, turn in enumerate(turns):
-            own = take_turn(plays, turn)
-            notes = [_value(own[rows], dtype).reshape(shape) for rows, dtype, shape in self._notes]
-            yield DelayedRewards(own[1], own[2].view(np.float64), notes, None if number < complete else turn >= 0)
+            selected = take_turn(plays, turn)
+            notes = [_decode_note(selected[rows], dtype).reshape(shape) for rows, dtype, shape in self._notes]
+            yield DelayedRewards(
+                selected[1], selected[2].view(np.float64), notes, None if number < complete else turn >= 0
+            )
 
     def _add_blocks(self, width: int) -> None:
         """Make room for twice as many plays."""
@@ -242,16 +249,16 @@ class RandomDelayQueue:
         self._pending = PendingBuffer(room, links, *rounds)
 
 
-def _bits(note: NDArray[Any]) -> IntArray:
-    """Numbers or sparse entries (.., B) as the bits of (n, B)."""
+def _encode_note(note: NDArray[Any]) -> IntArray:
+    """Reinterpret numbers or sparse entries (.., B) as int64 of shape (n, B)."""
     rows = np.ascontiguousarray(note).reshape(-1, note.shape[-1])
     if rows.dtype.names:  # an entry has several words, which all belong to its lane
         return np.ascontiguousarray(rows.T).view(np.int64).T
     return (rows if rows.itemsize == 8 else rows.astype(np.float64)).view(np.int64)
 
 
-def _value(bits: IntArray, dtype: np.dtype[Any]) -> NDArray[Any]:
-    """The inverse of `_bits`."""
+def _decode_note(bits: IntArray, dtype: np.dtype[Any]) -> NDArray[Any]:
+    """Restore an array from the result of `_encode_note`."""
     if dtype.names:
         return np.ascontiguousarray(np.ascontiguousarray(bits.T).view(dtype).T)
     return bits.view(dtype) if dtype.itemsize == 8 else bits.view(np.float64).astype(dtype)

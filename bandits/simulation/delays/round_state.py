@@ -26,11 +26,11 @@ def _copy_played(table: NDArray[Any], action: IntArray, played: NDArray[Any]) ->
 class RoundState:
     """Saves the state of a round, and restores it before the delayed update.
 
-    It saves the arrays that the agent names in ``remembers``, or else the context, with which `act` is called again.
+    The state is the arrays that the agent names in ``remembers``, or else the context for a second call of `act`.
 
     Args:
         agent: The agent.
-        problem: The problem that it plays.
+        problem: The agent's problem.
 
     Attributes:
         played_arm_only: Whether the agent learns from the entries of the played arm alone.
@@ -39,12 +39,12 @@ class RoundState:
     def __init__(self, agent: Agent, problem: Problem) -> None:
         self._agent = agent
         self._n_arms = problem.n_arms
-        can = Abilities.of(agent)
-        self.played_arm_only = can.remembers_played_arm_only
-        self._names = can.remembers
+        abilities = Abilities.of(agent)
+        self.played_arm_only = abilities.remembers_played_arm_only
+        self._names = abilities.remembers
         if self._names is None and problem.context is None:
             self._names = ()
-        paths = (name.split(".") for name in self._names or ())  # a wrapper names those of the agent in it
+        paths = (name.split(".") for name in self._names or ())  # a wrapper has dotted paths into its inner agent
         self._where = [(reduce(getattr, holders, agent), name) for *holders, name in paths]
 
     @property
@@ -58,7 +58,7 @@ class RoundState:
         return self._names is None
 
     def notes(self, context: Any, action: IntArray | None = None) -> list[NDArray[Any]]:
-        """Return the arrays to keep of the round in which the agent has just acted. They may change: copy them.
+        """Return the arrays to save from the round just played. The caller must copy them.
 
         Args:
             context: The context of the round.
@@ -69,9 +69,9 @@ class RoundState:
         notes = [getattr(holder, name) for holder, name in self._where]
         if action is None or not self.played_arm_only:
             return notes
-        return [self._of_arm(note, action) for note in notes]
+        return [self._select_played_arm(note, action) for note in notes]
 
-    def _of_arm(self, note: NDArray[Any], action: IntArray) -> NDArray[Any]:
+    def _select_played_arm(self, note: NDArray[Any], action: IntArray) -> NDArray[Any]:
         """Reduce an array (.., K, B) to the entries of the arm played, (.., 1, B)."""
         if note.dtype.names or note.shape[-2:-1] != (self._n_arms,):  # a sparse context has no axis of arms
             return note
@@ -81,7 +81,7 @@ class RoundState:
         return played.reshape(*note.shape[:-2], 1, -1)
 
     def remind(self, t: int, notes: Sequence[NDArray[Any]]) -> Sequence[NDArray[Any]]:
-        """Restore the state for an update that counts as that of round t; return what else there is in ``notes``."""
+        """Restore the state for an update in round t, and return the remaining ``notes``."""
         if self._names is None:
             self._agent.act(t, notes[0])
             return notes[1:]

@@ -21,6 +21,7 @@ import numpy as np
 from ...errors import BadParameter
 from ...io.tables.number_files import ENDINGS, read_numbers
 from ...numerics.arrays import FloatArray
+from ...numerics.streams import Stream
 
 NEVER = 2**62  # later than any round
 
@@ -58,8 +59,8 @@ class Arrivals:
     @staticmethod
     def of(parameters: Mapping[str, Any]) -> Arrivals | None:
         """Return the delay model among the parameters of an environment; None if they have none."""
-        own = {field.name: parameters[field.name] for field in fields(Arrivals) if field.name in parameters}
-        return Arrivals(**own) if own else None
+        given = {field.name: parameters[field.name] for field in fields(Arrivals) if field.name in parameters}
+        return Arrivals(**given) if given else None
 
     @staticmethod
     def resolve(given: Mapping[str, Any]) -> dict[str, Any]:
@@ -71,7 +72,7 @@ class Arrivals:
 
     @cached_property
     def _listed(self) -> FloatArray | None:
-        """The delays to draw from, (n,); None for exponential ones."""
+        """The delays to draw from, (n,); None for exponential delays."""
         return None if isinstance(self.delay, str) else np.atleast_1d(np.asarray(self.delay, dtype=np.float64))
 
     @cached_property
@@ -115,7 +116,7 @@ class Arrivals:
 
     @property
     def usual(self) -> float:
-        """Rounds within which nearly all rewards arrive, to choose sizes by."""
+        """Rounds within which nearly all rewards arrive, for choosing batch sizes."""
         if self._listed is None:
             most = 4.0 * self.mean  # 98 % of exponential delays
         else:
@@ -125,7 +126,7 @@ class Arrivals:
 
     @property
     def share_seen(self) -> float | None:
-        """Share of the plays whose rewards agents ever learn; None for none, or where that depends on the reward."""
+        """Share of the plays whose rewards agents ever learn; None if 0, or if the share depends on the reward."""
         never = 0.0
         latest = math.inf
         if self._listed is not None:
@@ -136,15 +137,15 @@ class Arrivals:
         return (1.0 - self.missing) * (1.0 - never) or None
 
     def end_of_batch(self, t: int) -> int:
-        """The round in which an agent gets what has arrived in round t."""
+        """Return the round in which the agent receives a reward that has arrived in round t."""
         return -(-t // self.batch_every) * self.batch_every
 
-    def delays(self, t: int, reward: FloatArray, stream: Any) -> tuple[FloatArray, FloatArray]:
-        """Rounds until the rewards of round t arrive, infinity for never, and what arrives: both (B,).
+    def delays(self, t: int, reward: FloatArray, stream: Stream) -> tuple[FloatArray, FloatArray]:
+        """Return the delays of round t, with infinity for never, and the rewards after censoring: both (B,).
 
         A fraction of a round does not count.
         """
-        delay = self._drawn(t, stream)
+        delay = self._draw_delays(t, stream)
         if self.window is not None:
             converted = (reward > 0.0) & (np.floor(delay) <= self.window)
             delay = np.where(converted, delay, float(self.window))
@@ -155,7 +156,7 @@ class Arrivals:
             delay = np.ceil((t + np.floor(delay)) / self.batch_every) * self.batch_every - t
         return delay, reward
 
-    def _drawn(self, t: int, stream: Any) -> FloatArray:
+    def _draw_delays(self, t: int, stream: Stream) -> FloatArray:
         """Draw the delays, (B,), before the window, missing rewards and batches apply."""
         if self._listed is None:
             return np.asarray(self.mean * stream.exponential(t))

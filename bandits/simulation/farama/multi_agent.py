@@ -30,6 +30,7 @@ class ParallelBanditEnv(ParallelEnv):  # type: ignore[misc]  # PettingZoo has no
                 f"{environment.label} has sleeping arms or side observations for each learner, which this adapter "
                 "does not pass on: use simulate or step_through"
             )
+
         self.metadata = {"name": f"bandits_{environment.name}", "render_modes": []}
         self.possible_agents = [f"learner_{i}" for i in range(n_learners)]
         self.agents: list[str] = []
@@ -37,18 +38,18 @@ class ParallelBanditEnv(ParallelEnv):  # type: ignore[misc]  # PettingZoo has no
         self.action_spaces = {name: self._play.action_space() for name in self.possible_agents}
 
     def observation_space(self, agent: str) -> Space[Any]:
-        """The observations of a learner."""
+        """Return the observations of a learner."""
         return self.observation_spaces[agent]
 
     def action_space(self, agent: str) -> Space[Any]:
-        """The arms of a learner."""
+        """Return the arms of a learner."""
         return self.action_spaces[agent]
 
     def reset(self, seed: int | None = None, options: dict[str, Any] | None = None) -> tuple[ByAgent, ByAgent]:
         """Start replication 0 of a seed, or the next replication."""
         self._play.start(seed)
         self.agents = list(self.possible_agents)
-        return self._observations(), {name: self._play.arms_info() for name in self.agents}
+        return self._split_observations(), {name: self._play.arms_info() for name in self.agents}
 
     def step(self, actions: ByAgent) -> tuple[ByAgent, ByAgent, ByAgent, ByAgent, ByAgent]:
         """Play one round, with an arm for every learner."""
@@ -57,17 +58,19 @@ class ParallelBanditEnv(ParallelEnv):  # type: ignore[misc]  # PettingZoo has no
             raise UsageError(f"{missing[0]} has no action: every learner plays in every round")
         for name in names:
             self._play.check(actions.get(name), self.action_spaces[name])
+
         rewards, shared = self._play.step([actions[name] for name in names])
         infos = {
             name: {key: float(values[i]) for key, values in shared.items()} | self._play.arms_info()
             for i, name in enumerate(names)
         }
+
         terminated, truncated = (dict.fromkeys(names, ends) for ends in self._play.ends())
         self.agents = [] if any(self._play.ends()) else self.agents
-        return self._observations(), dict(zip(names, rewards, strict=True)), terminated, truncated, infos
+        return self._split_observations(), dict(zip(names, rewards, strict=True)), terminated, truncated, infos
 
-    def _observations(self) -> ByAgent:
-        """The observation of each learner. PettingZoo's checks expect NumPy's types, which have a dtype."""
+    def _split_observations(self) -> ByAgent:
+        """Return the observation of each learner. PettingZoo's checks expect NumPy's types, which have a dtype."""
         if self._play.problem.context is not None and self._play.problem.context_per_learner:
             contexts = self._play.observation()
             return {name: contexts[..., i].copy() for i, name in enumerate(self.possible_agents)}

@@ -20,7 +20,7 @@ from ...interfaces import (
 from ...numerics.streams import Streams
 from ...problem import SparseFeedback
 from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
-from ...protocol import Feedback, Problem, Traits
+from ...protocol import Environment, Feedback, Problem, Traits
 from ...text.wording import shortened
 from ..loop import MIN_LANES
 from ..observation_checks import guard_step
@@ -29,17 +29,17 @@ from ..unbatched import build_batched
 from ..validation import RoundValidator
 
 _LARGE = float(np.finfo(np.float32).max)  # bounds features of unknown range: Gymnasium warns of infinity
-_STEPPED = (
+_SUPPORTED = (
     ONE_ARM_ONE_REWARD
     | DENSE_CONTEXTS
     | {Feature.MULTI_AGENT, Feature.EPISODES, Feature.POINTS, Feature.SLEEPING_ARMS, Feature.BUDGETS}
     | {Feature.SLATES, Feature.FEASIBLE_SLATES, Feature.SIDE_OBSERVATIONS, Feature.UNCERTAIN_GRAPH}
 )
-_WHY_NOT_STEPPED = {Feature.SPARSE_CONTEXTS: "sparse contexts fit none of its spaces. Use a dense table"}
+_WHY_UNSUPPORTED = {Feature.SPARSE_CONTEXTS: "sparse contexts fit none of its spaces. Use a dense table"}
 
 
 class Replications:
-    """Plays one replication after the other. Each is lane 0 of the least batch, so it has the bits of a simulation.
+    """Plays replications one by one, each as lane 0 of the smallest batch, with the same bits as a simulation.
 
     Attributes:
         problem: The problem of the current replication.
@@ -51,30 +51,36 @@ class Replications:
 
     def __init__(self, spec: Spec, horizon: int | None) -> None:
         if not isinstance(spec, Spec) or spec.kind != "environment":
-            raise BadParameter(f"expected an environment, such as environment('river_swim'), got {_brief(spec)}")
+            raise BadParameter(
+                f"expected an environment, such as environment('river_swim'), got {_format_briefly(spec)}"
+            )
         self._spec = spec
         self._seed = secrets.randbits(64)
         self._replication = -1
-        self._environment = _with_dense_contexts(build_batched(spec, Streams(0, MIN_LANES)))
+        self._environment = _request_dense_contexts(build_batched(spec, Streams(0, MIN_LANES)))
         self.problem: Problem = self._environment.problem
         traits = Traits.of(self._environment)
         horizon = self.problem.episode if horizon is None else horizon
+
         if isinstance(horizon, bool) or not isinstance(horizon, int | np.integer) or not 1 <= horizon < 2**32:
-            raise BadParameter(f"horizon must be a number of rounds, such as horizon=1000, got {_brief(horizon)}")
+            raise BadParameter(
+                f"horizon must be a number of rounds, such as horizon=1000, got {_format_briefly(horizon)}"
+            )
         if horizon > (traits.most_rounds or horizon):
             raise BadParameter(f"the data of {spec.label} hold {traits.most_rounds:,} rounds: shorten the horizon")
         if spec.arrivals is not None:
             raise BadParameter(f"{spec.label} delays or loses rewards, but a step returns its own: leave that out")
         if supports(self._environment, SupportsRejection) and self.problem.context is not None:
             raise BadParameter(f"{spec.label} rejects actions, which a step cannot do: for a log, use click_model")
-        if reason := self.problem.why_unsupported(_STEPPED, _WHY_NOT_STEPPED):
+        if reason := self.problem.why_unsupported(_SUPPORTED, _WHY_UNSUPPORTED):
             raise BadParameter(f"{spec.label} cannot be an environment of Gymnasium: {reason}")
+
         self._horizon = int(horizon)
         self._knows_regret = not traits.regret_unknown
         self._t = self._horizon + 1  # the round to play next
 
     def observation_space(self) -> Space[Any]:
-        """The state of an MDP, the context, or the constant 0."""
+        """Return the space of an MDP's states, of the contexts, or of the constant 0."""
         context = self.problem.context
         if context is None or self._has_finite_states():
             return spaces.Discrete(1 if context is None else context.n_features)
@@ -82,7 +88,7 @@ class Replications:
         return spaces.Box(*(context.feature_range or (-_LARGE, _LARGE)), shape=shape, dtype=np.float64)
 
     def action_space(self) -> Space[Any]:
-        """An arm, a point, an arm for each position of a slate, or the number of a feasible slate."""
+        """Return the space of arms, of points, of slates, or of the numbers of the feasible slates."""
         problem = self.problem
         if problem.box is not None:
             return spaces.Box(problem.box[:, 0], problem.box[:, 1], dtype=np.float64)
@@ -100,11 +106,13 @@ class Replications:
         else:
             seed %= 2**64  # Gymnasium draws seeds of 128 bits
             replication = 0
-        self._environment = _with_dense_contexts(self._spec.build(Streams(seed, MIN_LANES, replication)))
+
+        self._environment = _request_dense_contexts(self._spec.build(Streams(seed, MIN_LANES, replication)))
         self._seed = seed
         self._replication = replication
         self.problem = self._environment.problem
         self._step = guard_step(self._environment)
+
         if supports(self._environment, SupportsBegin):
             self._environment.begin(self._horizon)
         if self.problem.box is not None and supports(self._environment, SupportsWatch):
@@ -118,7 +126,7 @@ class Replications:
         self._available = None if self.problem.absent is None else ~self.problem.absent(self._t)
 
     def observation(self) -> Any:
-        """The observation of the next round; if there is none, that of the last one."""
+        """Return the observation of the next round, or of the last round once the horizon is reached."""
         if self.problem.context is None:
             return 0
         if self._has_finite_states():
@@ -126,12 +134,12 @@ class Replications:
         return self._context[..., 0].copy()
 
     def _has_finite_states(self) -> bool:
-        """Whether the context is the one-hot state of an MDP."""
+        """Return whether the context is the one-hot state of an MDP."""
         context = self.problem.context
         return self.problem.episode is not None and context is not None and context.shape is None
 
     def arms_info(self) -> dict[str, Any]:
-        """The arms of the next round: ``action_mask`` where they sleep, and ``renewed``, the one that was replaced."""
+        """Return ``action_mask`` for sleeping arms and ``renewed`` for a replaced arm, in the next round."""
         info: dict[str, Any] = {}
         if self._available is not None:
             info["action_mask"] = self._available[:, 0].astype(np.int8)
@@ -146,14 +154,14 @@ class Replications:
             raise UsageError("no episode is running: call reset() first")
         is_sequence = space.shape and isinstance(action, list | tuple)
         if (np.asarray(action) if is_sequence else action) not in space:
-            raise BadParameter(f"the action must lie in {_brief(space)}, got {_brief(action)}")
+            raise BadParameter(f"the action must lie in {_format_briefly(space)}, got {_format_briefly(action)}")
 
     def step(self, action: Any) -> tuple[Any, dict[str, Any]]:
         """Play an action of `action_space`, or one for each learner. Returns the reward and the other feedback."""
-        arms = self._arms(np.asarray(action))
+        arms = self._broadcast_action(np.asarray(action))
         feedback = self._validator.feedback(self._step(self._t, arms))
         reward = feedback.reward[..., 0].tolist()
-        info = self._info(feedback)
+        info = self._build_info(feedback)
         if self._available is not None:
             info["played"] = arms[..., 0].tolist()
         self._t += 1
@@ -162,33 +170,35 @@ class Replications:
         return reward, info
 
     def _is_inside_episode(self) -> bool:
-        """Whether the next round is in the same episode of an MDP: after a truncation, learners bootstrap from it."""
+        """Return whether the next round continues an MDP's episode. After a truncation, learners bootstrap from it."""
         return self.problem.episode is not None and (self._t - 1) % self.problem.episode != 0
 
     def ends(self) -> tuple[bool, bool]:
-        """Terminated, at the end of the problem's own episode or single round; truncated, at any other horizon."""
-        over = self._t > self._horizon
-        own = self._horizon == (self.problem.episode or 1)
-        return over and own, over and not own
+        """Return (terminated, truncated). A horizon terminates only if it is the episode length, or 1 for bandits."""
+        is_over = self._t > self._horizon
+        is_natural_end = self._horizon == (self.problem.episode or 1)
+        return is_over and is_natural_end, is_over and not is_natural_end
 
-    def _arms(self, action: Any) -> Any:
-        """The action in every lane, as the environment takes it. The next available arm stands in for an absent one."""
+    def _broadcast_action(self, action: Any) -> Any:
+        """Repeat an action in every lane. An absent arm is replaced by the next available arm."""
         problem = self.problem
         if problem.box is not None:
             self.point = np.repeat(action.astype(np.float64)[:, None], MIN_LANES, axis=1)
             return np.zeros(MIN_LANES, dtype=np.int64)
+
         if problem.lists is not None:
             action = problem.lists[action]
         elif problem.n_places is not None:  # an arm that is named twice is shown once
             action = np.array([*dict.fromkeys(action.tolist()), *[-1] * problem.n_places][: problem.n_places])
+
         arms = np.repeat(action.astype(np.int64)[..., None], MIN_LANES, axis=-1)
         if self._available is not None:
             for b, available in enumerate(np.broadcast_to(self._available, (problem.n_arms, MIN_LANES)).T):
-                there = np.flatnonzero(available)
-                arms[..., b] = np.where(action < 0, -1, there[np.searchsorted(there, action) % there.size])
+                awake = np.flatnonzero(available)
+                arms[..., b] = np.where(action < 0, -1, awake[np.searchsorted(awake, action) % awake.size])
         return arms
 
-    def _info(self, feedback: Feedback) -> dict[str, Any]:
+    def _build_info(self, feedback: Feedback) -> dict[str, Any]:
         info = {"regret": feedback.regret[..., 0].tolist()} if self._knows_regret else {}
         if feedback.observations is not None:
             info["observations"] = seen = feedback.observations[..., 0].copy()
@@ -201,7 +211,7 @@ class Replications:
         return info
 
 
-def _with_dense_contexts(environment: Any) -> Any:
+def _request_dense_contexts(environment: Environment) -> Environment:
     """Switch an environment with sparse contexts to its dense view, if it has one."""
     context = environment.problem.context
     if context is not None and context.sparse and supports(environment, SupportsContextForms):
@@ -209,5 +219,5 @@ def _with_dense_contexts(environment: Any) -> Any:
     return environment
 
 
-def _brief(value: Any) -> str:
+def _format_briefly(value: object) -> str:
     return shortened(" ".join(repr(value).split()), 60)

@@ -21,7 +21,7 @@ from ..delays.round_state import RoundState
 from ..validation import RoundValidator
 from .single_learner import make_streams, narrow_feedback, narrow_problem
 
-_LANES = 2  # the least batch; the second lane repeats the first
+_LANES = 2  # the smallest batch; the second lane repeats the first
 
 
 class _Pending(NamedTuple):
@@ -114,8 +114,8 @@ class ArrivingCopies:
         if self._inbox.is_delayed:
             notes = [note.copy() for note in copy.round_state.notes(copy.context, arm)]
         copy.context = None
-        own = Feedback(np.empty(_LANES), np.full(_LANES, np.nan))
-        return _Pending(narrow_feedback(self._problem, feedback, own, lambda each: _select_lane(each, lane)), notes)
+        blank = Feedback(np.empty(_LANES), np.full(_LANES, np.nan))
+        return _Pending(narrow_feedback(self._problem, feedback, blank, lambda array: _select_lane(array, lane)), notes)
 
     def _find_copy(self, learner: int, lane: int) -> _Copy:
         """Return the copy that plays for a learner in a replication; build it if it is new."""
@@ -145,5 +145,5 @@ class _OneLane(NamedTuple):
 
 
 def _select_lane(values: NDArray[Any], lane: int) -> NDArray[Any]:
-    """Return one replication of an array (.., B) as a least batch."""
+    """Return one replication of an array (.., B) as a batch of the smallest size."""
     return values[..., lane : lane + 1].repeat(_LANES, axis=-1)

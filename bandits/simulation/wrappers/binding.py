@@ -1,7 +1,7 @@
 """Argument binding for plain classes: decide by name which value each parameter of a user's function gets.
 
-A *role* is a value that the engine can pass, such as "arm" or "reward". A parameter has a role if its name is a usual
-one for it. Else it may have one by its position, where the documented order leaves no doubt.
+A *role* is a value that the engine can pass, such as "arm" or "reward". A parameter gets a role if it has one of the
+role's usual names, or else by position, where the documented order leaves no doubt.
 """
 
 from __future__ import annotations
@@ -56,8 +56,8 @@ class Call:
     """The arguments of a function: the role of each parameter that the engine fills.
 
     Attributes:
-        positional: Roles of its first parameters, in order.
-        keywords: Roles of its other parameters, by name.
+        positional: Roles of the first parameters, in order.
+        keywords: Roles of the other parameters, by name.
         names: The parameter's name for each of these roles.
         required: The roles whose parameters have no default.
     """
@@ -72,7 +72,7 @@ class Call:
         """Return the call that gives the parameters these roles, which are listed by the parameter's name."""
         keywords = dict(roles)
         positional = []
-        for parameter in by_position(parameters):
+        for parameter in select_positional(parameters):
             if parameter.name not in keywords:
                 break
             positional.append(keywords.pop(parameter.name))
@@ -93,7 +93,7 @@ class Call:
             more[name] = values[role]
         return function(*[values[role] for role in self.positional], **more)
 
-    def on_lanes(
+    def call_on_lanes(
         self,
         name: str,
         objects: Sequence[Any],
@@ -106,16 +106,16 @@ class Call:
         Args:
             name: Name of the method.
             objects: The object of each lane.
-            switch: The switch of their generators.
+            switch: Switches between the objects' global generators.
             lanes: The lanes whose objects are called.
             columns: For each role, its value in each of these lanes.
         """
-        positional = _rows([columns[role] for role in self.positional])
+        positional = _zip_columns([columns[role] for role in self.positional])
         calls = zip(lanes, positional, strict=False)
         if not self.keywords:
             return switch.collect(lanes, (getattr(objects[lane], name)(*arguments) for lane, arguments in calls))
 
-        named = _rows([columns[role] for role in self.keywords.values()])
+        named = _zip_columns([columns[role] for role in self.keywords.values()])
         results = (
             getattr(objects[lane], name)(*arguments, **dict(zip(self.keywords, values, strict=True)))
             for (lane, arguments), values in zip(calls, named, strict=False)
@@ -123,7 +123,7 @@ class Call:
         return switch.collect(lanes, results)
 
 
-def _rows(columns: Sequence[Iterable[Any]]) -> Iterable[tuple[Any, ...]]:
+def _zip_columns(columns: Sequence[Iterable[Any]]) -> Iterable[tuple[Any, ...]]:
     """Return the rows of some columns; without a column, empty rows."""
     return zip(*columns, strict=False) if columns else repeat(())
 
@@ -133,32 +133,33 @@ def bind_method(function: Callable[..., Any], order: Sequence[str], others: Sequ
 
     Args:
         function: A method of the user's object.
-        order: The roles of its documented form, such as ``("arm", "reward")``.
-        others: Further roles, which it gets only by name.
+        order: The roles of the documented form, such as ``("arm", "reward")``.
+        others: Further roles, which are bound only by name.
 
     Raises:
         BadParameter: A parameter without a default has no role.
     """
     parameters = parameters_of(function, order)
-    roles = named_roles(parameters, [*order, *others])
-    positional = by_position(parameters)
+    roles = match_roles_by_name(parameters, [*order, *others])
+    positional = select_positional(parameters)
     if len(positional) >= len(order):
-        roles = _without_namesakes(roles, positional, order)
+        roles = _drop_accidental_roles(roles, positional, order)
         for parameter, role in zip(positional, order, strict=False):
             is_open = roles.get(parameter.name) in (None, "features")  # the x of update(arm, x) is the reward
             if is_open and role not in roles.values():
                 roles[parameter.name] = role
+
     for parameter in parameters:
         if is_required(parameter) and parameter.name not in roles:
             known = ", ".join(role for role in (*order, *others) if role not in ("loss", "features", "maximised"))
             raise BadParameter(
-                f"{written_call(function)} has the parameter '{parameter.name}', whose meaning is unknown: give it a "
-                f"default, or one of the names {known}"
+                f"{format_signature(function)} has the parameter '{parameter.name}', whose meaning is unknown: give it "
+                f"a default, or one of the names {known}"
             )
     return Call.of(parameters, roles)
 
 
-def _without_namesakes(
+def _drop_accidental_roles(
     roles: Mapping[str, str], positional: Sequence[Parameter], order: Sequence[str]
 ) -> dict[str, str]:
     """Return the roles without those that a parameter has only by the accident of its name.
@@ -187,30 +188,31 @@ def parameters_of(function: Callable[..., Any], order: Sequence[str]) -> list[Pa
         parameters = [Parameter("args", Parameter.VAR_POSITIONAL)]
     named = [p for p in parameters if p.kind not in (p.VAR_POSITIONAL, p.VAR_KEYWORD)]
     if any(p.kind is p.VAR_POSITIONAL for p in parameters):
-        taken = named_roles([p for p in named if p.kind is not p.KEYWORD_ONLY], order).values()
-        n = len(by_position(named))
+        taken = match_roles_by_name([p for p in named if p.kind is not p.KEYWORD_ONLY], order).values()
+        n = len(select_positional(named))
         named[n:n] = [Parameter(role, Parameter.POSITIONAL_ONLY) for role in order[n:] if role not in taken]
     return named
 
 
-def named_roles(parameters: Sequence[Parameter], roles: Sequence[str]) -> dict[str, str]:
+def match_roles_by_name(parameters: Sequence[Parameter], roles: Sequence[str]) -> dict[str, str]:
     """Return the roles that the parameters have by their names, as a dict from name to role.
 
-    Of several candidates for a role, one without a default wins, and then a word against a letter. A tie gives none.
+    Among several candidates for a role, a required parameter wins, and then a word beats a single letter. A tie leaves
+    the role unassigned.
     """
 
     def rank(parameter: Parameter) -> tuple[bool, bool]:
         return not is_required(parameter), len(parameter.name) == 1
 
-    found = {}
+    role_by_name = {}
     for role in roles:
-        candidates = sorted((p for p in parameters if is_name_of(role, p.name)), key=rank)
+        candidates = sorted((p for p in parameters if is_name_for_role(role, p.name)), key=rank)
         if len(candidates) == 1 or (candidates and rank(candidates[0]) < rank(candidates[1])):
-            found[candidates[0].name] = role
-    return found
+            role_by_name[candidates[0].name] = role
+    return role_by_name
 
 
-def is_name_of(role: str, name: str) -> bool:
+def is_name_for_role(role: str, name: str) -> bool:
     """Return whether this is a usual name of a role, in any case and with any underscores."""
     return re.fullmatch(_NAMES[role], name.lower().replace("_", "")) is not None
 
@@ -220,12 +222,12 @@ def is_required(parameter: Parameter) -> bool:
     return parameter.default is parameter.empty
 
 
-def by_position(parameters: Sequence[Parameter]) -> list[Parameter]:
+def select_positional(parameters: Sequence[Parameter]) -> list[Parameter]:
     """Return the parameters that can be given by position."""
     return [p for p in parameters if p.kind is not p.KEYWORD_ONLY]
 
 
-def written_call(function: Callable[..., Any]) -> str:
+def format_signature(function: Callable[..., Any]) -> str:
     """Return a function with the names of its parameters, for messages: ``update(reward, arm)``."""
     names = ", ".join(p.name for p in parameters_of(function, ()))
     name = getattr(function, "__name__", "<lambda>").replace("<lambda>", "lambda")

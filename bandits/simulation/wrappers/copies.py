@@ -1,7 +1,8 @@
 """Independent copies of a single-learner agent: n learners in B replications are one batch of n B lanes.
 
-Copy i of replication r is replication ``r n + i`` of the wrapped agent. So it has random numbers of its own, and the
-same ones in any batch. The agent sees a problem of one learner: no network, and no collisions except as rewards of 0.
+Copy i of replication r is replication ``r n + i`` of the wrapped agent. So each copy has random numbers of its own, and
+the same numbers in any batch. The agent sees a problem of one learner: no network, and no collisions except as rewards
+of 0.
 """
 
 from __future__ import annotations
@@ -25,8 +26,8 @@ from .single_learner import make_streams, narrow_feedback, narrow_problem
 
 
 @kernel
-def _first_absent(action: IntArray, absent: BoolArray) -> int:
-    """First lane whose arm is absent, or -1."""
+def _find_absent_arm(action: IntArray, absent: BoolArray) -> int:
+    """Return the first lane whose arm is absent, or -1."""
     for b in range(action.size):
         if absent[unsigned(action[b]), b]:
             return b
@@ -63,8 +64,10 @@ class Copies:
     ) -> None:
         if active is not None and problem.absent is not None:
             raise UnsupportedProblem("active sets cannot be combined with sleeping arms: a set may have no arm awake")
-        if (end := streams.first + streams.size) * n > 2**32:
+        end = streams.first + streams.size
+        if end * n > 2**32:
             raise BadParameter(f"{n} learners in {end:,} replications exceed 2^32 random streams: use fewer of either")
+
         self._n = n
         self._outer = problem
         lanes = n * streams.size
@@ -73,25 +76,25 @@ class Copies:
         self._played = empty(lanes, np.int64)
         self._feedback = Feedback(empty(lanes), np.full(lanes, np.nan))
 
-        alone = narrow_problem(problem, self)
+        learner_problem = narrow_problem(problem, self)
         if self._inactive is not None:
-            alone = alone.replace(absent=self._inactive)
-        own = make_streams(streams.seed, n * streams.first, lanes, n * streams.used, family)
-        self.agent = build(alone, own)
-        own.agent.earliest = own.ties.earliest = 1
+            learner_problem = learner_problem.replace(absent=self._inactive)
+        copy_streams = make_streams(streams.seed, n * streams.first, lanes, n * streams.used, family)
+        self.agent = build(learner_problem, copy_streams)
+        copy_streams.agent.earliest = copy_streams.ties.earliest = 1
 
         self._player = self.agent
         if isinstance(problem.inbox, RewardInbox) and Abilities.of(self.agent).learns_from:
-            self._player = problem.inbox.delay_copies(self.agent, alone)
+            self._player = problem.inbox.delay_copies(self.agent, learner_problem)
         self._pending = self._player.played if supports(self._player, SupportsPendingPlays) else None
-        self._validator = RoundValidator(alone, lanes, streams.first, copies=n)
+        self._validator = RoundValidator(learner_problem, lanes, streams.first, copies=n)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         """Choose an arm for each copy: int64, shape (n, B)."""
         if context is not None:
             context = self.select(context, self._outer.context_per_learner)
         action = self._validator.action(self._player.act(t, context))
-        if self._inactive is not None and (lane := _first_absent(action, self._inactive(t))) >= 0:
+        if self._inactive is not None and (lane := _find_absent_arm(action, self._inactive(t))) >= 0:
             raise PlayError(f"the learner chose arm {action[lane]}, which problem.absent(t) marks as absent")
         self._action[:] = self._by_copy(action)
         return self._action
@@ -110,13 +113,13 @@ class Copies:
             self._inactive.add(self._by_lane(arms))
 
     def holds(self, arm: IntArray) -> BoolArray:
-        """Whether each copy may play the arm named for it, (n,): shape (n, B)."""
+        """Return whether each copy may play the arm named for it, (n,): shape (n, B)."""
         if self._inactive is None:
             return np.ones(self._action.shape, dtype=np.bool_)
         return ~self._inactive(0).reshape(self._outer.n_arms, -1, self._n)[arm, :, np.arange(self._n)]
 
     def _by_copy(self, lanes: NDArray[Any]) -> NDArray[Any]:
-        """A view of (n B,) as (n, B)."""
+        """Return a view of (n B,) as (n, B)."""
         return lanes.reshape(-1, self._n).T
 
     def _by_lane(self, values: NDArray[Any]) -> NDArray[Any]:

@@ -22,13 +22,13 @@ from ...numerics.arrays import BoolArray
 from ...numerics.streams import Streams
 from ...protocol import Abilities, Feedback, IntArray, Problem, method
 from ...registry import register_agent
-from .binding import Call, bind_method, is_name_of, written_call
+from .binding import Call, bind_method, format_signature, is_name_for_role
 from .factory import Factory
 from .plain_graphs import split_graphs
 
 SELECTING = ("select_arm", "select_action", "choose_arm", "choose_action", "get_action", "select", "choose", "act")
 _LEARNING = ("update", "learn", "observe")
-_FACTS = ("horizon", "n_features", "observation_sd", "adjacency", "problem")
+_CONSTRUCTOR_ROLES = ("horizon", "n_features", "observation_sd", "adjacency", "problem")
 _DIMENSIONS = ("d", "dim", "dims", "dimension", "dimensions")  # of the features, or of a vector over the arms
 _CONTEXTS = ("context", "features", "arm_features", "chosen_features")
 _NOT_OFFERED = {
@@ -49,7 +49,7 @@ class ForeignPolicy(Protocol):
         """Choose an arm, 0..K-1."""
 
     def update(self, arm: int, reward: float) -> Any:
-        """Absorb the reward of the arm just chosen."""
+        """Learn from the reward of the arm just chosen."""
 
 
 class _ForeignAgent:
@@ -65,20 +65,23 @@ class _ForeignAgent:
 
     def __init__(self, problem: Problem, streams: Streams, **parameters: Any) -> None:
         self._problem = problem
-        of_lane = split_graphs(problem)
-        factory = self._choose_factory(of_lane[0], parameters)
-        facts = (_facts(own, factory.call) for own in cycle(of_lane))
-        seeds = seeds_of(streams)[: streams.used]
+        lane_problems = split_graphs(problem)
+        factory = self._choose_factory(lane_problems[0], parameters)
+        facts = (_facts(lane_problem, factory.call) for lane_problem in cycle(lane_problems))
+        seeds = derive_seeds(streams)[: streams.used]
         self._policies, self._switch = factory.make_batch(partial(next, facts), seeds, parameters)
         self._used = streams.used  # the other lanes only fill the batch, and have no object
+
         is_initialized = "n_arms" not in factory.call.names and method(self._policies[0], "initialize") is not None
-        if is_initialized:  # it takes the number of arms there, not in the constructor
+        if is_initialized:  # the class takes the number of arms in initialize(), not in the constructor
             initialize = _Method("initialize", bind_method(self._policies[0].initialize, ("n_arms",)))
             self._call(initialize, range(self._used), {"n_arms": repeat(problem.n_arms)})
-        self._select = _selecting(self._policies[0], problem)
-        self._learn = _learning(self._policies[0], problem, self._select)
+
+        self._select = _bind_select_method(self._policies[0], problem)
+        self._learn = _bind_update_method(self._policies[0], problem, self._select)
         if not is_initialized and not self._select.takes_context and not self._learn.takes_context:
-            _refuse_unused_features(factory, of_lane[0])
+            _refuse_unused_features(factory, lane_problems[0])
+
         self.context: Any = None
         self._asked = 0  # the round of the last choice, with its context and its absent arms
         self._last: Any = None
@@ -87,31 +90,32 @@ class _ForeignAgent:
         self.remembers = ("context",) if self._learn.takes_context else ()
 
     def _choose_factory(self, problem: Problem, parameters: Mapping[str, Any]) -> Factory:
-        """Decide whether the ``d`` of a constructor ``(d, seed)`` is the number of features or that of the arms.
+        """Decide whether the ``d`` of a constructor ``(d, seed)`` is the number of features or of arms.
 
         Raises:
-            BadParameter: The class plays with both.
+            BadParameter: Both readings work.
         """
         names = self.factory.call.names
         as_arms = self.without_features
         name = names.get("n_features", "")
-        if name.lower() not in _DIMENSIONS or as_arms.documented_name("n_arms", parameters) != name:
+        if name.lower() not in _DIMENSIONS or as_arms.find_documented_name("n_arms", parameters) != name:
             return self.factory
         if len(names.get("n_arms", "")) > 1:  # a word outweighs the position; a letter such as k does not
             return self.factory
-        roles = _rehearse(as_arms, problem, parameters)
+
+        roles = _try_one_round(as_arms, problem, parameters)
         if roles is None or roles & {"initialize", "features", "arm_features", "chosen_features"}:
             return self.factory
         if problem.context is None or "context" not in roles:
             return as_arms
         if problem.context.n_features == problem.n_arms:
             return self.factory
-        if _rehearse(self.factory, problem, parameters) is None:
+        if _try_one_round(self.factory, problem, parameters) is None:
             return as_arms
-        raise BadParameter(_either_count(self.factory, problem))
+        raise BadParameter(_describe_ambiguous_count(self.factory, problem))
 
     def _call(self, called: _Method, lanes: Sequence[int], columns: Mapping[str, Iterable[Any]]) -> list[Any]:
-        return called.call.on_lanes(called.name, self._policies, self._switch, lanes, columns)
+        return called.call.call_on_lanes(called.name, self._policies, self._switch, lanes, columns)
 
     def objects_of(self, lane: int) -> list[Any]:
         """Return the user's object in a lane, in a list; none if the lane only fills the batch."""
@@ -123,14 +127,15 @@ class _ForeignAgent:
         roles = self._select.call.names
         columns: dict[str, Iterable[Any]] = {"t": repeat(t)}
         if self._select.takes_context:
-            columns |= _contexts(context, lanes)
+            columns |= _split_contexts(context, lanes)
         if "available" in roles or "absent" in roles:
             columns["available"] = (np.flatnonzero(~self._absent[:, b]).tolist() for b in lanes)
             columns["absent"] = (np.flatnonzero(self._absent[:, b]).tolist() for b in lanes)
         if "info" in roles:
             columns["info"] = _split_info(self._problem, t, lanes, self._arms.size)
+
         chosen = self._call(self._select, lanes, columns)
-        self._arms[lanes] = [_arm(arm, self._select.name) for arm in chosen]
+        self._arms[lanes] = [_check_arm(arm, self._select.name) for arm in chosen]
         return self._arms.copy()
 
     def _lanes_to_ask(self, t: int, context: Any) -> list[int]:
@@ -143,11 +148,13 @@ class _ForeignAgent:
         changed = np.full(self._arms.size, not is_repeated)
         if is_repeated and now is not None:
             changed |= (now != self._last).reshape(-1, now.shape[-1]).any(axis=0)
+
         if self._problem.absent is not None:  # a slate is filled by asking again, without the arms that it has
             absent = self._problem.absent(t)
             changed |= (absent != self._absent).any(axis=0)
             self._absent[:] = absent
-            self._arms[self._used :] = self._absent[:, self._used :].argmin(axis=0)  # any arm that is there
+            self._arms[self._used :] = self._absent[:, self._used :].argmin(axis=0)  # any arm that is available
+
         self._asked = t
         self._last = now
         lanes: list[int] = np.flatnonzero(changed[: self._used]).tolist()
@@ -163,8 +170,9 @@ class _ForeignAgent:
         arms = action[seen][: len(lanes)].tolist()
         rewards = np.asarray(feedback.reward[seen], dtype=np.float64).tolist()
         columns: dict[str, Iterable[Any]] = {"t": repeat(t), "arm": arms, "reward": rewards}
+
         if self._learn.takes_context:
-            columns |= _contexts(self.context, lanes)
+            columns |= _split_contexts(self.context, lanes)
             columns["chosen_features"] = (self.context[:, arm, b].copy() for arm, b in zip(arms, lanes, strict=True))
         if "observations" in roles and (revealed := feedback.revealed(self._problem, action)) is not None:
             columns["observations"] = map(revealed.of_replication, lanes)  # a dict: no unobserved arm reads as a 0
@@ -184,10 +192,10 @@ class _Method:
         self.takes_context = any(role in call.names for role in _CONTEXTS)
 
 
-def _contexts(context: Any, lanes: Sequence[int]) -> dict[str, Iterable[Any]]:
+def _split_contexts(context: Any, lanes: Sequence[int]) -> dict[str, Iterable[Any]]:
     """Return the contexts of some lanes in their forms. They are copies, because the environment reuses its array."""
     copies = [context[..., b].copy() for b in lanes]
-    return {"context": copies, "features": copies, "arm_features": (each.T for each in copies)}
+    return {"context": copies, "features": copies, "arm_features": (lane_context.T for lane_context in copies)}
 
 
 def _offer_info(problem: Problem) -> tuple[str, ...]:
@@ -207,16 +215,16 @@ def _split_info(problem: Problem, t: int, lanes: Sequence[int], size: int) -> li
     return [info | {name: values.take(b, axis=-1) for name, values in of_round.items()} for b in lanes]
 
 
-def _rehearse(factory: Factory, problem: Problem, parameters: Mapping[str, Any]) -> set[str] | None:
+def _try_one_round(factory: Factory, problem: Problem, parameters: Mapping[str, Any]) -> set[str] | None:
     """Play one round on a spare object if its methods take a ``context``, to see whether its shapes fit.
 
     Returns:
-        The roles that its methods take, and "initialize" if it has that method; None if it raises an error.
+        The roles that the object's methods take, and "initialize" if it has that method; None after an error.
     """
     try:
         policy, generators = factory(_facts(problem, factory.call), 0, parameters)
-        select = _selecting(policy, problem)
-        learn = _learning(policy, problem, select)
+        select = _bind_select_method(policy, problem)
+        learn = _bind_update_method(policy, problem, select)
         roles = {*select.call.names, *learn.call.names}
         if problem.context is not None and "context" in roles:
             n_features = problem.context.n_features
@@ -234,21 +242,21 @@ def _refuse_unused_features(factory: Factory, problem: Problem) -> None:
     """Refuse a class without contexts whose only count is a ``d``: it would play as many arms as there are features."""
     counts = factory.call.names.keys() & {"n_features", "n_arms", "problem"}
     if counts == {"n_features"} and problem.context and factory.call.names["n_features"].lower() in _DIMENSIONS:
-        raise BadParameter(_either_count(factory, problem))
+        raise BadParameter(_describe_ambiguous_count(factory, problem))
 
 
-def _either_count(factory: Factory, problem: Problem) -> str:
-    """Return the question whether a parameter counts arms or features."""
+def _describe_ambiguous_count(factory: Factory, problem: Problem) -> str:
+    """Return the error message for a parameter that may count arms or features."""
     counts = _facts(problem, factory.call)
     return (
-        f"'{factory.call.names['n_features']}' of {written_call(factory.make)} may be the number of arms "
+        f"'{factory.call.names['n_features']}' of {format_signature(factory.make)} may be the number of arms "
         f"({counts['n_arms']}) or of features ({counts['n_features']}): name it n_arms or n_features"
     )
 
 
 def _facts(problem: Problem, call: Call) -> dict[str, Any]:
     """Return the values that a constructor can ask for by name; None where the problem has none."""
-    facts: dict[str, Any] = dict.fromkeys(_FACTS)
+    facts: dict[str, Any] = dict.fromkeys(_CONSTRUCTOR_ROLES)
     facts |= {"n_arms": problem.n_arms, "horizon": problem.horizon, "problem": problem}
     if problem.context is not None:
         facts["n_features"] = problem.context.n_features
@@ -258,50 +266,53 @@ def _facts(problem: Problem, call: Call) -> dict[str, Any]:
     return facts
 
 
-def _selecting(policy: Any, problem: Problem) -> _Method:
+def _bind_select_method(policy: Any, problem: Problem) -> _Method:
     """Find and bind the method that chooses an arm.
 
     Raises:
-        UnsupportedProblem: Arms can be absent, and it does not ask which.
+        UnsupportedProblem: Arms can be absent, and the method has no parameter for them.
     """
-    name = _method_name(policy, SELECTING, "select_arm(), which returns an arm")
+    name = _find_method_name(policy, SELECTING, "select_arm(), which returns an arm")
     function = getattr(policy, name)
     call = bind_method(
         function, (), ("t", "context", "features", "arm_features", "available", "absent", *_offer_info(problem))
     )
+
     if problem.absent is not None and not call.names.keys() & {"available", "absent"}:
         raise UnsupportedProblem(
             f"does not support sleeping (absent) arms or slates: give {name} a parameter available, the list of arms "
             "to choose from"
         )
-    return _Method(name, _fitted(call, function, problem))
+    return _Method(name, _fit_call_to_problem(call, function, problem))
 
 
-def _learning(policy: Any, problem: Problem, select: _Method) -> _Method:
+def _bind_update_method(policy: Any, problem: Problem, select: _Method) -> _Method:
     """Find and bind the method that learns.
 
     Raises:
-        BadParameter: The names of its parameters leave a doubt.
-        UnsupportedProblem: Some rewards show only as side observations, and it does not ask for these.
+        BadParameter: A parameter's name is ambiguous.
+        UnsupportedProblem: Some rewards show only as side observations, and the method does not take them.
     """
-    name = _method_name(policy, _LEARNING, "update(arm, reward)")
+    name = _find_method_name(policy, _LEARNING, "update(arm, reward)")
     function = getattr(policy, name)
     call = bind_method(
         function, ("arm", "reward"), ("t", *_CONTEXTS, "observations", "costs", "loss", *_offer_info(problem))
     )
+
     if "loss" in call.required:
         raise BadParameter(
-            f"{written_call(function)} takes a {call.names['loss']}, but environments give rewards, of which more is "
-            "better: name the parameter reward, and convert it, such as by 1 - reward"
+            f"{format_signature(function)} takes a {call.names['loss']}, but environments give rewards, of which more "
+            "is better: name the parameter reward, and convert it, such as by 1 - reward"
         )
-    if select.takes_context and is_name_of("features", doubtful := call.names.get("arm", "")):
+    arm_name = call.names.get("arm", "")
+    if select.takes_context and is_name_for_role("features", arm_name):
         raise BadParameter(
-            f"'{doubtful}' of {written_call(function)} may be the arm or its features: name it arm, context or "
+            f"'{arm_name}' of {format_signature(function)} may be the arm or its features: name it arm, context or "
             "chosen_features"
         )
     if problem.has_side_observations and call.names.get("reward") in ("rewards", "values", "payoffs"):
         raise BadParameter(
-            f"'{call.names['reward']}' of {written_call(function)} may be the reward of the arm played or the side "
+            f"'{call.names['reward']}' of {format_signature(function)} may be the reward of the arm played or the side "
             "observations: name it reward, or observations for a dict from arm to value"
         )
     if problem.unseen_rewards.size and "observations" not in call.names:
@@ -309,20 +320,22 @@ def _learning(policy: Any, problem: Problem, select: _Method) -> _Method:
             f"learns from rewards, but the reward of arm {problem.unseen_rewards[0]} is not observed when pulled: give "
             f"{name} a parameter observations"
         )
-    return _Method(name, _fitted(call.without(["loss"]), function, problem))
+    return _Method(name, _fit_call_to_problem(call.without(["loss"]), function, problem))
 
 
-def _method_name(policy: Any, names: Sequence[str], needed: str) -> str:
-    """Return the name of one of these methods: the first if the object has it, else the only one that it has."""
-    found = [name for name in names if callable(getattr(policy, name, None))]
-    if len(found) == 1 or names[0] in found:
-        return found[0]
-    if found:
-        raise BadParameter(f"{type(policy).__name__} has both {found[0]} and {found[1]}: name one of them {names[0]}")
+def _find_method_name(policy: Any, names: Sequence[str], needed: str) -> str:
+    """Return ``names[0]`` if the object has that method, or else the only one of ``names`` that it has."""
+    present = [name for name in names if callable(getattr(policy, name, None))]
+    if len(present) == 1 or names[0] in present:
+        return present[0]
+    if present:
+        raise BadParameter(
+            f"{type(policy).__name__} has both {present[0]} and {present[1]}: name one of them {names[0]}"
+        )
     raise BadParameter(f"{type(policy).__name__} needs a method {needed}")
 
 
-def _fitted(call: Call, function: Callable[..., Any], problem: Problem) -> Call:
+def _fit_call_to_problem(call: Call, function: Callable[..., Any], problem: Problem) -> Call:
     """Return the call without the roles that the problem does not offer, whose parameters keep their defaults.
 
     Raises:
@@ -341,10 +354,11 @@ def _fitted(call: Call, function: Callable[..., Any], problem: Problem) -> Call:
             reasons |= {"arm_features": shared, "chosen_features": shared}
         elif "features" in call.names:
             raise UnsupportedProblem(
-                f"each arm has its own features here, and '{call.names['features']}' of {written_call(function)} does "
-                "not say in which form: name it arm_features for shape (K, d), context for (d, K), or in update "
+                f"each arm has its own features here, and '{call.names['features']}' of {format_signature(function)} "
+                "does not say in which form: name it arm_features for shape (K, d), context for (d, K), or in update "
                 "chosen_features for (d,)"
             )
+
     for role, reason in reasons.items():
         if role in call.required:
             raise NeedsSideObservations(reason) if role == "observations" else UnsupportedProblem(reason)
@@ -352,7 +366,7 @@ def _fitted(call: Call, function: Callable[..., Any], problem: Problem) -> Call:
     return call.without([*reasons, *(unneeded - call.required)])
 
 
-def _arm(selected: Any, name: str) -> int:
+def _check_arm(selected: Any, name: str) -> int:
     """Return the arm as an int. Any type of whole number will do, but 1.9 will not."""
     try:
         return operator.index(selected)
@@ -360,7 +374,7 @@ def _arm(selected: Any, name: str) -> int:
         raise TypeError(f"{name}() returned {selected!r}, expected an arm, a whole number from 0") from None
 
 
-def seeds_of(streams: Streams) -> list[int]:
+def derive_seeds(streams: Streams) -> list[int]:
     """Return a seed for the object of each replication: below 2^32, distinct, and the same in any batch."""
     offset = int.from_bytes(hashlib.blake2b(str(streams.seed).encode(), digest_size=4).digest(), "little")
     return [(offset + r) % 2**32 for r in streams.replications.tolist()]
@@ -408,13 +422,15 @@ def external_agent(name: str, make: Callable[..., Any], *, source: str = "") -> 
         >>> log.to_pandas(at=100)["regret"].tolist()
         [25.0, 25.0]
     """
-    factory = Factory(make, ("n_arms", "seed"), _FACTS)
-    cls = factory.wrapping_class(
+    factory = Factory(make, ("n_arms", "seed"), _CONSTRUCTOR_ROLES)
+    cls = factory.build_class(
         "agent",
         name,
         _ForeignAgent,
         factory=factory,
-        without_features=Factory(make, ("n_arms", "seed"), [role for role in _FACTS if role != "n_features"]),
+        without_features=Factory(
+            make, ("n_arms", "seed"), [role for role in _CONSTRUCTOR_ROLES if role != "n_features"]
+        ),
         graph_per_replication=True,
         uses_horizon=bool(factory.call.names.keys() & {"horizon", "problem"}),
         learns_from=(*(Abilities.of(make).learns_from or ("reward",)), "observations"),

@@ -14,14 +14,14 @@ from numpy.typing import NDArray
 
 from ...errors import PlayError
 from ...numerics.streams import Streams
-from ...protocol import Bound, Feedback, FloatArray, IntArray, Problem, Traits, method
+from ...protocol import Agent, Bound, Feedback, FloatArray, IntArray, Problem, Traits, method
 from ...registry import register_environment
 from ...text.wording import shortened
 from ..classes import keywords
 from ..declarations import ignored_traits
 from ..delays.schedule import Arrivals
 from ..outcomes import play_outcomes, why_no_outcomes
-from .binding import Call, bind_method, by_position, is_required, parameters_of
+from .binding import Call, bind_method, is_required, parameters_of, select_positional
 from .factory import Factory
 from .learner_streams import LearnerStreams, reseed_generators
 from .plain_graphs import OwnGraphs
@@ -29,7 +29,7 @@ from .plain_hooks import find_common_bound, has_hook, list_ignored_hooks, stack_
 
 _NEED_A_BATCH = ("absent", "box", "n_places", "n_learners")  # fields of Problem
 _COMPARED_GRAPHS = 16  # if so many replications have one graph, all others must have it, too
-_COMPARED_BOUNDS = 32  # replications that must have the same bound, for it to count as that of all
+_COMPARED_BOUNDS = 32  # if so many replications share a bound, it counts for all replications
 
 
 class _ExternalEnvironment:
@@ -39,10 +39,11 @@ class _ExternalEnvironment:
 
     def __init__(self, streams: Streams, **parameters: Any) -> None:
         # A spare copy of replication 0, the same in every batch, shows the problem and whether regret is known.
-        self._objects, self._switch = self.factory.make_batch(dict, _seeds(Streams(streams.seed)), parameters)
+        self._objects, self._switch = self.factory.make_batch(dict, _draw_seeds(Streams(streams.seed)), parameters)
         spare = self._objects[0]
-        self.problem = _problem_of(spare)
+        self.problem = _read_problem(spare)
         self._calls = _bind_methods(spare)
+
         traits = Traits.of(spare)
         self.note = traits.note
         self.most_rounds = traits.most_rounds
@@ -51,11 +52,13 @@ class _ExternalEnvironment:
         self._remarks = [*ignored_traits(spare), *list_ignored_hooks(spare)]
         self._seed = streams.seed
         self._parameters = parameters
+
         if "log" in self._calls:
             self.log = self._log
             self.leading_metric = traits.leading_metric
         if "best_action" in self._calls:
             self.best_action = self._best_action
+
         self._outcomes: dict[int, tuple[FloatArray, FloatArray]] = {}  # of the latest round
         self.why_no_outcomes = why_no_outcomes(spare)
         if "outcomes" in self._calls:
@@ -64,40 +67,43 @@ class _ExternalEnvironment:
             self.why_no_outcomes = "has a method outcomes with other parameters than outcomes() or outcomes(t)"
         if has_hook(spare, "adjacency"):
             self.adjacency = partial(self._collect_adjacency, streams)
+
         self._own_graphs: OwnGraphs | None = None
         self.observe(1)
         self.regret_unknown = bool(np.isnan(self.step(1, np.zeros(1, dtype=np.int64)).regret[0]))
 
-        self._objects, self._switch = self.factory.make_batch(dict, _seeds(streams), parameters)
+        self._objects, self._switch = self.factory.make_batch(dict, _draw_seeds(streams), parameters)
         if isinstance(streams, LearnerStreams) and streams.learner:
             self._reseed(streams.reward.integers(0, 2**32).tolist())
-        if len({id(one) for one in (spare, *self._objects)}) <= streams.size:
+        if len({id(instance) for instance in (spare, *self._objects)}) <= streams.size:
             raise ValueError("make returned the same object twice: each replication needs a new one")
         self._join_problems(streams.first)
 
     def _join_problems(self, first: int) -> None:
-        """Make one problem of those of all objects, which may differ in their graphs and functions only."""
+        """Merge the problems of all objects, which may differ only in their graphs and functions."""
         spare = self.problem
-        problems = [_problem_of(one) for one in self._objects]
+        problems = [_read_problem(instance) for instance in self._objects]
         if spare.has_side_observations and problems[0] is not spare and self._has_own_graphs():
             self._own_graphs = OwnGraphs(spare, problems, first)
             self.use_graphs([first])
             spare, *problems = (problem.replace(observation_sd=None) for problem in (spare, *problems))
-        if not all(_same(problem, spare) for problem in problems):
+        if not all(_are_equal(problem, spare) for problem in problems):
             raise ValueError(
                 "its problem differs between replications: draw the means from the seed, not the problem. For a graph "
                 "of its own, use graph_feedback and a method adjacency(); for info of its own, a function of t"
             )
 
         if isinstance(spare.info, Mapping):
-            functions = {name: partial(self._tell, name) for name, value in spare.info.items() if callable(value)}
+            functions = {
+                name: partial(self._collect_info, name) for name, value in spare.info.items() if callable(value)
+            }
             self.problem = self.problem.replace(info={**spare.info, **functions})
 
     def _has_own_graphs(self) -> bool:
         """Return whether the first replications differ in their graphs. Every batch must get the same answer."""
-        for seed in _seeds(Streams(self._seed, _COMPARED_GRAPHS))[1:]:
-            (one,), _ = self.factory.make_batch(dict, [seed], self._parameters)
-            if not _same(vars(_problem_of(one))["observation_sd"], vars(self.problem)["observation_sd"]):
+        for seed in _draw_seeds(Streams(self._seed, _COMPARED_GRAPHS))[1:]:
+            (instance,), _ = self.factory.make_batch(dict, [seed], self._parameters)
+            if not _are_equal(vars(_read_problem(instance))["observation_sd"], vars(self.problem)["observation_sd"]):
                 return True
         return False
 
@@ -108,30 +114,30 @@ class _ExternalEnvironment:
         assert self._own_graphs is not None
         self.problem = self.problem.replace(observation_sd=self._own_graphs.select(replications))
 
-    def _tell(self, name: str, t: int) -> NDArray[Any]:
+    def _collect_info(self, name: str, t: int) -> NDArray[Any]:
         """Call a function in ``problem.info`` of every object."""
-        values = (one.problem.info[name](t) for one in self._objects)
+        values = (instance.problem.info[name](t) for instance in self._objects)
         return np.stack(self._switch.collect(range(len(self._objects)), values), axis=-1)
 
     def _collect_adjacency(self, streams: Streams) -> FloatArray:
         objects, switch = self._objects, self._switch
         if isinstance(streams, LearnerStreams) and streams.learner:  # reseeded objects would draw another graph
-            objects, switch = self.factory.make_batch(dict, _seeds(streams), self._parameters)
-        matrices = switch.collect(range(len(objects)), (one.adjacency() for one in objects))
+            objects, switch = self.factory.make_batch(dict, _draw_seeds(streams), self._parameters)
+        matrices = switch.collect(range(len(objects)), (instance.adjacency() for instance in objects))
         return _stacked(matrices, (self.problem.n_arms,) * 2, "the result of adjacency")
 
     def _reseed(self, seeds: Sequence[int]) -> None:
         """Give the objects noise of their own, after their constructors have drawn an instance that others share."""
         self._switch.reseed(seeds)
-        for one, seed in zip(self._objects, seeds, strict=True):
-            reseed_generators(one, seed)
+        for instance, seed in zip(self._objects, seeds, strict=True):
+            reseed_generators(instance, seed)
 
     def _call(self, name: str, t: int, arms: Sequence[int] = ()) -> list[Any]:
         """Call a method of every object, with the round and its arm if it takes them."""
         lanes = range(len(self._objects))
-        return self._calls[name].on_lanes(name, self._objects, self._switch, lanes, {"t": repeat(t), "arm": arms})
+        return self._calls[name].call_on_lanes(name, self._objects, self._switch, lanes, {"t": repeat(t), "arm": arms})
 
-    def remarks(self, agent: Any) -> list[str]:
+    def remarks(self, agent: Agent) -> list[str]:
         return self._remarks
 
     def observe(self, t: int) -> FloatArray | None:
@@ -157,6 +163,7 @@ class _ExternalEnvironment:
             shapes["observations"] = (self.problem.n_arms,)
         if self.problem.budgets is not None:
             shapes["costs"] = (len(self.problem.budgets),)
+
         feedback = Feedback(
             **{
                 name: _stacked([getattr(result, name) for result in results], shape, f"the {name} from step")
@@ -183,8 +190,10 @@ class _ExternalEnvironment:
     def bound(self) -> Bound | None:
         if not has_hook(self._objects[0], "bound"):
             return None
-        objects, switch = self.factory.make_batch(dict, _seeds(Streams(self._seed, _COMPARED_BOUNDS)), self._parameters)
-        return find_common_bound(switch.collect(range(len(objects)), (one.bound() for one in objects)))
+        objects, switch = self.factory.make_batch(
+            dict, _draw_seeds(Streams(self._seed, _COMPARED_BOUNDS)), self._parameters
+        )
+        return find_common_bound(switch.collect(range(len(objects)), (instance.bound() for instance in objects)))
 
 
 def is_plain_environment(target: object) -> bool:
@@ -192,40 +201,42 @@ def is_plain_environment(target: object) -> bool:
     return isinstance(target, type) and issubclass(target, _ExternalEnvironment)
 
 
-def _seeds(streams: Streams) -> list[int]:
+def _draw_seeds(streams: Streams) -> list[int]:
     seeds: list[int] = streams.instance.integers(0, 2**32).tolist()
     return seeds
 
 
-def _problem_of(one: Any) -> Problem:
-    """The attribute ``problem`` of an object, or a `Problem` of its ``n_arms`` and ``reward_range``."""
-    problem = getattr(one, "problem", None)
+def _read_problem(instance: object) -> Problem:
+    """Return the attribute ``problem`` of an object, or a `Problem` of its ``n_arms`` and ``reward_range``."""
+    problem = getattr(instance, "problem", None)
     if not isinstance(problem, Problem):
-        n_arms = getattr(one, "n_arms", None)
-        interval = getattr(one, "reward_range", None)
+        n_arms = getattr(instance, "n_arms", None)
+        interval = getattr(instance, "reward_range", None)
         if not isinstance(n_arms, int | np.integer) or n_arms < 1:
             raise ValueError(f"needs an attribute n_arms of at least 1, or problem = Problem(...), got {n_arms=}")
         if interval is not None:
-            if _numbers(interval, (2,)) is None or not interval[0] < interval[1]:
+            if _to_numeric_array(interval, (2,)) is None or not interval[0] < interval[1]:
                 raise ValueError(f"reward_range must be (low, high), got {shortened(repr(interval), 60)}")
             interval = (float(interval[0]), float(interval[1])) if np.isfinite(interval).all() else None
         problem = Problem(n_arms=int(n_arms), reward_range=interval)
+
     for name in _NEED_A_BATCH:
         if getattr(problem, name) is not None:
             raise ValueError(f"Problem({name}=...) needs an environment on arrays: use @register_environment")
     return problem
 
 
-def _bind_methods(one: Any) -> dict[str, Call]:
-    """Bind the methods that an object has. Under unknown names, the round comes before the arm."""
-    if not method(one, "step") and not has_hook(one, "outcomes"):
-        raise ValueError(f"{type(one).__name__} needs a method step(arm), which returns the reward")
+def _bind_methods(instance: object) -> dict[str, Call]:
+    """Bind the methods that an object has. If parameter names are unknown, the round comes before the arm."""
+    if not method(instance, "step") and not has_hook(instance, "outcomes"):
+        raise ValueError(f"{type(instance).__name__} needs a method step(arm), which returns the reward")
+
     calls = {}
     methods: dict[str, tuple[str, ...]] = {"step": ("arm",), "observe": (), "best_action": ()}
-    methods |= {name: () for name in ("log", "outcomes") if has_hook(one, name)}
+    methods |= {name: () for name in ("log", "outcomes") if has_hook(instance, name)}
     for name, roles in methods.items():
-        if function := method(one, name):
-            n_required = sum(map(is_required, by_position(parameters_of(function, roles))))
+        if function := method(instance, name):
+            n_required = sum(map(is_required, select_positional(parameters_of(function, roles))))
             if n_required > len(roles):
                 calls[name] = bind_method(function, ("t", *roles))
             else:
@@ -234,10 +245,10 @@ def _bind_methods(one: Any) -> dict[str, Call]:
     return calls
 
 
-def _same(a: Any, b: Any) -> bool:
-    """Whether two problems, or fields of them, are equal."""
+def _are_equal(a: Any, b: Any) -> bool:
+    """Return whether two problems, or fields of them, are equal."""
     if dataclasses.is_dataclass(a) and type(a) is type(b):
-        return all(_same(vars(a)[field.name], vars(b)[field.name]) for field in dataclasses.fields(a))
+        return all(_are_equal(vars(a)[field.name], vars(b)[field.name]) for field in dataclasses.fields(a))
     if isinstance(a, Mapping) and isinstance(b, Mapping):  # `Problem.info`, whose values may be of any type
         constants = [name for name in a if not callable(a[name]) and a[name] is not b.get(name)]
         return a.keys() == b.keys() and all(pickle.dumps(a[name]) == pickle.dumps(b[name]) for name in constants)
@@ -253,17 +264,17 @@ def _as_feedback(result: Any) -> Feedback:
 
 
 def _stacked(values: Sequence[Any], shape: tuple[int, ...], what: str) -> FloatArray:
-    """Numbers or arrays of this shape, one for each replication, as one array whose last axis is the replication."""
-    if (array := _numbers(values, (len(values), *shape))) is None:
-        wrong = next(value for value in values if _numbers(value, shape) is None)
+    """Stack one number or array of this shape per replication, along a new last axis."""
+    if (array := _to_numeric_array(values, (len(values), *shape))) is None:
+        wrong = next(value for value in values if _to_numeric_array(value, shape) is None)
         got = f"shape {wrong.shape}" if isinstance(wrong, np.ndarray) else shortened(repr(wrong), 60)
         expected = f"numbers of shape {shape}" if shape else "a number"
         raise PlayError(f"{what} must be {expected}, got {got}")
     return np.ascontiguousarray(np.moveaxis(array, 0, -1), dtype=np.float64)
 
 
-def _numbers(value: Any, shape: tuple[int, ...]) -> Any:
-    """The value as an array, if it holds numbers in this shape; else None."""
+def _to_numeric_array(value: Any, shape: tuple[int, ...]) -> Any:
+    """Return the value as an array, if it holds numbers in this shape; else None."""
     try:
         array = np.array(value)
     except ValueError:  # ragged
@@ -315,5 +326,5 @@ def external_environment(name: str, make: Callable[..., Any], *, source: str = "
         [2.5, 2.5]
     """
     factory = Factory(make, ("seed",), reserved=keywords(Arrivals))  # delay=3 goes on meaning late rewards
-    cls = factory.wrapping_class("environment", name, _ExternalEnvironment, factory=factory)
+    cls = factory.build_class("environment", name, _ExternalEnvironment, factory=factory)
     return register_environment(name, source=source)(cls)

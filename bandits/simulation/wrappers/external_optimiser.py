@@ -30,7 +30,7 @@ from ...numerics.streams import Streams
 from ...protocol import Feedback, FloatArray, IntArray, Problem
 from ...registry import register_agent
 from .binding import bind_method
-from .external_agent import seeds_of
+from .external_agent import derive_seeds
 from .factory import Factory
 
 Function = Callable[[ArrayLike], float]
@@ -73,9 +73,9 @@ class OptimiserAgent:
             )
         self._box = problem.box
         self._asked = 0
-        made = [type(self).make(problem.box.copy(), seed, **parameters) for seed in seeds_of(streams)]
-        self._optimisers = [search if hasattr(search, "ask") else _Called(search) for search in made]
-        self.needs_each_value = not all(hasattr(search, "ask") for search in made)
+        searches = [type(self).make(problem.box.copy(), seed, **parameters) for seed in derive_seeds(streams)]
+        self._optimisers = [search if hasattr(search, "ask") else _Called(search) for search in searches]
+        self.needs_each_value = not all(hasattr(search, "ask") for search in searches)
         self.point = np.zeros((len(problem.box), streams.size))
         self._arm = np.zeros(streams.size, dtype=np.int64)
 
@@ -93,11 +93,11 @@ class OptimiserAgent:
         return np.clip(numbers, *self._box.T)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        """Tell all values."""
+        """Pass each optimiser the value of its point."""
         self.update_some(t, action, feedback, np.ones(action.size, dtype=np.bool_))
 
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
-        """Tell the optimisers that ``seen`` marks."""
+        """Pass the values to the optimisers that ``seen`` marks."""
         for b in np.flatnonzero(seen).tolist():
             self._optimisers[b].tell(self.point[:, b].copy(), -float(feedback.reward[b]))
 
@@ -125,12 +125,12 @@ class _BoundByName:
 def _make_by_name(factory: Factory, box: FloatArray, seed: int, /, **parameters: Any) -> Any:
     """Construct a user's optimiser for one replication."""
     facts = {"box": box, "lower": box[:, 0].copy(), "upper": box[:, 1].copy(), "n_features": len(box)}
-    made, generators = factory(facts, seed, parameters)
-    if hasattr(made, "ask") and hasattr(made, "tell"):
-        return _BoundByName(made, generators)
-    if not callable(made):
-        raise BadParameter(f"{type(made).__name__} needs the methods ask() and tell(point, value)")
-    return made
+    optimiser, generators = factory(facts, seed, parameters)
+    if hasattr(optimiser, "ask") and hasattr(optimiser, "tell"):
+        return _BoundByName(optimiser, generators)
+    if not callable(optimiser):
+        raise BadParameter(f"{type(optimiser).__name__} needs the methods ask() and tell(point, value)")
+    return optimiser
 
 
 class _Called:
@@ -141,7 +141,7 @@ class _Called:
         self._values = SimpleQueue[float | None]()
         self._waits = False
         threading.Thread(
-            target=_search, args=(search, self._points, self._values), name="optimiser", daemon=True
+            target=_run_search, args=(search, self._points, self._values), name="optimiser", daemon=True
         ).start()
 
     def ask(self) -> ArrayLike:
@@ -161,11 +161,11 @@ class _Called:
         self._values.put(None)  # ends the thread
 
 
-class _Ended(BaseException):
-    """Ends a search: no `Exception`, which an optimiser might catch."""
+class _SearchEnded(BaseException):
+    """Ends a search. An optimiser might catch an `Exception`, so this is a `BaseException`."""
 
 
-def _search(
+def _run_search(
     search: Callable[[Function], ArrayLike], points: SimpleQueue[Any], values: SimpleQueue[float | None]
 ) -> None:
     """Let an optimiser search; once it has finished, repeat its best point."""
@@ -174,14 +174,14 @@ def _search(
         points.put(np.array(point, dtype=np.float64))
         value = values.get()
         if value is None:
-            raise _Ended
+            raise _SearchEnded
         return value
 
     try:
         best = search(function)
         while True:
             function(best)
-    except _Ended:
+    except _SearchEnded:
         pass
     except Exception as error:
         points.put(error)
@@ -226,5 +226,5 @@ def external_optimiser(name: str, make: Make, *, source: str = "") -> type:
         True
     """
     factory = Factory(make, ("box", "seed"), ("lower", "upper", "n_features"))
-    cls = factory.wrapping_class("agent", name, OptimiserAgent, make=staticmethod(partial(_make_by_name, factory)))
+    cls = factory.build_class("agent", name, OptimiserAgent, make=staticmethod(partial(_make_by_name, factory)))
     return register_agent(name, source=source)(cls)

@@ -18,7 +18,15 @@ from ...io.plugins.sources import is_installed
 from ...numerics.global_generators import GeneratorSwitch, GlobalGenerators, torch_generator
 from ...protocol import method
 from ..typed_values import copy_parameters
-from .binding import Call, by_position, is_name_of, is_required, named_roles, parameters_of, written_call
+from .binding import (
+    Call,
+    format_signature,
+    is_name_for_role,
+    is_required,
+    match_roles_by_name,
+    parameters_of,
+    select_positional,
+)
 from .seed_names import may_be_seed
 
 _COUNTS = ("n_arms", "horizon", "n_features")
@@ -37,18 +45,19 @@ class Factory:
 
     Parameters without a role become parameters of the agent or environment, which users set.
 
-    The parameter in the seed's position may be the seed under another name, such as ``run_id``. If the user sets it, it
-    is not. Else it is, if the constructor could not be called otherwise; and if both readings work, the user is asked.
+    The parameter in the seed's position may be the seed under another name, such as ``run_id``. If the user sets that
+    parameter, it is an ordinary parameter. Otherwise it gets the seed if the constructor could not be called without
+    it. If both readings work, an error asks the user to decide.
 
     Args:
         make: The class, or a function that returns an object.
         order: The roles of the documented form, which ends with the seed: ``("n_arms", "seed")``.
-        others: Further roles, which it gets only by name.
+        others: Further roles, which are bound only by name.
         reserved: Names that cannot become parameters, unless they are keyword-only.
 
     Attributes:
-        call: The roles of its parameters.
-        parameters: Its parameters that users set.
+        call: The roles of the parameters of ``make``.
+        parameters: The parameters that users set.
 
     Raises:
         BadParameter: ``make`` is not callable.
@@ -63,19 +72,21 @@ class Factory:
                 f"make must be a function that returns a new object for each replication, got one {got}: give "
                 f"lambda {', '.join(order)}: {got}(...)"
             )
+
         self.make = make
         parameters = parameters_of(make, order)
-        documented = by_position(parameters)[: len(order)]
-        self._is_documented = _has_documented_form(by_position(parameters), order, others)
+        documented = select_positional(parameters)[: len(order)]
+        self._is_documented = _has_documented_form(select_positional(parameters), order, others)
         self._by_position: Call | None = None  # the documented form, if the seed may have another name
         if self._is_documented:
-            roles = _roles_by_position(parameters, order, others)
+            roles = _assign_roles_by_position(parameters, order, others)
         else:
             if _may_have_documented_form(make, parameters, order, others):
-                self._by_position = Call.of(parameters, _roles_by_position(parameters, order, others))
+                self._by_position = Call.of(parameters, _assign_roles_by_position(parameters, order, others))
             parameters = parameters_of(make, ())
-            parameters += _inherited(make, parameters, [*order, "rng", *others])
-            roles = _roles_by_name(parameters, [*order, "rng", *others])
+            parameters += _list_inherited_parameters(make, parameters, [*order, "rng", *others])
+            roles = _assign_roles_by_name(parameters, [*order, "rng", *others])
+
         self.call = Call.of(parameters, roles)
         self._unused_roles = [role for role in (*order, *others) if role not in self.call.names]
         self.parameters = [p for p in parameters if p.name not in roles and _can_be_set(p, reserved)]
@@ -90,13 +101,14 @@ class Factory:
         generators = []
         is_needed = False
         for seed in seeds:
-            made, own = self(facts(), seed, parameters)
-            objects.append(made)
-            generators.append(own)
-            is_needed |= own is not None
+            instance, global_generators = self(facts(), seed, parameters)
+            objects.append(instance)
+            generators.append(global_generators)
+            is_needed |= global_generators is not None
+
         if not is_needed:
             return objects, GeneratorSwitch([])
-        return objects, GeneratorSwitch([own or GlobalGenerators(0) for own in generators])
+        return objects, GeneratorSwitch([global_generators or GlobalGenerators(0) for global_generators in generators])
 
     def __call__(
         self, facts: Mapping[str, Any], seed: int, parameters: Mapping[str, Any]
@@ -109,11 +121,11 @@ class Factory:
             parameters: The parameters that the user has set.
 
         Returns:
-            The object, and the global generators under which its methods must run. These are None if it takes the seed
-            and its constructor leaves the global generators alone, which saves their cost.
+            The object, and the global generators under which its methods must run. To save time, the generators are
+            None if the constructor takes the seed and does not use the global generators.
 
         Raises:
-            UnsupportedProblem: It needs a fact that the setting does not have.
+            UnsupportedProblem: The constructor needs a value that the setting does not have.
         """
         call = self.call
         is_documented = self._is_documented
@@ -121,25 +133,29 @@ class Factory:
             call = self._by_position
             is_documented = True
             parameters = {name: value for name, value in parameters.items() if name not in call.names.values()}
+
         missing = [role for role in call.names if role in facts and facts[role] is None]
         for role in missing:
             if role in call.required:
                 raise UnsupportedProblem(_MISSING[role].format(call.names[role]))
+
         generators = GlobalGenerators(seed)
         before = generators.position()
         with generators:
-            made = self._construct(call.without(missing), {**facts, "seed": seed}, copy_parameters(parameters))
+            instance = self._construct(call.without(missing), {**facts, "seed": seed}, copy_parameters(parameters))
             # Many classes set up their state in reset(). The documented form never had it called, and keeps its bits.
-            if not is_documented and (reset := method(made, "reset")) and not parameters_of(reset, ()):
+            reset = None if is_documented else method(instance, "reset")
+            if reset and not parameters_of(reset, ()):
                 reset()
+
         if generators.torch is None and torch_generator() is not None:  # the constructor has imported torch
             return self(facts, seed, parameters)
         if call.names.keys() & {"seed", "rng"} and generators.position() == before:
-            return made, None
+            return instance, None
         generators.seed(seed + 2**32)  # anew: np.random.seed(0) in a constructor must not make all replications alike
-        return made, generators
+        return instance, generators
 
-    def documented_name(self, role: str, given: Mapping[str, Any]) -> str | None:
+    def find_documented_name(self, role: str, given: Mapping[str, Any]) -> str | None:
         """Return the parameter that gets a role; None unless the constructor is called in the documented form."""
         if self._by_position is not None and self._needs_positions(given):
             return self._by_position.names[role]
@@ -161,75 +177,85 @@ class Factory:
         if self._by_position is not None and not filled and not self._doubtful.keys() & given.keys():
             seed = self._doubtful[self._by_position.names["seed"]]
             raise ValueError(
-                f"'{seed.name}' of {written_call(self.make)} may be the seed, which differs between replications, or "
-                f"a parameter that they share: rename it seed, or pass {seed.name}={seed.default}"
+                f"'{seed.name}' of {format_signature(self.make)} may be the seed, which differs between replications, "
+                f"or a parameter that they share: rename it seed, or pass {seed.name}={seed.default}"
             )
-        for parameter in by_position(self.parameters):
-            if is_required(parameter) and (name := parameter.name) not in given and name not in filled:
+
+        for parameter in select_positional(self.parameters):
+            name = parameter.name
+            if is_required(parameter) and name not in given and name not in filled:
                 remedy = f"pass {name}=..."
                 if self._unused_roles:
                     remedy += f", or rename it if it is one of {', '.join(self._unused_roles)}"
-                raise ValueError(f"{written_call(self.make)} needs the parameter '{name}': {remedy}")
+                raise ValueError(f"{format_signature(self.make)} needs the parameter '{name}': {remedy}")
         return given
 
-    def wrapping_class(self, kind: str, name: str, base: type, **attributes: Any) -> type:
+    def build_class(self, kind: str, name: str, base: type, **attributes: Any) -> type:
         """Return the class to register, whose keyword-only parameters are those that users set.
 
         Args:
             kind: "agent" or "environment".
-            name: The name that it is registered under.
-            base: Its base class, which plays the objects.
+            name: The name to register.
+            base: The base class, which plays the objects.
             **attributes: Further attributes of the class.
         """
         summary = (inspect.getdoc(self.make) or f"{name}, an external {kind}").split("\n")[0]
         leading = ("problem", "streams") if kind == "agent" else ("streams",)
-        parameters = [Parameter(each, Parameter.POSITIONAL_ONLY) for each in leading]
+        parameters = [Parameter(argument, Parameter.POSITIONAL_ONLY) for argument in leading]
         settable = [
             p.replace(default=None) if p.name in self._doubtful and is_required(p) else p for p in self.parameters
         ]
         parameters += [p.replace(kind=p.KEYWORD_ONLY) for p in settable]
+
         attributes |= {
             "__doc__": f"{summary} (external: one Python object per replication, slow).",
-            "__module__": _module_of(self.make),
+            "__module__": _find_registering_module(self.make),
             "__signature__": inspect.Signature(parameters),
-            # Up to 0.3.0 only keyword-only ones could be set. Cells that leave the others alone keep their keys.
-            "later_parameters": tuple(p.name for p in by_position(settable) if not is_required(p)),
+            # Up to 0.3.0 only keyword-only parameters could be set. Cells that set no others keep their keys.
+            "later_parameters": tuple(p.name for p in select_positional(settable) if not is_required(p)),
             "resolve": staticmethod(self.check_given),
         }
         return type(name, (base,), attributes)
 
 
-def _roles_by_position(parameters: Sequence[Parameter], order: Sequence[str], others: Sequence[str]) -> dict[str, str]:
+def _assign_roles_by_position(
+    parameters: Sequence[Parameter], order: Sequence[str], others: Sequence[str]
+) -> dict[str, str]:
     """Return the roles of a constructor in the documented form, as a dict from name to role."""
-    positional = by_position(parameters)
+    positional = select_positional(parameters)
     roles = {p.name: role for p, role in zip(positional, order, strict=False)}
-    if is_name_of("rng", seed := positional[len(order) - 1].name):
+    seed = positional[len(order) - 1].name
+    if is_name_for_role("rng", seed):
         roles[seed] = "rng"
     # In this form, a default or a star marks a parameter that users set, whatever its name.
-    return named_roles([p for p in positional[len(order) :] if is_required(p)], others) | roles
+    return match_roles_by_name([p for p in positional[len(order) :] if is_required(p)], others) | roles
 
 
-def _roles_by_name(parameters: Sequence[Parameter], offered: Sequence[str]) -> dict[str, str]:
+def _assign_roles_by_name(parameters: Sequence[Parameter], offered: Sequence[str]) -> dict[str, str]:
     """Return the roles of any other constructor, as a dict from name to role."""
-    roles = named_roles(parameters, offered)
+    roles = match_roles_by_name(parameters, offered)
     for parameter in parameters:
         if roles.get(parameter.name) in _COUNTS and not _may_be_count(parameter):  # T=0.1 is a temperature
             del roles[parameter.name]
     return roles
 
 
-def _inherited(make: Callable[..., Any], own: Sequence[Parameter], offered: Sequence[str]) -> list[Parameter]:
+def _list_inherited_parameters(
+    make: Callable[..., Any], declared: Sequence[Parameter], offered: Sequence[str]
+) -> list[Parameter]:
     """Return the parameters of base classes that a class passes on with ``**kwargs``, if they add a role."""
-    found: list[Parameter] = []
+    inherited: list[Parameter] = []
     constructors = [vars(cls)["__init__"] for cls in getattr(make, "__mro__", ()) if "__init__" in vars(cls)]
-    for constructor, of_base in pairwise(filter(inspect.isfunction, constructors)):
+    for constructor, base_constructor in pairwise(filter(inspect.isfunction, constructors)):
         if not inspect.getfullargspec(constructor).varkw:
             break
-        known = [*own, *found]
-        missing = [role for role in offered if role not in _roles_by_name(known, offered).values()]
-        candidates = [p for p in parameters_of(of_base, ()) if p.name not in {each.name for each in known}]
-        found += [p.replace(kind=p.KEYWORD_ONLY) for p in candidates if p.name in _roles_by_name(candidates, missing)]
-    return found
+        known = [*declared, *inherited]
+        missing = [role for role in offered if role not in _assign_roles_by_name(known, offered).values()]
+        candidates = [p for p in parameters_of(base_constructor, ()) if p.name not in {other.name for other in known}]
+        inherited += [
+            p.replace(kind=p.KEYWORD_ONLY) for p in candidates if p.name in _assign_roles_by_name(candidates, missing)
+        ]
+    return inherited
 
 
 def _has_documented_form(positional: Sequence[Parameter], order: Sequence[str], others: Sequence[str]) -> bool:
@@ -237,11 +263,12 @@ def _has_documented_form(positional: Sequence[Parameter], order: Sequence[str], 
     if len(positional) < len(order):
         return False
     seed = positional[len(order) - 1]
-    is_seed = is_name_of("seed", seed.name) or is_name_of("rng", seed.name)
+    is_seed = is_name_for_role("seed", seed.name) or is_name_for_role("rng", seed.name)
     is_short = _SHORT_FOR_SEED.fullmatch(seed.name) and (is_required(seed) or seed.default in (None, 0))
     if not is_seed and not is_short:
         return False
-    named = named_roles(positional, [*order, *others])
+
+    named = match_roles_by_name(positional, [*order, *others])
     if not is_seed and "seed" in named.values():
         return False
     return _fits_before_seed(positional, order, named)
@@ -251,11 +278,11 @@ def _may_have_documented_form(
     make: Callable[..., Any], parameters: Sequence[Parameter], order: Sequence[str], others: Sequence[str]
 ) -> bool:
     """Return whether a constructor has the documented form if the parameter in the seed's position is the seed."""
-    positional = by_position(parameters)
+    positional = select_positional(parameters)
     if len(positional) < len(order):
         return False
     seed = positional[len(order) - 1]
-    named = _roles_by_name(parameters, [*order, "rng", *others])
+    named = _assign_roles_by_name(parameters, [*order, "rng", *others])
     if seed.name in named or {"seed", "rng"} & set(named.values()):
         return False
     return _fits_before_seed(positional, order, named) and may_be_seed(make, seed)
@@ -289,11 +316,11 @@ def _can_be_set(parameter: Parameter, reserved: Collection[str]) -> bool:
     return is_required(parameter) or parameter.name not in reserved
 
 
-def _module_of(make: Callable[..., Any]) -> str:
+def _find_registering_module(make: Callable[..., Any]) -> str:
     """Return the module from which worker processes get the registration.
 
-    That is the one of ``make``, unless it is installed: importing a library registers nothing, so then it is the
-    caller's.
+    This is the module of ``make``. If ``make`` comes from an installed library, whose import registers nothing, the
+    caller's module is used instead.
     """
     while isinstance(make, functools.partial):
         make = make.func

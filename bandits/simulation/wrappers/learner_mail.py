@@ -61,7 +61,7 @@ class Mail:
     def exchange(
         self, t: int, senders: Mapping[tuple[int, int], Node], receivers: Mapping[tuple[int, int], Node]
     ) -> None:
-        """Let all senders send, and only then deliver: a message passes one link. Nodes are by number and lane."""
+        """Collect all messages before delivering any, so each crosses one link. Keys are (node, lane)."""
         sent = []
         for (number, lane), node in senders.items():
             if (returned := node.send(t)) is not None:
@@ -85,6 +85,7 @@ class Mail:
         if not isinstance(returned, Mapping):
             packed = pack(returned, arm_bits)
             return [_Message(link, receiver, sender, lane, *packed) for receiver, link in links.items()]
+
         for receiver in returned:
             if receiver not in links:
                 raise ValueError(

@@ -20,7 +20,7 @@ def pack(message: Any, arm_bits: int) -> tuple[Callable[[], Any], int]:
     """Take a snapshot of a message, so that sender and receivers share no memory.
 
     A tuple arrives as a tuple, and each of its fields keeps its type. So does a list, unless all its numbers have one
-    type: then it arrives as an array. A number on its own arrives as Python's, which does not overflow.
+    type: then it arrives as an array. A number on its own arrives as a Python number, which does not overflow.
 
     Args:
         message: What ``send`` has returned for a receiver.
@@ -30,7 +30,7 @@ def pack(message: Any, arm_bits: int) -> tuple[Callable[[], Any], int]:
         A function that returns a copy for one receiver, and the bits of the message.
 
     Raises:
-        TypeError: It holds something other than numbers.
+        TypeError: The message holds something other than numbers.
     """
     if isinstance(message, np.generic):
         return message.item, _pack_field(message, arm_bits)[1]
@@ -46,6 +46,7 @@ def _pack_field(field: Any, arm_bits: int) -> tuple[Callable[[], Any], int]:
         parts = [_pack_field(part, arm_bits) for part in field]
         make = getattr(field, "_make", type(field))  # of a named tuple
         return lambda: make([copy() for copy, _ in parts]), sum(bits for _, bits in parts)
+
     numbers = np.array(field)
     if numbers.dtype.kind not in "biuf":
         raise TypeError(
@@ -59,14 +60,14 @@ def _pack_field(field: Any, arm_bits: int) -> tuple[Callable[[], Any], int]:
 
 def _is_array(items: list[Any]) -> bool:
     """Return whether a list becomes an array without a change of any number's type or size."""
-    kinds = _kinds(items)
+    kinds = _collect_number_types(items)
     return len(kinds) <= 1 and not any(kind is Arm for kind, _ in kinds)
 
 
-def _kinds(item: Any) -> set[tuple[Any, tuple[int, ...]]]:
+def _collect_number_types(item: Any) -> set[tuple[Any, tuple[int, ...]]]:
     """Return the types of the numbers in nested lists, each with the lengths of the lists around it."""
     if isinstance(item, list | tuple):
-        return {(kind, (len(item), *shape)) for part in item for kind, shape in _kinds(part)}
+        return {(kind, (len(item), *shape)) for part in item for kind, shape in _collect_number_types(part)}
     if isinstance(item, Arm):
         return {(Arm, ())}
     return {(np.asarray(item).dtype, np.shape(item))}

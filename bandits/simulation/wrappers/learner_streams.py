@@ -16,7 +16,7 @@ Generator = random.Random | np.random.Generator | np.random.RandomState
 
 
 class LearnerStreams(Streams):
-    """The streams of one learner's environment: ``instance`` is that of its bandit, and the others are its own.
+    """The streams of one learner's environment. Learners of one bandit share only the stream ``instance``.
 
     Bandit 0 and learner 0 have the streams of a run with a single learner.
 
@@ -27,14 +27,14 @@ class LearnerStreams(Streams):
     def __init__(self, streams: Streams, bandit: int, learner: int) -> None:
         super().__init__(streams.seed, streams.size, streams.first)
         self.learner = learner
-        self.network = self.network.substream(f"learner {learner}")  # the run's own decides on lost messages
+        self.network = self.network.substream(f"learner {learner}")  # the run's own stream decides on lost messages
         if bandit:
             self.instance = self.instance.substream(f"bandit {bandit}")
 
         if learner:
             self.context = self.context.substream(f"learner {learner}")
             self.reward = self.reward.substream(f"learner {learner}")
-        elif not bandit:  # the very objects, which the probe may be watching
+        elif not bandit:  # the same objects, which the probe may be watching
             self.instance = streams.instance
             self.context = streams.context
             self.reward = streams.reward

@@ -78,14 +78,14 @@ class ObservationUpdates:
             with self._stream.repeated(self._arrival):
                 self._learn_each(t, revealed.arms[rows, lanes], revealed.values[rows, lanes], lanes.copy())
             return
-        for row, has_one in enumerate(is_listed):
-            arm = np.where(has_one, revealed.arms[row], action)
-            play = Feedback(np.where(has_one, revealed.values[row], feedback.reward), feedback.regret)
+        for row, has_observation in enumerate(is_listed):
+            arm = np.where(has_observation, revealed.arms[row], action)
+            play = Feedback(np.where(has_observation, revealed.values[row], feedback.reward), feedback.regret)
             with self._stream.repeated(self._arrival * self._problem.n_arms + row):
-                if has_one.all():
+                if has_observation.all():
                     self.agent.update(t, arm, play)
                 else:
-                    self._masked_update.update(t, arm, play, has_one)
+                    self._masked_update.update(t, arm, play, has_observation)
 
     def _get_learner(self) -> Agent:
         return self.agent

@@ -62,6 +62,6 @@ class OwnGraphs:
         return FeedbackGraph.stack([self._graphs[replication] for replication in replications])
 
     def fill_borrowed_lanes(self, feedback: Feedback) -> None:
-        """Give valid observations to lanes that were told another's graph. Their results are never kept."""
+        """Fill valid observations into lanes that use another replication's graph. Their results are discarded."""
         assert feedback.observations is not None
         feedback.observations[:, self._is_borrowed] = feedback.reward[self._is_borrowed]

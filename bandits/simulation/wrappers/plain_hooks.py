@@ -25,22 +25,22 @@ _NEED_ARRAYS = (
 )  # fmt: skip  # a list of names
 
 
-def has_hook(one: object, name: str) -> bool:
+def has_hook(instance: object, name: str) -> bool:
     """Return whether an object has an optional method, such as ``log``, in the form that the engine calls."""
-    function = method(one, name)
+    function = method(instance, name)
     return function is not None and list(inspect.signature(function).parameters) in _PARAMETERS[name]
 
 
-def list_ignored_hooks(one: object) -> list[str]:
-    """Return a warning for each method that has the name of an optional one, and is never called."""
-    cls = type(one).__name__
+def list_ignored_hooks(instance: object) -> list[str]:
+    """Return a warning for each method that has the name of an optional method, and is never called."""
+    cls = type(instance).__name__
     lines = []
     for name in ("log", "bound"):  # a layer that needs outcomes says so itself
         forms = _PARAMETERS[name]
-        if inspect.ismethod(method(one, name)) and not has_hook(one, name):
+        if inspect.ismethod(method(instance, name)) and not has_hook(instance, name):
             lines.append(f"{cls}.{name} is ignored: the engine calls it only as {name}({', '.join(forms[-1])})")
     for name in _NEED_ARRAYS:
-        if method(one, name):
+        if method(instance, name):
             lines.append(f"{cls}.{name} is ignored: the engine calls it only for an environment on arrays")
     return [f"{line}. If it is your own helper, rename it" for line in lines]
 

@@ -37,10 +37,10 @@ class LocalView:
         number: The learner's own number, 0..N-1. A server has the number N.
         n_learners: Number of learners N.
         n_arms: Number of arms K.
-        neighbours: The learners that it can send to; with a server, only the server.
-        reward_range: Interval that holds the rewards; None for Gaussian ones.
+        neighbours: The learners that this learner can send to; with a server, only the server.
+        reward_range: Interval that holds the rewards; None for Gaussian rewards.
         noise_sd: Standard deviation of Gaussian rewards; else None.
-        rng: Its random numbers, which depend only on the seed, the replication and the learner.
+        rng: The learner's random numbers, which depend only on the seed, the replication and the learner.
         n_features: Number of features d of the contexts; None without contexts.
         horizon: Number of rounds, if the class declares ``uses_horizon = True``; else None.
         info: `Problem.info`, whose functions of the round answer for this learner.
@@ -61,7 +61,7 @@ class LocalView:
         """Mark a number in a message as an arm: it then costs ``ceil(log2 K)`` bits, as for the built-in agents.
 
         Raises:
-            ValueError: It is no arm.
+            ValueError: The number is not an arm.
         """
         if not 0 <= operator.index(number) < self.n_arms:
             raise ValueError(
@@ -77,7 +77,7 @@ class PlainLearner(Protocol):
         """Choose an arm, 0..K-1."""
 
     def update(self, t: int, arm: int, reward: float) -> None:
-        """Learn from the own reward."""
+        """Learn from this learner's own reward."""
 
     def send(self, t: int) -> Any:
         """Return None, a message for all neighbours, or a dict with a message for some of them."""
@@ -87,7 +87,7 @@ class PlainLearner(Protocol):
 
 
 def _list_extras(function: Callable[..., Any], n_usual: int) -> dict[str, str]:
-    """Return the names of a method's parameters by their roles, for those behind ``self`` and the usual ones."""
+    """Map roles to the names of a method's parameters, after ``self`` and the first ``n_usual`` parameters."""
     extras: dict[str, str] = {}
     for parameter in list(inspect.signature(function).parameters.values())[1 + n_usual :]:
         if parameter.name in ("context", "available", "observations"):
@@ -116,6 +116,7 @@ class _Population:
     def __init__(self, problem: Problem, streams: Streams, **parameters: Any) -> None:
         if problem.network is None:
             raise UnsupportedProblem("sends messages, but the environment has no network: run it on collaborative")
+
         network = problem.network
         self._problem = problem
         self._streams = streams
@@ -155,11 +156,11 @@ class _Population:
         self._mail = Mail(network, [(number, learner) for learner in range(number)], links.upload)
         self._replies = Mail(network, [(learner, number) for learner in range(number)], links.download)
 
-        taken = inspect.signature(server_class).parameters
-        own = {name: value for name, value in parameters.items() if name in taken}
+        accepted = inspect.signature(server_class).parameters
+        server_parameters = {name: value for name, value in parameters.items() if name in accepted}
         for lane in range(self._streams.used):
             view = self._make_view(number, lane, self._replies)
-            self._servers[number, lane] = server_class(view, **copy_parameters(own))
+            self._servers[number, lane] = server_class(view, **copy_parameters(server_parameters))
 
     def _make_view(self, number: int, lane: int, mail: Mail) -> LocalView:
         problem = self._problem
@@ -185,8 +186,8 @@ class _Population:
         """Return a copy of one learner's part of a context, or of an array that is laid out like one."""
         if values is None:
             return None
-        own = values[..., number, lane] if self._problem.context_per_learner else values[..., lane]
-        return own.copy()[()]
+        selected = values[..., number, lane] if self._problem.context_per_learner else values[..., lane]
+        return selected.copy()[()]
 
     def objects_of(self, lane: int) -> list[Any]:
         """Return the user's objects in a lane: one for each learner, or none if the lane only fills the batch."""
@@ -248,17 +249,18 @@ class _Population:
         return extras
 
 
-def _population_class(name: str, learner: Any) -> type:
-    """The agent that plays a learner's class, and has the parameters that its constructor takes after the view."""
-    taken = list(inspect.signature(learner).parameters.values())
-    if not taken or taken[0].kind is taken[0].KEYWORD_ONLY:
+def _build_population_class(name: str, learner: Any) -> type:
+    """Build the agent class for a learner's class, with the constructor's parameters after the view."""
+    accepted = list(inspect.signature(learner).parameters.values())
+    if not accepted or accepted[0].kind is accepted[0].KEYWORD_ONLY:
         raise BadParameter(f"the learner {learner.__name__} needs a constructor __init__(self, view, *, parameters...)")
-    leading = [inspect.Parameter(each, inspect.Parameter.POSITIONAL_ONLY) for each in ("problem", "streams")]
-    own = [p.replace(kind=p.KEYWORD_ONLY) for p in taken[1:] if p.kind not in (p.VAR_POSITIONAL, p.VAR_KEYWORD)]
+
+    leading = [inspect.Parameter(argument, inspect.Parameter.POSITIONAL_ONLY) for argument in ("problem", "streams")]
+    settable = [p.replace(kind=p.KEYWORD_ONLY) for p in accepted[1:] if p.kind not in (p.VAR_POSITIONAL, p.VAR_KEYWORD)]
     attributes = {
         "__doc__": learner.__doc__ or f"{name}: a multi-agent algorithm with one object for each learner.",
         "__module__": learner.__module__,
-        "__signature__": inspect.Signature([*leading, *own]),
+        "__signature__": inspect.Signature([*leading, *settable]),
         "make": staticmethod(learner),
         "uses_horizon": getattr(learner, "uses_horizon", False) is True,
         "leaves_out_arms": "available" in _list_extras(learner.act, 1),
@@ -297,7 +299,7 @@ def register_learner(name: str, *, source: str = "", version: int = 1) -> Callab
     Args:
         name: The name of the agent, in snake case.
         source: The paper that defines it.
-        version: Raise it when the learner makes other choices than before: see `register_agent`.
+        version: Increase the version when the learner's choices change: see `register_agent`.
 
     Returns:
         A class decorator, which returns the class unchanged.
@@ -337,7 +339,7 @@ def register_learner(name: str, *, source: str = "", version: int = 1) -> Callab
                     f"the learner {learner.__name__} has no method {needed}: it needs act(t), update(t, arm, reward), "
                     "send(t) and receive(t, sender, message)"
                 )
-        register(_population_class(name, learner))
+        register(_build_population_class(name, learner))
         return learner
 
     return decorate

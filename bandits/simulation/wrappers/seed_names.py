@@ -31,10 +31,10 @@ def may_be_seed(make: Callable[..., Any], parameter: Parameter) -> bool:
     if _REPLICATION.fullmatch(parameter.name.lower().replace("_", "")):
         return True
     use = re.compile(rf"{_SEEDING}\b_?{parameter.name}\b")
-    return any(use.search(source) for source in _sources(make))
+    return any(use.search(source) for source in _read_sources(make))
 
 
-def _sources(make: Callable[..., Any]) -> Iterator[str]:
+def _read_sources(make: Callable[..., Any]) -> Iterator[str]:
     """Yield the source of a function, or of each method of a class, as far as it is known."""
     while isinstance(make, functools.partial):
         make = make.func

@@ -1,7 +1,7 @@
 """Shuffled arms: permute the arms at random in every replication.
 
 An agent that favours low arms, or never leaves the first one, looks good where the best arm happens to be the first.
-With shuffled arms it does not. Agents compared on one environment meet the same order, and the log has the arms as the
+Shuffling removes this bias. Agents compared on one environment meet the same order, and the log has the arms as the
 environment counts them.
 """
 
@@ -30,7 +30,7 @@ class Shuffled:
 
     Args:
         agent: The agent.
-        problem: The problem that it plays.
+        problem: The agent's problem.
         streams: Random streams of the batch; the order is drawn from ``instance``.
     """
 
@@ -38,12 +38,13 @@ class Shuffled:
         order = streams.instance.permutation(1, problem.n_options or problem.n_arms)  # the environment's arms, (K, B)
         if (n := problem.n_options) is not None:  # an arm is a pair
             order = (n * order[:, None] + order).reshape(n * n, -1)
+
         self.agent = agent
         self._order = order
         self._back = np.argsort(order, axis=0)
         if supports(agent, SupportsRecommendation):
             self._inner_answer = agent.answer
-            self.answer = self._translated
+            self.answer = self._translate_answer
         self._lists = problem.n_places is not None
         self._lane = np.arange(streams.size)
         self._validator = RoundValidator(problem, streams.size, streams.first)
@@ -62,17 +63,17 @@ class Shuffled:
         return np.ascontiguousarray(self._order)
 
     def own(self, action: IntArray) -> IntArray:
-        """An action as the agent counts the arms."""
-        own: IntArray = self._back[action, self._lane]
-        return np.where(action < 0, -1, own) if self._lists else own
+        """Translate an action from the environment's arms to the agent's arms."""
+        arm: IntArray = self._back[action, self._lane]
+        return np.where(action < 0, -1, arm) if self._lists else arm
 
-    def _translated(self) -> IntArray:
-        """The agent's recommendation, -1 where it is undecided."""
+    def _translate_answer(self) -> IntArray:
+        """Return the agent's recommendation as an arm of the environment, or -1 where undecided."""
         answer = self._inner_answer()
         return np.where(answer < 0, answer, self._order[answer, self._lane])
 
 
 def why_not_shuffled(problem: Problem) -> str | None:
-    """Return the reason why the arms cannot be shuffled: what tells them apart beforehand. None if nothing does."""
+    """Return the reason why the arms cannot be shuffled, such as prior knowledge about single arms; else None."""
     reason = problem.why_unsupported(_SYMMETRIC)
     return reason and f"shuffling {reason}. Leave out shuffle_arms"

@@ -28,7 +28,7 @@ _PER_LEARNER = (
 
 
 def make_streams(seed: int, first: int, size: int, used: int, family: int = 0) -> Streams:
-    """Return streams for copies of an agent, independent of the run's own and of those of another ``family``."""
+    """Return streams for copies of an agent, independent of the run's streams and of any other ``family``."""
     return Streams((seed + (1 + family) * _SEED_STEP) % 2**64, size, first, used=used)
 
 
@@ -91,7 +91,7 @@ def narrow_problem(problem: Problem, lanes: LaneSelection) -> Problem:
 def narrow_feedback(
     problem: Problem, feedback: Feedback, own: Feedback, select: Callable[[NDArray[Any]], NDArray[Any]]
 ) -> Feedback:
-    """Return an agent's ``own`` feedback with its side observations, which ``select`` takes from those of all."""
+    """Add an agent's side observations, which ``select`` picks from ``feedback``, to its ``own`` feedback."""
     if not problem.has_side_observations:
         return own
     if isinstance(feedback, SparseFeedback) and feedback.lists is not None:

@@ -13,11 +13,11 @@ from typing import Any
 import numpy as np
 
 from ...numerics.arrays import IntArray
-from ...protocol import Abilities, Feedback, Problem
+from ...protocol import Abilities, Agent, BoolArray, Feedback, Problem
 from ..delays.agent import learns_each
 from ..delays.masked_update import MaskedUpdate
 
-_AS_THE_AGENT = {"answer", "leading", "phases", "estimate", "learns_own_choices", "needs_each_value"}
+_FORWARDED = {"answer", "leading", "phases", "estimate", "learns_own_choices", "needs_each_value"}
 
 
 class SlateAgent:
@@ -43,7 +43,7 @@ class SlateAgent:
 
     def __getattr__(self, name: str) -> Any:
         """Forward the agent's optional methods and declarations that mean the same for a slate."""
-        return getattr(self.agent, name) if name in _AS_THE_AGENT else object.__getattribute__(self, name)
+        return getattr(self.agent, name) if name in _FORWARDED else object.__getattribute__(self, name)
 
     @property
     def remembers(self) -> tuple[str, ...] | None:
@@ -53,12 +53,12 @@ class SlateAgent:
             return None
         return tuple(f"agent.{name}" for name in names)
 
-    def taken(self, t: int) -> Any:
-        """Arms that are in the slate already, or absent."""
+    def taken(self, t: int) -> BoolArray:
+        """Return the arms that are in the slate already, or absent."""
         return self._taken if self._absent is None else self._taken | self._absent(t)
 
-    def fill(self, agent: Any) -> SlateAgent:
-        """Play with this agent, which was built for `problem`."""
+    def fill(self, agent: Agent) -> SlateAgent:
+        """Attach the agent, which was built for `problem`, and return the wrapper."""
         self.agent = agent
         self._learn_each = learns_each(agent)
         self._masked_update = MaskedUpdate(agent, self.problem, self._lane.size)
@@ -77,7 +77,8 @@ class SlateAgent:
         if self._learn_each is not None:
             self._learn_each(t, *feedback.seen(action))
             return
-        assert feedback.observations is not None  # lists have them
+
+        assert feedback.observations is not None  # slates always have observations
         for arm, value in zip(action, feedback.observations, strict=True):
             seen = ~np.isnan(value)
             if seen.all():

@@ -57,7 +57,7 @@ def test_a_scale_is_checked(values, why):
 
 def test_tpe_proposes_what_optuna_proposes_for_typed_ranges(monkeypatch):
     optuna = pytest.importorskip("optuna")
-    monkeypatch.setattr("bandits.simulation.wrappers.external_optimiser.seeds_of", lambda streams: [7])
+    monkeypatch.setattr("bandits.simulation.wrappers.external_optimiser.derive_seeds", lambda streams: [7])
     found = search(valley, {"x": (1, 9000), "n": (-500, 500), "kind": ["better", "worse"]}, tries=14)
 
     def objective(trial):
