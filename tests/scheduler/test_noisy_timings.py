@@ -24,7 +24,7 @@ def tasks(monkeypatch, per_round, per_lane, stalls):
         pace = (per_round + per_lane * lanes) * next(factors)
         return _Timing(pace * horizon, pace, {})
 
-    monkeypatch.setattr(SimulationJob, "_paced", paced)
+    monkeypatch.setattr(SimulationJob, "_time_batch", paced)
     monkeypatch.setattr(SimulationJob, "prepare", lambda job: None)
     job, seconds = SimulationJob(*STUDY.cells()), []
     queue = TaskQueue([(job, [(0, REPLICATIONS)])])
@@ -56,6 +56,6 @@ def test_waits_for_a_core_do_not_count_as_the_cost_of_lanes(monkeypatch):
         pace = (26e-6 + 11e-6 * lanes) * waits
         return _Timing(pace * horizon, pace, {})
 
-    monkeypatch.setattr(SimulationJob, "_paced", paced)
+    monkeypatch.setattr(SimulationJob, "_time_batch", paced)
     monkeypatch.setattr(SimulationJob, "prepare", lambda job: None)
     assert SimulationJob(*STUDY.cells()).estimate().least == 10  # 26 µs a round are a quarter of 10 lanes

@@ -97,7 +97,7 @@ class TorchJob(SimulationJob):
     def estimate(self, patience: float = 0.0) -> Estimate:
         """Time some rounds of a batch, for about ``patience`` seconds if given. A single batch needs no timing."""
         grain = math.lcm(self._batch, self.block)
-        guess = Estimate(_GUESS_S, self._rows_of_a_replication, chunk=grain, grain=grain, measured=False)
+        guess = Estimate(_GUESS_S, self._rows_per_replication, chunk=grain, grain=grain, measured=False)
         if self.one_batch and not patience:
             return guess
 
@@ -107,12 +107,12 @@ class TorchJob(SimulationJob):
         rounds = min(_PILOT_ROUNDS, self.cell.horizon)
         halves = tuple(sorted({(rounds + 1) // 2, rounds}))
         with collected_warnings():
-            seconds, _, _ = timed._paced(timed._batch, halves, self.cell.horizon, time.perf_counter)
+            seconds, _, _ = timed._time_batch(timed._batch, halves, self.cell.horizon, time.perf_counter)
 
         rough = replace(guess, seconds=seconds / timed._batch, measured=True)
         if not patience:
             return rough
-        return timed._refined(replace(rough, once=time.process_time() - start), patience)
+        return timed._refine_estimate(replace(rough, once=time.process_time() - start), patience)
 
     def rows(self, first: int, count: int, progress: Progress = lambda share: None) -> pa.Table:
         """Play replications, and give each warning once, however many batches give it."""

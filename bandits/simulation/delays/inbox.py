@@ -69,7 +69,7 @@ class RewardInbox:
             index.insert(0, learner)
         if self._problem.context.per_arm:
             index.insert(0, arm)
-        return np.ascontiguousarray(context[:, *index])
+        return np.ascontiguousarray(np.moveaxis(context, 0, -1)[tuple(index)].T)
 
     def delay_copies(self, agent: Agent, problem: Problem) -> Agent:
         """Wrap a single-learner agent whose lanes are all learners of all replications, if rewards are delayed."""
