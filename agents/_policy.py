@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import inspect
-import re
 from collections.abc import Callable
 from functools import partial
 from typing import Any, Literal, get_type_hints
@@ -16,14 +15,13 @@ from bandits.numerics.capture import interpret_if, launch
 from bandits.numerics.kernels import HUGE, argmax, argmax_random, kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
+from bandits.text.docstrings import inherit_descriptions, list_keyword_parameters
 
 __all__ = ["Family", "ScorePolicy", "Tie", "leave_out"]
 
 Tie = Literal["first", "random"]
 
 _UNWRITTEN = -3.0 * HUGE  # no formula gives this index
-_ARGS_HEADING = "\n\nArgs:\n"
-_BEFORE_ENTRY = r"\n(?= {4}\S)"  # an entry under "Args" is indented by four spaces, and its further lines by more
 
 
 class Family:
@@ -38,57 +36,20 @@ class Family:
     def __init_subclass__(cls) -> None:
         if "**shared" in str(inspect.signature(cls)):
             _inherit_parameters(vars(cls)["__init__"], super(cls, cls).__init__)
-        _inherit_descriptions(cls)
+        inherit_descriptions(cls)
 
 
 def _inherit_parameters(constructor: Any, base_constructor: Any) -> None:
     """Replace ``**shared`` in the signature of a constructor by the keyword-only parameters of its base class."""
     signature = inspect.signature(constructor)
-    parameters = [own for own in signature.parameters.values() if own.kind is not own.VAR_KEYWORD]
-    for inherited in _list_keyword_parameters(base_constructor):
+    parameters = [
+        parameter for parameter in signature.parameters.values() if parameter.kind is not parameter.VAR_KEYWORD
+    ]
+    for inherited in list_keyword_parameters(base_constructor):
         if inherited.name not in signature.parameters:
             parameters.append(inherited)
             constructor.__annotations__[inherited.name] = get_type_hints(base_constructor).get(inherited.name, Any)
     constructor.__signature__ = signature.replace(parameters=parameters)
-
-
-def _inherit_descriptions(cls: type) -> None:
-    """Add to a class's docstring the descriptions of the keyword-only parameters that only a base class describes."""
-    own = _read_descriptions(cls)
-    inherited: dict[str, str] = {}
-    for base in reversed(cls.__mro__[1:]):  # the nearest base class comes last, and wins
-        inherited.update(_read_descriptions(base))
-    missing = []
-    for parameter in _list_keyword_parameters(cls):
-        if parameter.name in inherited and parameter.name not in own:
-            missing.append(inherited[parameter.name])
-    if cls.__doc__ and missing:
-        before, _, after = _split_docstring(cls)
-        cls.__doc__ = before + _ARGS_HEADING + "\n".join([*own.values(), *missing]) + after
-
-
-def _list_keyword_parameters(function: Callable[..., Any]) -> list[inspect.Parameter]:
-    """Return the keyword-only parameters of a function or class."""
-    parameters = inspect.signature(function).parameters.values()
-    return [parameter for parameter in parameters if parameter.kind is parameter.KEYWORD_ONLY]
-
-
-def _read_descriptions(cls: type) -> dict[str, str]:
-    """Return the entries under "Args" in a class's docstring, by the name of their parameter."""
-    _, entries, _ = _split_docstring(cls)
-    descriptions = {}
-    for entry in re.split(_BEFORE_ENTRY, entries):
-        if entry:
-            name, _, _ = entry.partition(":")
-            descriptions[name.strip()] = entry
-    return descriptions
-
-
-def _split_docstring(cls: type) -> tuple[str, str, str]:
-    """Split a class's docstring into the text before "Args", the entries of that section, and the text after it."""
-    before, _, rest = inspect.cleandoc(cls.__doc__ or "").partition(_ARGS_HEADING)
-    entries, blank_line, after = rest.partition("\n\n")
-    return before, entries, blank_line + after
 
 
 @kernel
@@ -112,10 +73,10 @@ def leave_out(problem: Problem, t: int, index: FloatArray) -> None:
 
 @kernel
 def _has_nan(values: FloatArray) -> bool:
-    found = False
+    has_nan = False
     for b in range(values.size):
-        found |= np.isnan(values[b])
-    return found
+        has_nan |= np.isnan(values[b])
+    return has_nan
 
 
 def _refuse_nan() -> None:
@@ -125,10 +86,10 @@ def _refuse_nan() -> None:
 
 
 def fill_index(index: Callable[[int, FloatArray], object], t: int, out: FloatArray, count: FloatArray) -> None:
-    """Call an agent's method ``index``. Once the ``count`` of observations is positive, a user's must write.
+    """Call an agent's method ``index``. Once any ``count`` is positive, check that a user's method fills ``out``.
 
     Raises:
-        TypeError: It has returned its result, or assigned it to the name ``out``.
+        TypeError: The method returned its result, or rebound the name ``out``.
     """
     if is_built_in(index):
         index(t, out)
@@ -163,7 +124,7 @@ class ScorePolicy(Family):
         return self._action
 
     def largest_number(self, t: int, scores: FloatArray) -> IntArray:
-        """Like `largest`, for scores computed from a user's features, which may be NaN.
+        """Select as `largest` does, from scores that depend on a user's features and so may be NaN.
 
         Raises:
             FloatingPointError: A score is NaN.

@@ -5,10 +5,10 @@ error that is found. Ten or more neighbouring errors are a failure *pattern*, a 
 wrong: see `bandits.applications.active_learning.patterns`. The column ``patterns`` of the log counts the patterns of
 which 10 errors have been found.
 
-Use ``batch_every=25`` if 25 predictions are checked before the next ones are chosen.
+Use ``batch_every=25`` if 25 predictions are checked before the next 25 are chosen.
 
-Differences from the source: the paper counts groups of linked errors among those that were found. Here they must belong
-to one group of the whole pool, so that the count never falls.
+Differences from the source: the paper counts groups of linked errors among the errors found. Here the errors must
+belong to one group of the whole pool, so that the count never falls.
 
 References:
     Nguyen and Nguyen, "Efficient Failure Pattern Identification of Predictive Algorithms", UAI 2023.
@@ -28,19 +28,19 @@ from bandits.applications.active_learning.patterns import groups_of, links_betwe
 from bandits.io.tables.files import is_file, read_table
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, IntArray, Problem
-from bandits.registry import former_version, register_environment
+from bandits.registry import register_environment
 
 from .._base import FromTable
-from .._identifiers import columns_with_identifiers, has_default_features, with_identifier_digest
+from .._identifiers import add_identifier_digest, has_default_features, list_former_features
 from ._pools import digits, made
 
 __all__ = ["Failures"]
 
-FEWEST = 10  # errors of a pattern
+MIN_PATTERN_SIZE = 10  # errors that make a pattern
 
 
 @lru_cache(maxsize=4)
-def _guesses(data: str, digest: str | None, decimal: str | None, *columns: Any) -> Guesses:
+def _load_guesses(data: str, digest: str | None, decimal: str | None, *columns: Any) -> Guesses:
     return read_guesses(read_table(data, digest, decimal), *columns)
 
 
@@ -63,7 +63,7 @@ class Failures(FromTable):
 
     examples = ({},)
     regret_unknown = True  # what counts is how many errors are found
-    resolve = staticmethod(with_identifier_digest)
+    resolve = staticmethod(add_identifier_digest)
     differs_between_versions = staticmethod(has_default_features)
     _keeps_identifiers = False
 
@@ -85,8 +85,8 @@ class Failures(FromTable):
         if is_file(data):
             names = None if features is None else tuple(features)
             if self._keeps_identifiers and names is None:
-                names = columns_with_identifiers(data, digest, decimal, label, guess, right, words=False)
-            table = _guesses(data, digest, decimal, label, guess, right, names)
+                names = list_former_features(data, digest, decimal, label, guess, right, words=False)
+            table = _load_guesses(data, digest, decimal, label, guess, right, names)
             checked = table.checked
             self.note = table.note
             items = table.features[checked]
@@ -100,9 +100,13 @@ class Failures(FromTable):
             raise ValueError(f"{named[0]} applies only to a file, but '{data}' is built in: leave it out")
         else:
             items, wrong, guesses = made(streams) if data == "made" else digits(streams.seed)
+
         links = links_between(items, neighbours)
-        self.patterns = [[group for group in groups_of(links, errors) if len(group) >= FEWEST] for errors in wrong.T]
+        self.patterns = [
+            [group for group in groups_of(links, errors) if len(group) >= MIN_PATTERN_SIZE] for errors in wrong.T
+        ]
         self.wrong = np.ascontiguousarray(np.broadcast_to(wrong, (len(wrong), streams.size)))
+
         self._checked = np.zeros(self.wrong.shape, dtype=np.bool_)
         self._lane = np.arange(streams.size)
         self._unknown = np.full(streams.size, np.nan)
@@ -112,7 +116,7 @@ class Failures(FromTable):
         )
 
     def _checked_items(self, t: int) -> BoolArray:
-        """Items that were checked, (K, B)."""
+        """Return the mask (K, B) of the items that were already checked."""
         return self._checked
 
     def step(self, t: int, action: IntArray) -> Feedback:
@@ -122,16 +126,9 @@ class Failures(FromTable):
         return Feedback(is_new_error.astype(np.float64), self._unknown)
 
     def log(self, t: int) -> dict[str, IntArray]:
-        """Patterns of which enough errors were found."""
+        """Return the column ``patterns``: the number of patterns of which enough errors were found."""
         n_found = np.zeros(self._lane.size, dtype=np.int64)
         for b in self._lane:
             patterns = self.patterns[b % len(self.patterns)]
-            n_found[b] = sum(self._checked[pattern, b].sum() >= FEWEST for pattern in patterns)
+            n_found[b] = sum(self._checked[pattern, b].sum() >= MIN_PATTERN_SIZE for pattern in patterns)
         return {"patterns": n_found}
-
-
-@former_version(0, last_release="0.3.0")
-class _Version0(Failures):
-    """Identifiers and row numbers were features."""
-
-    _keeps_identifiers = True

@@ -29,37 +29,37 @@ from bandits.io.tables.columns import MOST_CHOICES, is_lists, is_words
 from bandits.io.tables.encoders import PROBES, load
 from bandits.io.tables.files import is_file, read_table, with_digest
 from bandits.io.tables.frames import digest_of
-from bandits.io.tables.hashing import BUCKETS, HASHING, bucket_of, hashed_texts
-from bandits.io.tables.identifiers import numeric_ids
+from bandits.io.tables.hashing import BUCKETS, HASHING, hash_texts, hash_to_bucket
+from bandits.io.tables.identifiers import find_numeric_ids
 from bandits.io.tables.label_sets import find_separator, read_labels, split_cell
 from bandits.io.tables.table import YES, Table, as_text, standardised
 from bandits.problem import INDICATORS, Preparation, Source
 from bandits.protocol import FloatArray
 from bandits.text.wording import some
 
-from ._embeddings import embed, embeddings
-from ._rows import exact_moments, imputed, preparation_of
+from ._embeddings import embed_texts, load_embeddings
+from ._rows import compute_exact_moments, impute_mean, record_preparation
 
 __all__ = [
     "NUMBERS",
     "Encoding",
     "Standardise",
-    "assembled",
+    "add_embedding",
+    "assemble_contexts",
+    "find_categorical_columns",
     "find_separators",
-    "labels_of",
-    "numbers_of",
-    "prepared",
-    "text_columns",
-    "with_embedding",
-    "word_columns",
+    "find_text_columns",
+    "prepare_contexts",
+    "read_label_sets",
+    "read_numeric_features",
     "words_of",
 ]
 
 Standardise = Literal["all", "non_binary", "none"]
 
-_FEW = 20  # different words, which are categories in a table of any length
-_ROWS_EACH = 5  # on average, for more of them
-_SENTENCE = 5  # words in the average cell of free text
+_FEW = 20  # up to this many distinct words are categories in a table of any length
+_ROWS_EACH = 5  # more distinct words are categories if each has this many rows on average
+_SENTENCE = 5  # cells with this many words on average are free text
 
 
 @dataclass(frozen=True)
@@ -78,77 +78,83 @@ class Encoding:
 NUMBERS = Encoding()
 
 
-def with_embedding(parameters: Mapping[str, Any]) -> dict[str, Any]:
-    """For the ``resolve`` of both environments: fill in ``digest``, and with an ``encoder`` also ``embedding``.
+def add_embedding(parameters: Mapping[str, Any]) -> dict[str, Any]:
+    """Add ``digest``, and with an ``encoder`` also ``embedding``, to the parameters of `classification` or `scored`.
 
-    That has two parts: a hash of the parameters that it was made for, and the digest of the embeddings.
+    ``embedding`` has two parts: a hash of the parameters on which it depends, and the digest of the embeddings.
     """
-    given = with_digest(parameters)
-    known = given.pop("embedding") if isinstance(given.get("embedding"), str) else None
-    if (encoder := given.get("encoder")) is None or (isinstance(encoder, str) and encoder == HASHING):
-        return given
-    if isinstance(encoder, str) and str(known).startswith(_parameters_hash(given)):
-        return given | {"embedding": known}
+    resolved = with_digest(parameters)
+    known = resolved.pop("embedding") if isinstance(resolved.get("embedding"), str) else None
+    encoder = resolved.get("encoder")
+    if encoder is None or (isinstance(encoder, str) and encoder == HASHING):
+        return resolved
+    if isinstance(encoder, str) and str(known).startswith(_hash_parameters(resolved)):
+        return resolved | {"embedding": known}
+
     if not isinstance(encoder, str | Path):
-        load(encoder)  # refuses what is no function
-    if not is_file(given.get("data")):
+        load(encoder)  # raises unless the encoder is callable
+    if not is_file(resolved.get("data")):
         raise BadParameter("encoder needs a table with a column of text: give a file or a data frame as data")
-    table = read_table(given["data"], given["digest"], given.get("decimal"))
-    features, categories, text = (_names(given, name) for name in ("features", "categories", "text"))
+
+    table = read_table(resolved["data"], resolved["digest"], resolved.get("decimal"))
+    features, categories, text = (_get_column_names(resolved, name) for name in ("features", "categories", "text"))
     names = [*map(table.find, features)]
-    if not names and "label" in given:
-        names = table.others(given["label"])
-    elif not names and given.get("labels"):
-        names = table.others(*_names(given, "labels"))
-    columns = text_columns(table, names, Encoding(categories, text))
-    given["encoder"], digest = embed(encoder, _texts(table, columns))
-    return given | {"embedding": _parameters_hash(given) + digest}
+    if not names and "label" in resolved:
+        names = table.others(resolved["label"])
+    elif not names and resolved.get("labels"):
+        names = table.others(*_get_column_names(resolved, "labels"))
+    columns = find_text_columns(table, names, Encoding(categories, text))
+    resolved["encoder"], digest = embed_texts(encoder, _list_distinct_texts(table, columns))
+    return resolved | {"embedding": _hash_parameters(resolved) + digest}
 
 
-def _names(given: Mapping[str, Any], parameter: str) -> tuple[str, ...]:
-    if isinstance(names := given.get(parameter, ()), str) or names is None:
+def _get_column_names(resolved: Mapping[str, Any], parameter: str) -> tuple[str, ...]:
+    names = resolved.get(parameter, ())
+    if isinstance(names, str) or names is None:
         raise BadParameter(f"{parameter} must be a list of columns, such as [{names or 'a, b'}], got {names!r}")
     return tuple(names)
 
 
-def _parameters_hash(given: Mapping[str, Any]) -> str:
+def _hash_parameters(resolved: Mapping[str, Any]) -> str:
     """Hash the parameters that an embedding depends on."""
-    said = [given.get(name) for name in ("encoder", "digest", "label")]
-    said += [_names(given, name) for name in ("features", "categories", "text")]
-    return digest_of(json.dumps(said, default=str).encode())[:6] + "-"
+    inputs = [resolved.get(name) for name in ("encoder", "digest", "label")]
+    inputs += [_get_column_names(resolved, name) for name in ("features", "categories", "text")]
+    return digest_of(json.dumps(inputs, default=str).encode())[:6] + "-"
 
 
-def prepared(
+def prepare_contexts(
     table: Table, names: Sequence[str], encoding: Encoding, *, intercept: bool = True
 ) -> tuple[FloatArray, Preparation, str | None]:
-    """Return the contexts (n, d) from these columns, how they were made, and a note on all but plain numbers."""
+    """Return the contexts (n, d) from these columns, their `Preparation`, and a note on how columns were encoded."""
     probe = np.empty(0)
     texts: dict[str, FloatArray] = {}
     if encoding.encoder is not None:
         _check_named_columns(table, names, encoding)
-        columns = text_columns(table, names, encoding)
-        different = _texts(table, columns)
+        columns = find_text_columns(table, names, encoding)
+        distinct = _list_distinct_texts(table, columns)
         if encoding.encoder == HASHING:
-            probe, vectors = hashed_texts(PROBES), hashed_texts(different)
+            probe, vectors = hash_texts(PROBES), hash_texts(distinct)
         else:
-            probe, vectors = embeddings(encoding.encoder, different, str(encoding.embedding).partition("-")[2])
-        at = {text: i for i, text in enumerate(different)}
-        texts = {name: vectors[[at[text] for text in words_of(table, name)]] for name in columns}
+            probe, vectors = load_embeddings(encoding.encoder, distinct, str(encoding.embedding).partition("-")[2])
+        positions = {text: i for i, text in enumerate(distinct)}
+        texts = {name: vectors[[positions[text] for text in words_of(table, name)]] for name in columns}
+
     named = {*map(table.find, encoding.categories), *table.schema.categories}
-    words = word_columns(table, names, encoding, texts)
+    words = find_categorical_columns(table, names, encoding, texts)
     separators = find_separators(table, words, encoding)
     raw: list[tuple[Source, FloatArray]] = []
     for name in names:
         if name in separators:
-            raw += _mark_labels(name, labels_of(table, name, separators[name]))
+            raw += _mark_labels(name, read_label_sets(table, name, separators[name]))
         elif name in words:
-            raw += _indicators(table, name, name in named or encoding.encoder == HASHING)
+            raw += _encode_categories(table, name, name in named or encoding.encoder == HASHING)
         elif name in texts:
             raw += ((Source(name, "text", i), column) for i, column in enumerate(texts[name].T))
         else:
-            raw += numbers_of(table, name)
-    contexts, preparation = assembled(table.name, raw, encoding.standardise, intercept=intercept)
-    note = _treatments(names, [source for source, _ in raw], separators)
+            raw += read_numeric_features(table, name)
+
+    contexts, preparation = assemble_contexts(table.name, raw, encoding.standardise, intercept=intercept)
+    note = _describe_treatments(names, [source for source, _ in raw], separators)
     preparation = replace(preparation, encoder=encoding.encoder, probe=probe.ravel().tolist(), separators=separators)
     if not note:
         return contexts, preparation, None
@@ -165,19 +171,22 @@ def _check_named_columns(table: Table, names: Sequence[str], encoding: Encoding)
         raise BadParameter("text needs an encoder, such as encoder='sentence-transformers/all-MiniLM-L6-v2'")
 
 
-def word_columns(table: Table, names: Sequence[str], encoding: Encoding, texts: Collection[str]) -> list[str]:
-    """Return the columns of categories: those that were named, and those of words that are no ``texts``."""
+def find_categorical_columns(
+    table: Table, names: Sequence[str], encoding: Encoding, texts: Collection[str]
+) -> list[str]:
+    """Return the categorical columns: the declared categories, and the columns of words that are not in ``texts``."""
     _check_named_columns(table, names, encoding)
     named = {*map(table.find, encoding.categories), *table.schema.categories}
     if encoding.encoder == HASHING:
-        named.update(numeric_ids(table, names))
+        named.update(find_numeric_ids(table, names))
     named.update(find_separators(table, [name for name in names if name not in texts], encoding))
+
     words = [
         name
         for name in names
         if name not in texts and (name in named or _holds_words(table, name) or _mixes_numbers_and_words(table, name))
     ]
-    if words:  # among categories, t and y may be two of them
+    if words:  # in a table with categories, "t" and "y" may be two categories, and not both "yes"
         words = [name for name in names if name in words or (name not in texts and _merges_words(table, name))]
     return words
 
@@ -190,50 +199,54 @@ def find_separators(table: Table, names: Sequence[str], encoding: Encoding) -> d
     return {name: separator for name in names if name not in named and (separator := find_separator(table, name))}
 
 
-def labels_of(table: Table, name: str, separator: str) -> list[list[str]]:
+def read_label_sets(table: Table, name: str, separator: str) -> list[list[str]]:
     """Return the different labels in each cell of a multi-label column."""
     if is_lists(table.column(name)):
         return [sorted({label.strip() for label in labels}) for labels in read_labels(table, name)]
     return [sorted({*split_cell(cell, separator)}) for cell in words_of(table, name)]
 
 
-def numbers_of(table: Table, name: str) -> list[tuple[Source, FloatArray]]:
+def read_numeric_features(table: Table, name: str) -> list[tuple[Source, FloatArray]]:
     """Return the raw features, each (n,), of a column of numbers or of lists of them."""
     if is_lists(table.column(name)):
         return [(Source(name, "list", i), column) for i, column in enumerate(table.vectors(name).T)]
-    return list(imputed(name, _quantities(table, name)).items())
+    return list(impute_mean(name, _read_quantities(table, name)).items())
 
 
-def _treatments(names: Sequence[str], sources: Sequence[Source], split: Collection[str]) -> str:
-    """Say which columns were encoded, imputed or left out."""
+def _describe_treatments(names: Sequence[str], sources: Sequence[Source], split: Collection[str]) -> str:
+    """Describe which columns were encoded, imputed or left out."""
     kinds = {
         "word": "one-hot",
         "bucket": f"hashed into {BUCKETS} indicators",
         "text": "embedded",
         "missing": "missing numbers replaced by the mean, with an indicator",
     }
-    done = {how: [source.column for source in sources if source.kind == kind] for kind, how in kinds.items()}
-    done["one-hot"] = [name for name in done["one-hot"] if name not in split]
-    done["split into labels"] = [*split]
+    treated = {how: [source.column for source in sources if source.kind == kind] for kind, how in kinds.items()}
+    treated["one-hot"] = [name for name in treated["one-hot"] if name not in split]
+    treated["split into labels"] = [*split]
     used = {source.column for source in sources}
-    done["left out, with every number missing"] = [name for name in names if name not in used]
-    return "; ".join(f"{how}: {some([*dict.fromkeys(columns)], 'and')}" for how, columns in done.items() if columns)
+    treated["left out, with every number missing"] = [name for name in names if name not in used]
+    return "; ".join(f"{how}: {some([*dict.fromkeys(columns)], 'and')}" for how, columns in treated.items() if columns)
 
 
-def assembled(
+def assemble_contexts(
     name: str, raw: Sequence[tuple[Source, FloatArray]], standardise: Standardise, *, intercept: bool
 ) -> tuple[FloatArray, Preparation]:
-    """Scale raw features, each (n,), and put them side by side; ``name`` is that of their table."""
-    varying = {source: column for source, column in raw if column.min() < column.max() and exact_moments(column)[1] > 0}
+    """Scale raw features, each (n,), and stack them as contexts. ``name`` names the table in errors."""
+    varying = {
+        source: column for source, column in raw if column.min() < column.max() and compute_exact_moments(column)[1] > 0
+    }
     if not varying:
         raise BadParameter(f"{name} has no feature that varies: an agent could learn nothing from it")
-    table = preparation_of(raw, intercept=intercept)
+
+    table = record_preparation(raw, intercept=intercept)
     variances = {
         column: math.fsum(
             sd * sd for source, sd in zip(table.sources, table.sd, strict=True) if source.column == column
         )
         for column in {source.column for source in table.sources if source.kind == "text"}
     }
+
     mean, sd = table.mean.copy(), table.sd.copy()
     contexts = np.ones((len(raw[0][1]), len(table.sources) + intercept))
     for i, source in enumerate(table.sources):
@@ -251,7 +264,7 @@ def assembled(
     return contexts, replace(table, mean=mean, sd=sd)
 
 
-def _quantities(table: Table, name: str) -> FloatArray:
+def _read_quantities(table: Table, name: str) -> FloatArray:
     """Read a column of numbers, with NaN for missing ones. A lone word among them may be a mistake, or a category."""
     column = table.column(name)
     if is_words(column) and all(map(is_missing, column.unique())):
@@ -265,19 +278,20 @@ def _quantities(table: Table, name: str) -> FloatArray:
 
 
 def words_of(table: Table, name: str) -> list[str]:
-    """The cells of a column as they were written, such as 007; an empty one is ""."""
+    """Return the cells of a column as they were written, such as 007, with "" for an empty cell."""
     column = table.as_written(name)
     return ["" if empty else as_text(cell) for cell, empty in zip(column.tolist(), column.isna(), strict=True)]
 
 
-def _texts(table: Table, names: Sequence[str]) -> list[str]:
-    """The different texts of these columns, in order."""
+def _list_distinct_texts(table: Table, names: Sequence[str]) -> list[str]:
+    """Return the sorted distinct texts of these columns."""
     return sorted({text for name in names for text in words_of(table, name)})
 
 
 def _holds_words(table: Table, name: str) -> bool:
-    """Whether a column is of words, but not of yes and no. A few words among numbers are more likely mistakes."""
-    if is_lists(column := table.column(name)) or not is_words(column):
+    """Return whether a column holds mostly words, other than yes and no. A few words among numbers count as typos."""
+    column = table.column(name)
+    if is_lists(column) or not is_words(column):
         return False
     cells = [str(cell) for cell in column.dropna().unique()]
     if all(cell.lower() in YES for cell in cells):
@@ -287,8 +301,9 @@ def _holds_words(table: Table, name: str) -> bool:
 
 
 def _mixes_numbers_and_words(table: Table, name: str) -> bool:
-    """Whether a column has few values, as 1, 2, 3 and "more", and every word among them repeats, unlike a mistake."""
-    if is_lists(column := table.column(name)) or not is_words(column):
+    """Return whether a column has few values, such as 1, 2, 3 and "more", and each word repeats, unlike a typo."""
+    column = table.column(name)
+    if is_lists(column) or not is_words(column):
         return False
     rows = Counter(word for word in words_of(table, name) if not is_missing(word))
     if len(rows) > _FEW:
@@ -298,31 +313,32 @@ def _mixes_numbers_and_words(table: Table, name: str) -> bool:
 
 
 def _merges_words(table: Table, name: str) -> bool:
-    """Whether different words would get the same number if they were read as yes and no."""
-    if is_lists(column := table.column(name)) or not is_words(column):
+    """Return whether different words would get the same number if they were read as yes and no."""
+    column = table.column(name)
+    if is_lists(column) or not is_words(column):
         return False
     words = {word.lower() for word in words_of(table, name)}
     return words <= YES.keys() and len({word[0] for word in words}) > len({YES[word] for word in words})
 
 
 def _are_categories(words: Sequence[str], most: float = math.inf) -> bool:
-    """Whether the words of a column repeat as at ``most`` so many categories do, unlike identifiers and free text."""
-    different = set(words)
-    if len(different) <= _FEW:
-        return len(different) < len(words)
-    sentences = sum(len(word.split()) for word in different) >= _SENTENCE * len(different)
-    return not sentences and len(different) <= min(most, len(words) / _ROWS_EACH)
+    """Return whether words repeat like categories, unlike ids and free text, and number at most ``most``."""
+    distinct = set(words)
+    if len(distinct) <= _FEW:
+        return len(distinct) < len(words)
+    sentences = sum(len(word.split()) for word in distinct) >= _SENTENCE * len(distinct)
+    return not sentences and len(distinct) <= min(most, len(words) / _ROWS_EACH)
 
 
 def _are_phrases(cells: Sequence[str]) -> bool:
-    """Whether most different cells have several words, and do not repeat as categories do."""
-    different = set(cells)
-    several = sum(" " in cell or not cell.isascii() for cell in different)  # some scripts have no spaces
-    return 2 * several > len(different) and not _are_categories(cells)
+    """Return whether most different cells have several words, and do not repeat as categories do."""
+    distinct = set(cells)
+    several = sum(" " in cell or not cell.isascii() for cell in distinct)  # some scripts have no spaces
+    return 2 * several > len(distinct) and not _are_categories(cells)
 
 
-def _indicators(table: Table, name: str, named: bool) -> Iterator[tuple[Source, FloatArray]]:
-    """The one-hot or hashed encoding of a column, which was ``named`` as categories or must look like them."""
+def _encode_categories(table: Table, name: str, named: bool) -> Iterator[tuple[Source, FloatArray]]:
+    """Encode a column one-hot or hashed. Unless ``named`` as categorical, the column must look categorical."""
     words = words_of(table, name)
     where = f"{table.name}: column '{name}'"
     if not named and not _are_categories(words):
@@ -339,7 +355,7 @@ def _mark_labels(name: str, rows: Sequence[Sequence[str]]) -> Iterator[tuple[Sou
     labels = sorted({label for row in rows for label in row})
     if len(labels) > MOST_CHOICES:
         sources = [Source(name, "bucket", i) for i in range(BUCKETS)]
-        position = {label: bucket_of(label, BUCKETS) for label in labels}
+        position = {label: hash_to_bucket(label, BUCKETS) for label in labels}
     else:
         sources = [Source(name, "word", label) for label in labels]
         position = {label: i for i, label in enumerate(labels)}
@@ -350,19 +366,21 @@ def _mark_labels(name: str, rows: Sequence[Sequence[str]]) -> Iterator[tuple[Sou
     return zip(sources, indicators, strict=True)
 
 
-def text_columns(table: Table, names: Sequence[str], encoding: Encoding) -> list[str]:
-    """The columns to embed: those that were named, or else the only one of these that can be meant."""
+def find_text_columns(table: Table, names: Sequence[str], encoding: Encoding) -> list[str]:
+    """Return the columns to embed: those in ``encoding.text``, or else the only plausible text column in ``names``."""
     named = set(map(table.find, encoding.categories))
     if columns := list(dict.fromkeys(map(table.find, encoding.text))):
         for name in columns:
             if name in named or is_lists(table.column(name)) or not is_words(table.column(name)):
                 raise BadParameter(f"{table.name}: column '{name}' holds numbers or categories: remove it from text")
         return columns
+
     named.update(table.schema.categories)
     words = [name for name in names if name not in named and _holds_words(table, name)]
-    if encoding.encoder == HASHING:  # it takes any number of texts, and identifiers as categories
+    if encoding.encoder == HASHING:  # hashing takes any number of text columns, and treats identifiers as categories
         split = find_separators(table, words, encoding)
         return [name for name in words if name not in split and _are_phrases(words_of(table, name))]
+
     if len(words) == 1:
         return words
     free = [name for name in words if not _are_categories(words_of(table, name), MOST_CHOICES)]

@@ -23,16 +23,16 @@ _SIMPSON = np.array([1.0, *[4.0, 2.0] * 4095, 4.0, 1.0])
 
 
 @inline
-def _window(a: float, b: float) -> tuple[float, float, float]:
-    """The part of [a, b] that has the mass of a standard normal distribution on it, and the peak of its density."""
+def _find_window(a: float, b: float) -> tuple[float, float, float]:
+    """Return the subinterval of [a, b] that holds nearly all its standard normal mass, and the mode on [a, b]."""
     peak = min(max(a, 0.0), b)
     reach = np.sqrt(peak * peak + 2.0 * _DEPTH)
     return max(a, -reach), min(b, reach), peak
 
 
-def _piece(a: float, b: float) -> tuple[float, float]:
-    """Of a standard normal Z: ``log P(a < Z < b)`` plus a constant, and the mean of Z there."""
-    a, b, peak = _window(a, b)
+def _integrate_normal(a: float, b: float) -> tuple[float, float]:
+    """Return ``log P(a < Z < b)`` plus a constant, and the mean of Z given a < Z < b, for a standard normal Z."""
+    a, b, peak = _find_window(a, b)
     z = a + (b - a) / (_SIMPSON.size - 1) * np.arange(_SIMPSON.size)
     weights = _SIMPSON * exponentials(0.5 * (peak - z) * (peak + z))
     mass = np.cumsum(weights)[-1]  # in a fixed order
@@ -47,20 +47,20 @@ class _Bounded(Distributions):
         self._sd = sd
         self.support = interval
         self._ends = (np.array(interval) - centres[:, None]) / sd  # in standard units, (K, 2)
-        self._log_mass, self._inside = np.array([_piece(a, b) for a, b in self._ends]).T
+        self._log_mass, self._inside = np.array([_integrate_normal(a, b) for a, b in self._ends]).T
 
     def _log_ratio(self, best: int) -> FloatArray:
-        """Mean of the log ratio of each arm's Gaussian density to the best arm's, given that it is in the interval."""
+        """Return the mean log ratio of each arm's Gaussian density to the best arm's, conditioned on the interval."""
         shift = (self._centres[best] - self._centres) / self._sd
         ratio: FloatArray = shift * (0.5 * shift - self._inside)
         return ratio
 
 
 @kernel
-def _reject(ends: FloatArray, key: Key, t: int, action: IntArray, out: FloatArray) -> None:
-    """Truncated standard normals by rejection from uniform ones, of which at least 1 in 37 is accepted."""
+def _draw_truncated(ends: FloatArray, key: Key, t: int, action: IntArray, out: FloatArray) -> None:
+    """Draw truncated standard normals by rejection from uniform proposals, of which at least 1 in 37 is accepted."""
     for b in range(action.size):
-        low, high, peak = _window(ends[action[b], 0], ends[action[b], 1])
+        low, high, peak = _find_window(ends[action[b], 0], ends[action[b], 1])
         attempt, accepted = 0, False
         while not accepted:
             u, v = uniform_pair(key, b, t, attempt)
@@ -78,7 +78,7 @@ class Truncated(_Bounded):
 
     def draw(self, stream: Stream, t: int, action: IntArray) -> FloatArray:
         z = np.empty(action.size)
-        _reject(self._ends, stream.key, t, action, z)
+        _draw_truncated(self._ends, stream.key, t, action, z)
         return np.clip(self._centres[action] + self._sd * z, *self.support)  # against rounding
 
     def divergences(self, best: int) -> FloatArray:
@@ -91,7 +91,8 @@ class Clipped(_Bounded):
 
     def __init__(self, centres: FloatArray, sd: float, interval: tuple[float, float]) -> None:
         super().__init__(centres, sd, interval)
-        self._log_tails = np.array([(_piece(-math.inf, a)[0], _piece(b, math.inf)[0]) for a, b in self._ends]).T
+        log_tails = [(_integrate_normal(-math.inf, a)[0], _integrate_normal(b, math.inf)[0]) for a, b in self._ends]
+        self._log_tails = np.array(log_tails).T
         self._shares = exponentials(np.vstack([self._log_tails, self._log_mass]))
         self._shares /= np.cumsum(self._shares, axis=0)[-1]
         below, above, inside = self._shares

@@ -8,10 +8,13 @@ from __future__ import annotations
 import hashlib
 import os
 import shlex
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from ...errors import RunFolderError
+from ...text.labels import round_labels
 from ...text.wording import count, listed, some
 from .run_folder import TUNING, RunFolder
 
@@ -20,7 +23,7 @@ def run_notes(folder: RunFolder) -> list[str]:
     """Return the lines that a reader of the run's numbers must see; as a rule none."""
     facts = folder.facts()
     if facts.get("role") == "replaced":
-        return ["An update of the run has replaced these results."]
+        return [f"An update of the run has replaced these results: {folder.place}."]
     try:
         return [*_tuning_notes(folder, facts), *_change_notes(folder, facts)]
     except (KeyError, TypeError, ValueError, AttributeError):
@@ -46,7 +49,29 @@ def _tuning_notes(folder: RunFolder, facts: Mapping[str, Any]) -> list[str]:
         if choice["at_edge"]:
             line += f"; {listed(choice['at_edge'], 'and')} at the edge of the sweep"
         lines.append(line)
-    return lines
+
+    reused = _list_tables(facts["experiment"]["environments"])
+    if reused and tuning["other_instances"]:
+        with suppress(RunFolderError):  # the run was copied without its tuning
+            reused &= _list_tables(RunFolder.open(folder.below(TUNING).place).facts()["experiment"]["environments"])
+    if reused:
+        lines.append(
+            "Not held out: the tuning used the same rows of the table as these results, so tuned agents can look too "
+            "good. Split the table, and tune on the other part: --tune 'NAME.data=[\"other.csv\"]'."
+        )
+    short = round_labels(lines)
+    return [short[line] for line in lines]
+
+
+def _list_tables(declarations: Iterable[Any]) -> set[str]:
+    """Return the digests or names of the tables that declared environments read, also nested ones."""
+    tables = set()
+    for declared in (one for one in declarations if isinstance(one, dict) and "parameters" in one):
+        parameters = declared.get("defaults", {}) | declared["parameters"]
+        if parameters.get("data"):
+            tables.add(str(parameters.get("digest") or parameters["data"]))
+        tables |= _list_tables(parameters.values())
+    return tables
 
 
 def _change_notes(folder: RunFolder, facts: Mapping[str, Any]) -> list[str]:
@@ -72,11 +97,10 @@ def _change_notes(folder: RunFolder, facts: Mapping[str, Any]) -> list[str]:
 
 
 def can_be_updated(facts: Mapping[str, Any]) -> bool:
-    """Whether a run is a whole simulation of fixed size with one seed, and no archive of replaced results."""
-    if "part" in facts or "sequential" in facts or facts.get("role") == "replaced":
+    """Whether a run is a whole study of fixed size with one seed: no search, and no archive of replaced results."""
+    if "part" in facts or "sequential" in facts or "tuned" in facts or facts.get("role") == "replaced":
         return False
-    declared = facts["experiment"]
-    return declared.get("kind") != "neural" and isinstance(declared.get("seed"), int)
+    return isinstance(facts["experiment"].get("seed"), int)
 
 
 def _has_changed(source: Mapping[str, Any], folder: RunFolder) -> bool:

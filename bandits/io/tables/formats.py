@@ -13,38 +13,41 @@ import re
 import zipfile
 from collections.abc import Callable, Mapping, Sequence
 from types import MappingProxyType
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 
 from .arff import is_arff, read_arff
 from .frames import pandas_frame
-from .json_files import frame_of_json
+from .json_files import read_json_table
 from .layout import Head, head_of, is_empty
-from .libsvm import LABEL, frame_of_libsvm, is_libsvm
-from .logs import frame_of_arrays, is_arrays, is_log, table_of_log
+from .libsvm import LABEL, is_libsvm, read_dense_libsvm
+from .logs import is_arrays, is_log, read_feedback_arrays, tabulate_log
 from .size import check_size
 from .sparse_columns import SparseColumn
 from .table import Schema
-from .text import layout_of, parse_text, rows_of_text
+from .text import detect_layout, parse_text, rows_of_text
 from .text_encodings import in_utf8
-from .workbooks import ZIP, Sheet, is_workbook, sheets_of
+from .workbooks import ZIP, Sheet, is_workbook, read_workbook
+
+if TYPE_CHECKING:
+    import pandas as pd
 
 PACKED: dict[bytes, Any] = {rb"\x1f\x8b": gzip.open, rb"BZh[1-9](1AY&SY|\x17rE)": bz2.open, rb"\xfd7zXZ": lzma.open}
 NPY = b"\x93NUMPY"  # the first bytes of what numpy.save writes
-PART = 1 << 24  # bytes that are unpacked at once
-CELL = 4  # bytes that a cell takes in text
-SPREADSHEET = {"[Content_Types].xml", "mimetype"}  # files in the archive that a workbook is
+CHUNK_BYTES = 1 << 24  # bytes that are unpacked at once
+BYTES_PER_CELL = 4  # bytes that a cell takes in text
+SPREADSHEET = {"[Content_Types].xml", "mimetype"}  # members that mark a zip archive as a workbook
 MARKUP = re.compile(rb"\s*<(!|\?xml|(html|head|body|meta|table|div|style)\b[^>]*>\s*(<|$))", re.IGNORECASE)
 JSON = re.compile(rb'\s*(\{\s*["}]|\[\s*([\[{]|\]\s*$)|\[[^\]]*\]\s*$)')  # but not a first column [id]
 
 
 class Raw(NamedTuple):
-    """A table as it stands in a file."""
+    """A table as parsed from a file, before cleaning."""
 
     frame: Any
-    head: Head | None = None  # what stands above its rows; None if the format names the columns itself
-    separator: str = ""  # of its columns, if it is text
+    head: Head | None = None  # the header; None if the format names the columns itself
+    separator: str = ""  # the column separator of a text file
     remarks: Sequence[str] = ()
     texts: Callable[[int], Any] | None = None  # reads the column of this number again, as texts
     percent: Any = None  # whether a spreadsheet shows each cell as a percentage
@@ -56,17 +59,18 @@ def unpacked(content: bytes) -> bytes:
     """Decompress a file; any other file is returned as it is.
 
     Raises:
-        ValueError: An archive holds several files, or one that does not fit into the memory.
+        ValueError: An archive holds several files, or a file that does not fit into the memory.
     """
     check_size(len(content))
-    for mark, opened in PACKED.items():
-        if re.match(mark, content):
-            whole = bytearray()
-            with opened(io.BytesIO(content)) as file:
-                while part := file.read(PART):
-                    whole += part
-                    check_size(len(whole))
-            return bytes(whole)
+    for signature, open_compressed in PACKED.items():
+        if re.match(signature, content):
+            decompressed = bytearray()
+            with open_compressed(io.BytesIO(content)) as file:
+                while part := file.read(CHUNK_BYTES):
+                    decompressed += part
+                    check_size(len(decompressed))
+            return bytes(decompressed)
+
     if content.startswith(ZIP) and not is_arrays(content):
         archive = zipfile.ZipFile(io.BytesIO(content))
         names = [name for name in archive.namelist() if not name.endswith("/") and "__MACOSX" not in name]
@@ -79,65 +83,72 @@ def unpacked(content: bytes) -> bytes:
 
 
 def raw_table(content: bytes, decimal: str | None, *, former: bool = False) -> Raw:
-    """Read a file that is not packed; ``former`` is explained in `revisions`."""
-    if is_arrays(content) and len((archive := zipfile.ZipFile(io.BytesIO(content))).namelist()) == 1:
-        check_size(archive.infolist()[0].file_size)
-        return _saved_array(archive.read(archive.namelist()[0]))
+    """Parse a decompressed file; ``former`` is explained in `revisions`."""
     if is_arrays(content):
-        return Raw(frame_of_arrays(content))
+        archive = zipfile.ZipFile(io.BytesIO(content))
+        if len(archive.namelist()) != 1:
+            return Raw(read_feedback_arrays(content))
+        check_size(archive.infolist()[0].file_size)
+        return _read_npy(archive.read(archive.namelist()[0]))
     if content.startswith(NPY):
-        return _saved_array(content)
-    if (frame := _columnar(content)) is not None:
+        return _read_npy(content)
+    if (frame := _read_columnar(content)) is not None:
         return Raw(pandas_frame(frame))
     if is_workbook(content):
-        return _first_sheet(content, former)
+        return _read_first_sheet(content, former)
+
     content, encoding = in_utf8(content)
     remarks = []
     if encoding is not None:
         remarks.append(f"read its letters as {encoding}")
+
     if is_arff(content):
         frame, sparse, schema = read_arff(content, former=former)
         return Raw(frame, remarks=remarks, schema=schema, sparse=sparse)
     if is_libsvm(content):
-        return Raw(frame_of_libsvm(content), schema=Schema(label=LABEL, omits_zeros=True))
-    if (log := table_of_log(content, former=former)) is not None:
+        return Raw(read_dense_libsvm(content), schema=Schema(label=LABEL, omits_zeros=True))
+    if (log := tabulate_log(content, former=former)) is not None:
         schema = Schema(columns=log.columns, numbered=not former, omits_zeros=True)
         return Raw(log.frame, remarks=[*remarks, *log.remarks], schema=schema, sparse=log.sparse)
     if MARKUP.match(content):
         raise ValueError("it is a web page: open it in a spreadsheet, and save it as a workbook or CSV")
     if JSON.match(content):
-        frame, left_out = frame_of_json(content)
+        frame, left_out = read_json_table(content)
         return Raw(frame, remarks=[*remarks, *left_out])
+
     frame, head, separator, texts = parse_text(content, decimal, former=former)
     return Raw(frame, head, separator, remarks, texts)
 
 
-def headers_in(content: bytes, *, former: bool) -> list[list[str]]:
+def read_headers(content: bytes, *, former: bool) -> list[list[str]]:
     """Return the names of the columns of each table in a workbook or in delimited text, which is in UTF-8."""
     if is_workbook(content):
-        return [raw.head.names for raw in raw_sheets(sheets_of(content)[0], former=former).values() if raw.head]
+        return [
+            raw.head.names for raw in find_sheet_tables(read_workbook(content)[0], former=former).values() if raw.head
+        ]
     if is_libsvm(content) or is_log(content) or JSON.match(content):
         return []
-    return [layout_of(content, former=former).head.names]
+    return [detect_layout(content, former=former).head.names]
 
 
 def rows_in(content: bytes) -> list[tuple[int, list[Any]]]:
-    """Cells of each row that is not blank, with its number.
+    """Return the row number and the cells of each row that is not blank.
 
     Unlike `raw_table` it looks for no names, titles or totals: in a matrix, every row is data.
     """
     content = unpacked(content)
     if is_workbook(content):
-        frame = next((sheet.cells for sheet in sheets_of(content)[0].values() if len(sheet.cells)), None)
-    elif (frame := _columnar(content)) is None:
+        frame = next((sheet.cells for sheet in read_workbook(content)[0].values() if len(sheet.cells)), None)
+    elif (frame := _read_columnar(content)) is None:
         return rows_of_text(in_utf8(content)[0])
     if frame is None:
         return []
+
     rows = frame.astype(object).where(frame.notna(), None).to_numpy().tolist()
     return [(r, row) for r, row in enumerate(rows, start=1) if row]
 
 
-def _saved_array(content: bytes) -> Raw:
+def _read_npy(content: bytes) -> Raw:
     """Read a file of ``numpy.save``: a matrix, whose columns are called 1, 2, 3, or records with named fields."""
     import pandas as pd
 
@@ -153,8 +164,8 @@ def _saved_array(content: bytes) -> Raw:
     return Raw(pd.DataFrame(array), Head(names, first=0, named=False))
 
 
-def _columnar(content: bytes) -> Any:
-    """The frame in a file of Parquet or Feather; None for any other, such as text that begins with their letters."""
+def _read_columnar(content: bytes) -> pd.DataFrame | None:
+    """Read a Parquet or Feather file; None for other files, even text that begins with the same signature."""
     import pandas as pd
     import pyarrow as pa
     from pyarrow import parquet
@@ -163,13 +174,13 @@ def _columnar(content: bytes) -> Any:
         return None
     if not content.startswith(b"PAR1"):
         return pd.read_feather(pa.BufferReader(content))
-    facts = parquet.read_metadata(pa.BufferReader(content))
-    check_size(facts.num_rows * facts.num_columns * CELL)
+    metadata = parquet.read_metadata(pa.BufferReader(content))
+    check_size(metadata.num_rows * metadata.num_columns * BYTES_PER_CELL)
     return pd.read_parquet(pa.BufferReader(content))  # Arrow's own file, as in `RunFolder.cells`
 
 
-def raw_sheets(sheets: Mapping[str, Sheet], *, former: bool = False) -> dict[str, Raw]:
-    """The tables of the sheets that have one; a column of notes is none."""
+def find_sheet_tables(sheets: Mapping[str, Sheet], *, former: bool = False) -> dict[str, Raw]:
+    """Return the table of each sheet that has a table. A single column of text counts as notes."""
     tables = {}
     for name, (cells, percent) in sheets.items():
         filled = [not all(map(is_empty, cells[c])) for c in cells.columns]
@@ -177,6 +188,7 @@ def raw_sheets(sheets: Mapping[str, Sheet], *, former: bool = False) -> dict[str
         head = head_of(cells.iloc[:100].to_numpy(dtype=object).tolist(), former=former)
         if head is None:
             continue
+
         frame = cells.iloc[head.first :].infer_objects().set_axis(range(cells.shape[1]), axis=1)
         if len(head.names) == 1 and all(isinstance(cell, str) for cell in frame[0].dropna()):
             continue
@@ -188,14 +200,15 @@ def raw_sheets(sheets: Mapping[str, Sheet], *, former: bool = False) -> dict[str
     return tables
 
 
-def _first_sheet(content: bytes, former: bool) -> Raw:
-    """The first visible sheet with a table, of several columns if there is one. A remark names the others."""
-    sheets, hidden = sheets_of(content)
-    tables = raw_sheets(sheets, former=former)
+def _read_first_sheet(content: bytes, former: bool) -> Raw:
+    """Read the first visible sheet with a table, preferably of several columns. A remark names the other sheets."""
+    sheets, hidden = read_workbook(content)
+    tables = find_sheet_tables(sheets, former=former)
     if not tables and hidden:
         raise ValueError(f"no sheet holds a table, unless the hidden '{hidden[0]}': unhide it")
     if not tables:
         raise ValueError("no sheet holds a table")
+
     first = min(tables, key=lambda name: tables[name].frame.shape[1] == 1)
     others = [f"'{name}'" for name in tables if name != first] + [f"the hidden '{name}'" for name in hidden]
     if not others:

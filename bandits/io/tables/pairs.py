@@ -12,12 +12,12 @@ from ...errors import UnsupportedProblem
 from ...numerics.arrays import FloatArray, IntArray
 from ...numerics.sparse_rows import MOST_FEATURES, SparseRows
 from ...problem import Preparation
-from .hashing import index_of_name
+from .hashing import hash_feature_name
 
 
 @dataclass(frozen=True, eq=False, kw_only=True)
 class PairPreparation(Preparation):
-    """The preprocessing of ratings with features of items. The inherited fields are those of the users' columns.
+    """The preprocessing of ratings with features of items. The inherited fields describe the users' columns.
 
     Attributes:
         items: The preprocessing of the items' columns.
@@ -33,7 +33,7 @@ class PairPreparation(Preparation):
     def of(
         cls, users: Preparation | None, items: Preparation, item_column: str, catalogue: FloatArray | SparseRows
     ) -> PairPreparation:
-        """Combine two preparations. Users without features have only the constant, if the items have one."""
+        """Combine two preparations. Users without features get only an intercept, if the items have an intercept."""
         empty = np.empty(0)
         users = users or Preparation((), empty, empty, empty, empty, items.intercept, {})
         inherited = {field.name: getattr(users, field.name) for field in fields(Preparation)}
@@ -52,7 +52,7 @@ def add_item_names(items: SparseRows, names: Sequence[str | None]) -> SparseRows
     return SparseRows.of_entries(
         (len(items), MOST_FEATURES),
         np.append(items.row, named),
-        np.append(items.entries["index"], [index_of_name(f"id={names[k]}") for k in named]),
+        np.append(items.entries["index"], [hash_feature_name(f"id={names[k]}") for k in named]),
         np.append(items.entries["value"], np.ones(len(named))),
     )
 
