@@ -1,6 +1,6 @@
-"""Unconditional DDIM sampling of digits in pixel space. Guided samplers build on it, and benchmarks time it.
+"""Unconditional DDIM sampling of digits in pixel space: the basis of guided samplers, and a speed benchmark.
 
-`bandits bench --neural` plays it in batches and one replication at a time.
+`bandits bench --neural` runs this trial in batches and one replication at a time.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 __all__ = ["DigitDDIM"]
 
-_STEPS = {name: SETTINGS[name]["steps"] for name in ("unet_eps", "pix_eps")}  # of training
+_STEPS = {name: SETTINGS[name]["steps"] for name in ("unet_eps", "pix_eps")}  # training steps
 
 
 @register_trial("digit_ddim", source="Song et al. (2021), Eq. 12")
@@ -28,10 +28,11 @@ class DigitDDIM:
         network: unet_eps (convolutional) or pix_eps (a perceptron).
         steps: Steps of the sampler, from 1 to 1000.
         eta: 0 is deterministic, 1 is ancestral.
-        training: Fraction of the recipe's training steps. 0 keeps the initial weights; sampling is as fast with them.
+        training: Fraction of the recipe's training steps. 0 keeps the initial weights, which does not affect the speed
+            of sampling.
         model_seed: Seed of the training.
-        precision: float64 or float32. With float64 a digit does not depend on its batch (1e-10). With float32 it does a
-            little (1e-5), but `unet_eps` is three times as fast on a CPU.
+        precision: float64 or float32. With float64 a digit does not depend on the batch (1e-10). With float32 a digit
+            varies a little (1e-5), but `unet_eps` is three times as fast on a CPU.
     """
 
     gpus: ClassVar = 0.25
@@ -56,6 +57,7 @@ class DigitDDIM:
         checks.within("training", training, "[0, 1]")
         checks.count("model_seed", model_seed, 0)
         checks.choice("precision", precision, ("float64", "float32"))
+
         self.network = network
         self.steps = steps
         self.eta = eta
@@ -64,12 +66,12 @@ class DigitDDIM:
         self.model_seed = model_seed
 
     def needs(self) -> Sequence[Training]:
-        """The network, unless it keeps its initial weights."""
+        """List the network to train; nothing if ``training`` is 0."""
         steps = max(1, round(_STEPS[self.network] * self.training))
         return [Training(self.network, self.model_seed, {"steps": steps})] if self.training else []
 
     def run(self, batch: Batch) -> None:
-        """Log the root mean square distance to the nearest test digit, and the evaluations made; keep the digits."""
+        """Log the root mean square distance to the nearest test digit, and the network evaluations; keep the digits."""
         import torch
 
         from bandits.neural.methods.diffusion.models.data import load_digits
@@ -86,6 +88,7 @@ class DigitDDIM:
         else:
             key = ("untrained", self.network, self.precision)
             model = batch.model(key, lambda: untrained(recipe, recipe.settings, digits.train).to(dtype))
+
         noise = batch.noise("sampling", dtype=dtype)
         schedule = schedule_of(recipe.settings)
         diffusion = Diffusion(model, schedule, noise, steps=self.steps, eta_d=self.eta)
@@ -96,7 +99,8 @@ class DigitDDIM:
 
         with torch.no_grad():
             x = play(diffusion, noise.normal(*digits.train.shape[1:]), update)
-        apart = (x.flatten(1)[:, None] - digits.test.to(x).flatten(1)).square().mean(2).sqrt()
-        batch.log(self.steps, "nearest", apart.min(1).values)
+
+        distances = (x.flatten(1)[:, None] - digits.test.to(x).flatten(1)).square().mean(2).sqrt()
+        batch.log(self.steps, "nearest", distances.min(1).values)
         batch.log(self.steps, "nfe_forward", float(diffusion.forward))
         batch.keep("digit", x)

@@ -15,14 +15,15 @@ from bandits.neural.methods.diffusion.models.recipe_settings import SETTINGS
 from .editing_trials import Edit
 
 if TYPE_CHECKING:
+    import torch
     from torch import Tensor
 
     from bandits.neural.batch import Batch
 
 __all__ = ["PAIRS", "EditMnist"]
 
-PAIRS: Mapping[int, int] = {3: 8, 1: 7, 9: 4}  # digits of the edit "digit", and what becomes of them
-_COUNTS = {  # images of each part that an edit starts from
+PAIRS: Mapping[int, int] = {3: 8, 1: 7, 9: 4}  # source digit -> target digit, for the edit "digit"
+_COUNTS = {  # number of source images, by part and edit
     "test": {"digit": 154, "strokes": 500, "round trip": 500},
     "validation": {"digit": 94, "strokes": 300, "round trip": 300},
 }
@@ -35,16 +36,16 @@ class EditMnist(Edit):
     Images have 32 x 32 pixels, and latents are 4 x 8 x 8. Replication r uses image r of ``part``.
 
     Args:
-        method: copy, nearest, sdedit, ode_inversion, ddim_inversion, bdia, null_text (only for the edit "digit": it
-            must know what the image shows) or rf_inversion.
+        method: copy, nearest, sdedit, ode_inversion, ddim_inversion, bdia, null_text (only for the edit "digit", since
+            the method must know what the image shows) or rf_inversion.
         edit: "digit" turns a 3 into an 8, a 1 into a 7 and a 9 into a 4. "strokes" turns a rough painting of a digit
             into the digit. "round trip" asks for the same image again.
         steps: Steps of the sampler. Inversion needs as many again.
-        options: Parameters of the method, such as ``{"eta": 0.9}``. Others keep their defaults.
+        options: Parameters of the method, such as ``{"eta": 0.9}``. Omitted parameters keep the defaults.
         part: "test", or "validation" for choosing parameters.
         model_seed: Seed of the networks.
         training: Fraction of the recipes' training steps. Less than 1 is faster but worse.
-        precision: float32 or float64. With float64 an image does not depend on its batch.
+        precision: float32 or float64. With float64 an image does not depend on the batch.
     """
 
     gpus: ClassVar = 0.25
@@ -76,6 +77,7 @@ class EditMnist(Edit):
         checks.count("model_seed", model_seed, 0)
         checks.within("training", training, "(0, 1]", "it is a fraction of the recipes' steps")
         checks.choice("precision", precision, ("float32", "float64"))
+
         self.edit = edit
         self.part = part
         self.model_seed = model_seed
@@ -89,26 +91,26 @@ class EditMnist(Edit):
 
     @property
     def items(self) -> int:
-        """Images that replications share."""
+        """The number of images that replications use in turn."""
         return _COUNTS[self.part][self.edit]
 
     def needs(self) -> Sequence[Training]:
-        """The codec, the flow on its latents, and the classifier that judges what comes out."""
+        """List the networks to train: the codec, the latent flow, and the classifier that scores the edits."""
         names = ("mnist_codec", "mnist_flow", "mnist_classifier")
-        codec, flow, judge = (max(1, round(SETTINGS[name]["steps"] * self.training)) for name in names)
+        codec, flow, classifier = (max(1, round(SETTINGS[name]["steps"] * self.training)) for name in names)
         return [
             Training("mnist_codec", self.model_seed, {"steps": codec}),
             Training("mnist_flow", self.model_seed, {"steps": flow, "codec_steps": codec}),
-            Training("mnist_classifier", 0, {"steps": judge}),
+            Training("mnist_classifier", 0, {"steps": classifier}),
         ]
 
     def run(self, batch: Batch) -> None:
-        """Log how good the edits are, and the evaluations made; keep the images before and after.
+        """Log how good the edits are, and the network evaluations; keep the images before and after.
 
-        similarity is the structural similarity with the digit that the edit starts from, which is the digit itself and
-        not its painting where that is what the method sees. recognised is 1 where the classifier takes the result for
-        the digit asked for. edit_score is their product: an edit that fails counts nothing, and one that succeeds as
-        much as it keeps. latent_error is the root mean square difference of latents after a round trip.
+        ``similarity`` is the structural similarity with the original digit, even if the method sees only a painting of
+        the digit. ``recognised`` is 1 if the classifier assigns the result to the target digit. ``edit_score`` is the
+        product of both, so a failed edit scores 0. ``latent_error`` is the root mean square difference of latents after
+        a round trip.
         """
         import torch
 
@@ -118,63 +120,71 @@ class EditMnist(Edit):
         from bandits.neural.methods.diffusion.inverse.image_metrics import classifier_agreement, ssim
 
         dtype = getattr(torch, self.precision)
-        codec, model, judge = (
+        codec, model, classifier = (
             batch.trained(need.recipe, need.seed, dtype=dtype, **need.settings) for need in self.needs()
         )
-        truth, shown, asked = (part.to(batch.device) for part in self._images(batch.replications))
+        truth, source_labels, target_labels = (
+            part.to(batch.device) for part in self._load_examples(batch.replications)
+        )
         truth = truth.to(dtype)
         given = strokes(truth) if self.edit == "strokes" else truth
         z = codec.encode(given)
+
         options = dict(self.options)
-        empty = torch.full_like(asked, SETTINGS["mnist_flow"]["classes"])
+        empty = torch.full_like(target_labels, SETTINGS["mnist_flow"]["classes"])
         if self.method == "null_text":
             model = ByVectors(model)
-            empty, asked_of_flow, options["source"] = (model.vectors(classes) for classes in (empty, asked, shown))
+            empty, condition, options["source"] = (
+                model.vectors(classes) for classes in (empty, target_labels, source_labels)
+            )
         else:
-            asked_of_flow = empty if self.edit == "round trip" else asked
-        flow = Flow(model, even_times(self.steps), cond=asked_of_flow, uncond=empty, scale=options.pop("scale", 1.0))
+            condition = empty if self.edit == "round trip" else target_labels
+        flow = Flow(model, even_times(self.steps), cond=condition, uncond=empty, scale=options.pop("scale", 1.0))
+
         if self.method == "copy":
             edited = given
         elif self.method == "nearest":
-            edited = nearest(given, asked, *self._known(batch.device, dtype))
+            edited = nearest(given, target_labels, *self._load_training_set(batch.device, dtype))
         else:
             with torch.no_grad():
                 latents = METHODS[self.method](flow, z, batch.noise("sampling", dtype=dtype), **options)
             edited = codec.decode(latents).clamp(-1, 1)
+
         similarity = ssim(edited, truth)
         batch.log(self.steps, "similarity", similarity)
         if self.edit == "round trip":
             batch.log(self.steps, "latent_error", (latents - z).square().flatten(1).mean(1).sqrt())
         else:
-            recognised = classifier_agreement(judge, edited, asked)
+            recognised = classifier_agreement(classifier, edited, target_labels)
             batch.log(self.steps, "recognised", recognised)
             batch.log(self.steps, "edit_score", recognised * similarity)
         batch.log(self.steps, "nfe_forward", float(flow.forward))
         batch.log(self.steps, "nfe_backward", float(flow.backward))
+
         batch.keep("given", given)
         batch.keep("edited", edited)
         if self.edit == "strokes":
             batch.keep("truth", truth)
 
-    def _images(self, replications: Sequence[int]) -> tuple[Tensor, Tensor, Tensor]:
-        """Digits, what they show, and what is asked for."""
+    def _load_examples(self, replications: Sequence[int]) -> tuple[Tensor, Tensor, Tensor]:
+        """Return the source image, source label and target label of each replication."""
         import torch
 
         from bandits.neural.methods.diffusion.models.data import load_mnist
 
         images = load_mnist()
         x = getattr(images, self.part)
-        shown = getattr(images, f"{self.part}_labels")
+        source_labels = getattr(images, f"{self.part}_labels")
         candidates = torch.arange(len(x), device=x.device)
-        asked = shown
+        target_labels = source_labels
         if self.edit == "digit":
-            candidates = torch.isin(shown, torch.tensor(list(PAIRS), device=x.device)).nonzero()[:, 0]
-            asked = torch.tensor([PAIRS.get(int(label), -1) for label in shown], device=x.device)
+            candidates = torch.isin(source_labels, torch.tensor(list(PAIRS), device=x.device)).nonzero()[:, 0]
+            target_labels = torch.tensor([PAIRS.get(int(label), -1) for label in source_labels], device=x.device)
         chosen = candidates[[r % self.items for r in replications]]
-        return x[chosen], shown[chosen], asked[chosen]
+        return x[chosen], source_labels[chosen], target_labels[chosen]
 
-    def _known(self, device: Any, dtype: Any) -> tuple[Tensor, Tensor]:
-        """The images that the flow has learnt from, with their labels."""
+    def _load_training_set(self, device: torch.device, dtype: torch.dtype) -> tuple[Tensor, Tensor]:
+        """Return the flow's training images and labels."""
         from bandits.neural.methods.diffusion.models.data import load_mnist
 
         images = load_mnist()

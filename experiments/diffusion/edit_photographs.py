@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from bandits import checks, register_trial
 
 from .editing_trials import TAKES, Edit
-from .photographs import MOST, ShowsPhotographs, picture
+from .photographs import MAX_SIDE, ShowsPhotographs, picture
 
 if TYPE_CHECKING:
     from bandits.neural.batch import Batch
@@ -24,21 +24,22 @@ class EditPhotographs(ShowsPhotographs, Edit):
     """Text-guided image editing with a pre-trained Flux or Stable Diffusion 3 pipeline, given by ``--model``.
 
     Replication r uses image r of ten that come with scikit-learn and scikit-image, or of ``--images``. ``similarity``
-    measures how much of it is kept. No metric tells whether the result fits the prompt: look at the images.
+    measures how much of the image is kept. No metric tells whether the result fits the prompt: look at the images.
 
     Args:
         method: copy, sdedit, ode_inversion, ddim_inversion, bdia or rf_inversion.
         prompt: What the result should show.
         steps: Steps of the sampler. Inversion needs as many again.
-        options: Parameters of the method, such as ``{"eta": 0.9}``. Others keep their defaults.
-        model: Folder of the pipeline, or its name in the local Hugging Face cache.
-        weights: Digest that the pipeline must have; ``--model`` fills it in. It identifies a cell; the folder does not.
-        images: Your own images: a folder of files, a tensor, or a Hugging Face data set; ``--images`` sets it. Each is
-            cropped to its central square.
+        options: Parameters of the method, such as ``{"eta": 0.9}``. Omitted parameters keep the defaults.
+        model: Folder of the pipeline, or a name in the local Hugging Face cache.
+        weights: Digest that the pipeline must have; filled in by ``--model``. The digest, not the folder, identifies a
+            cell.
+        images: Your own images: a folder of files, a tensor, or a Hugging Face data set; set by ``--images``. Each is
+            cropped to the central square.
         images_digest: Digest that the images must have; filled in when the trial is declared.
         size: Side of the images in pixels; 0 is the size that the pipeline was made for.
-        guidance: Guidance weight of the prompt. Flux takes it as an input, and inverts images with the empty prompt and
-            0, as in the authors' code. Stable Diffusion 3 uses it for classifier-free guidance.
+        guidance: Guidance weight of the prompt. Flux takes the weight as an input, and inverts images with the empty
+            prompt and 0, as in the authors' code. Stable Diffusion 3 uses the weight for classifier-free guidance.
         dtype: Data type of the networks: bfloat16, float32 or float64. Latents and images are float32.
     """
 
@@ -67,14 +68,15 @@ class EditPhotographs(ShowsPhotographs, Edit):
     ) -> None:
         super().__init__(method, steps, options)
         if method == "rf_inversion":
-            self.options = {"grid": "official", **self.options}  # as the pipeline that its authors point to
-        checks.whole("size", size, 0, MOST)
+            self.options = {"grid": "official", **self.options}  # as in the pipeline that the authors point to
+        checks.whole("size", size, 0, MAX_SIDE)
         checks.at_least("guidance", guidance, 0, most=checks.HUGE)
         checks.choice("dtype", dtype, ("bfloat16", "float32", "float64"))
         for name, value in (("model", model), ("weights", weights), ("prompt", prompt)):
             checks.text(name, value)
         if not model:
             raise ValueError("model is required: give the folder of a Flux or Stable Diffusion 3 pipeline with --model")
+
         self.prompt = prompt
         self.model = model
         self.weights = weights
@@ -84,14 +86,14 @@ class EditPhotographs(ShowsPhotographs, Edit):
         self.dtype = dtype
 
     def check(self) -> None:
-        """Refuse a pipeline that is missing, cannot be used, or is another; and a size that does not fit it."""
+        """Check that the pipeline exists, is usable, has the declared digest and supports the image size."""
         from bandits.neural.pipelines.pretrained import examine
 
         examine(self.model, self.weights, self.families).side_of(self.size)
         self.check_images()
 
     def run(self, batch: Batch) -> None:
-        """Log similarity and the evaluations made; keep the images before and after."""
+        """Log similarity and the network evaluations; keep the images before and after."""
         import torch
 
         from bandits.neural.methods.diffusion.flows.editing import METHODS
@@ -103,6 +105,7 @@ class EditPhotographs(ShowsPhotographs, Edit):
         side = examine(self.model).side_of(self.size)
         pipeline = batch.pretrained(self.model, self.weights, family="flow", dtype=self.dtype)
         image = load_photographs(batch.replications, side, self.images).to(batch.device)
+
         options = dict(self.options)
         noise = batch.noise("sampling")
         conditions = pipeline.conditions(self.prompt, self.guidance)
@@ -114,6 +117,7 @@ class EditPhotographs(ShowsPhotographs, Edit):
             with torch.no_grad():
                 latents = METHODS[self.method](flow, pipeline.encode(image), noise, **options)
                 edited = pipeline.decode(latents).clamp(-1, 1)
+
         batch.log(self.steps, "similarity", ssim(edited, image))
         batch.log(self.steps, "nfe_forward", float(flow.forward))
         batch.keep("given", picture(image))

@@ -1,4 +1,4 @@
-"""Hyperparameters that `editing_tuning` chose on validation images, each with its edit_score there.
+"""Hyperparameters that `editing_tuning` chose on validation images, with the validation edit_score in comments.
 
 From 48 images, network 0 and 24 calls (float32 on a CPU): the best of twelve, so the scores are slightly optimistic.
 """

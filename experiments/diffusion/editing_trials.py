@@ -27,12 +27,12 @@ CHOICES = {"sampler": ("ode", "sde", "official_sde"), "grid": ("exact", "officia
 
 
 class Edit:
-    """The parameters that the trials share.
+    """Base class that validates and stores the parameters that the trials share.
 
     Args:
         method: copy, nearest, sdedit, ode_inversion, ddim_inversion, bdia, null_text or rf_inversion.
-        steps: Steps of the sampler; methods that invert take as many before.
-        options: Parameters of the method, such as ``{"eta": 0.9}``; its own defaults otherwise.
+        steps: Steps of the sampler; methods that invert take as many again for the inversion.
+        options: Parameters of the method, such as ``{"eta": 0.9}``. Omitted parameters keep the defaults.
     """
 
     methods: ClassVar[Sequence[str]] = tuple(TAKES)
@@ -45,6 +45,7 @@ class Edit:
         checks.whole("steps", steps, 2, 1000)
         if options is not None and not isinstance(options, Mapping):
             raise ValueError(f"options must be parameters of the method, such as {{'eta': 0.9}}, got {options!r}")
+
         self.method = method
         self.steps = steps
         self.options = dict(options or {})
@@ -58,12 +59,12 @@ class Edit:
 
     @property
     def control(self) -> bool:
-        """Whether it needs no sampler."""
+        """Whether the method is a control, which needs no sampler."""
         return self.method in ("copy", "nearest")
 
 
 def _check_option(name: str, value: Any) -> None:
-    """Refuse what the method would refuse, but before any model is trained for it."""
+    """Validate an option of the method before any model is trained."""
     if name in CHOICES:
         checks.choice(name, value, CHOICES[name])
     elif name == "inner":

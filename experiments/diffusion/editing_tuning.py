@@ -1,12 +1,12 @@
 """Hyperparameter tuning for `rf_inversion`: twelve candidates per method, on validation images.
 
-The candidate of the best edit_score is what that study calls tuned. Test images are used only to check that every
+The candidate with the best edit_score counts as tuned. Test images are used only to check that every
 network is good enough:
 
     bandits run editing_tuning --full --out results/tuning
     bandits show results/tuning --best edit_score --for-each edit,method
 
-The chosen values are in `editing_parameters`. The smoke size tries the machinery: networks of a hundredth of the
+The chosen values are in `editing_parameters`. The smoke size tests the code: networks of a hundredth of the
 training, two images, nine calls of the network.
 """
 
@@ -20,7 +20,7 @@ __all__ = ["EXPERIMENT"]
 
 
 def trials(calls: int, training: float = 1.0) -> list[Spec]:
-    """Every candidate of every method on every edit, with so many calls of the network."""
+    """Declare every candidate of every method on every edit, with about ``calls`` network calls."""
     return [
         spec
         for edit in EDITS

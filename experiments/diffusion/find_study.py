@@ -1,8 +1,8 @@
 """FIND: the initial noise of a frozen diffusion sampler as a policy, against best-of-N and other optimisers.
 
 An unconditional model of digits is to deliver 100 images of one digit. Every method has the same budget of images from
-the sampler, and these 100 count. "reinforce" is the policy gradient without clipping in its strongest form, with one
-step for each group. "find_unclipped" takes FIND's four steps, and so shows what the clipping does.
+the sampler, including the 100 delivered images. "reinforce" is the policy gradient without clipping in its strongest
+form, with one step for each group. "find_unclipped" takes FIND's four steps, and so shows what the clipping does.
 
 Each method that learns had eight candidates for each budget, and got the one with the best reward on another seed:
 
@@ -11,8 +11,8 @@ Each method that learns had eight candidates for each budget, and got the one wi
 
 This takes seven CPU minutes. Diversity has no part in the choice, and groups of fewer than 10 were not tried.
 
-``--model FOLDER`` uses a pre-trained pipeline instead, with the methods' default parameters. Without a GPU it draws so
-few images that it only checks that the models work.
+``--model FOLDER`` uses a pre-trained pipeline instead, with the methods' default parameters. Without a GPU the study
+draws so few images that the run only checks that the models work.
 """
 
 from __future__ import annotations
@@ -41,8 +41,8 @@ TUNED: Mapping[str, Mapping[int, tuple[float, int]]] = {  # learning rate and gr
 }
 
 
-def on_digits(method: str, calls: int, candidate: tuple[float, int] | None = None) -> Spec:
-    """Declare a method with a candidate for its parameters; by default the tuned one."""
+def declare_digit_trial(method: str, calls: int, candidate: tuple[float, int] | None = None) -> Spec:
+    """Declare a method with a (learning rate, group size) candidate; by default the tuned candidate."""
     if method not in TUNED:
         return trial("noise_digits", method=method, calls=calls)
     learning_rate, group_size = candidate or TUNED[method][calls]
@@ -71,12 +71,12 @@ EXPERIMENT = register_experiment(
         name="find",
         pretrained=PIPELINE,
         summary="Initial-noise optimisation: FIND against REINFORCE, the cross-entropy method and best-of-N on digits.",
-        trials=[on_digits(method, calls) for calls in BUDGETS for method in (*TUNED, "best_of_n", "none")],
+        trials=[declare_digit_trial(method, calls) for calls in BUDGETS for method in (*TUNED, "best_of_n", "none")],
         replications=30,  # each digit three times
         seed=20,
         claim=CLAIM,
-        about=[on_digits("find", calls) for calls in BUDGETS],
-        against=[on_digits("find", calls) for calls in BUDGETS],
+        about=[declare_digit_trial("find", calls) for calls in BUDGETS],
+        against=[declare_digit_trial("find", calls) for calls in BUDGETS],
     )
 )
 
@@ -85,7 +85,7 @@ TUNING = register_experiment(
         name="find_tuning",
         summary="Hyperparameter tuning for find: eight candidates per method and budget, on another seed.",
         trials=[
-            on_digits(method, calls, candidate)
+            declare_digit_trial(method, calls, candidate)
             for calls, (method, rates) in product(BUDGETS, LEARNING_RATES.items())
             for candidate in product(rates, GROUP_SIZES)
         ],

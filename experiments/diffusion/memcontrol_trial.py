@@ -18,9 +18,9 @@ if TYPE_CHECKING:
 METHODS = ("searched_masks", "random_masks", "early_stopping", "deduplicated", "lora", "full")
 RECIPE = "mnist_residual"
 BLOCKS = tuple(range(SETTINGS[RECIPE]["depth"]))
-SPLIT = (100, 700, 700)  # digits to learn, to choose by, and to judge by
-REPEATED = 5  # of the digits to learn
-ADAPTER_RATES = [0.004, 0.01, 0.02]  # without a search, the last one
+SPLIT = (100, 700, 700)  # sizes of the training, validation and test sets
+REPEATED = 5  # training images that are duplicated
+ADAPTER_RATES = [0.004, 0.01, 0.02]  # methods without a search use the last rate
 FULL_RATES = [0.0002, 0.0006, 0.002]
 SHOWN = 4  # samples on a side of the picture
 
@@ -32,10 +32,10 @@ class MemControl:
     """MemControl: a multi-objective search for the blocks of a diffusion model to fine-tune, against memorisation.
 
     A model of MNIST learns 100 of scikit-learn's digits, of which five are repeated. Two metrics are minimised:
-    ``copies``, the share of samples that copy a training image, and ``frechet``, the squared Frechet distance of their
-    pixels to other digits. A method that searches takes from its Pareto front the least distance to the validation
-    digits within the limit on copies. That choice is trained anew with another seed, and judged on the test digits.
-    Each replication has its own split of the digits.
+    ``copies``, the share of samples that copy a training image, and ``frechet``, the squared Frechet distance of the
+    samples' pixels to other digits. A method that searches takes from the Pareto front the setting with the least
+    distance to the validation digits within the limit on copies. That choice is trained anew with another seed, and
+    judged on the test digits. Each replication has a separate split of the digits.
 
     Args:
         method: "searched_masks" searches the blocks that get a LoRA adapter, and the learning rate; "random_masks"
@@ -43,10 +43,10 @@ class MemControl:
             the repetitions. "lora" adapts the blocks of ``mask``, and "full" trains all weights, without a search.
         mask: For "lora": numbers of the blocks that get an adapter, from 0 to 9.
         rank: Rank of the adapters.
-        steps: Steps of a fine-tuning, unless it is stopped early.
+        steps: Steps of a fine-tuning, unless stopped early.
         tries: Budget of a search, in fine-tunings.
-        by: Its optimiser: "nsga2" or "tpe".
-        most_copies: The limit on ``copies``. If no try keeps it, the one with the fewest is chosen.
+        by: Optimiser of the search: "nsga2" or "tpe".
+        most_copies: The limit on ``copies``. If no try meets the limit, the try with the fewest copies is chosen.
         repeats: How often each of the five digits occurs.
         samples: Images that are drawn for the metrics.
         training: Fraction of the pre-training's steps.
@@ -61,7 +61,7 @@ class MemControl:
 
     @staticmethod
     def differs_between_versions(parameters: Mapping[str, Any]) -> bool:
-        """Whether TPE searches, which in version 1 took categories for real numbers."""
+        """Return whether the search uses TPE, which treated categories as real numbers in version 1."""
         return parameters["by"] == "tpe" and parameters["method"] not in ("random_masks", "lora", "full")
 
     def __init__(
@@ -91,6 +91,7 @@ class MemControl:
         checks.count("repeats", repeats, 1)
         checks.count("samples", samples, SHOWN**2)
         checks.within("training", training, "(0, 1]")
+
         self.method = method
         self.mask = sorted(set(mask))
         self.rank = rank
@@ -103,7 +104,7 @@ class MemControl:
         self.training = training
 
     def needs(self) -> Sequence[Training]:
-        """The model of MNIST."""
+        """List the network to train: the base model of MNIST."""
         return [Training(RECIPE, 0, {"steps": max(1, round(SETTINGS[RECIPE]["steps"] * self.training))})]
 
     def run(self, batch: Batch) -> None:
@@ -117,60 +118,67 @@ class MemControl:
         (need,) = self.needs()
         base = batch.trained(need.recipe, need.seed, **need.settings)
         digits = load_digits().train.flatten(1).to(batch.device)
-        learnt, validation, test = digits[batch.noise("split").permutation(len(digits))[0]].split(SPLIT)
-        images = torch.cat([learnt[REPEATED:], learnt[:REPEATED].repeat(self.repeats, 1)])
-        spent: list[int] = []
+        train, validation, test = digits[batch.noise("split").permutation(len(digits))[0]].split(SPLIT)
+        images = torch.cat([train[REPEATED:], train[:REPEATED].repeat(self.repeats, 1)])
+        steps_spent: list[int] = []
 
         def draw(settings: Mapping[str, Any], stage: str) -> Tensor:
             """Fine-tune and sample. All tries and methods have the same random numbers in one stage."""
             tuning = FineTuning(base, self._blocks(settings), self.rank, settings["rate"], settings["steps"])
-            spent.append(tuning.steps)
+            steps_spent.append(tuning.steps)
             (seed,) = batch.noise(stage, "training").seeds()
             return sample_images(tuning.fit(images, seed), batch.noise(stage, "sampling"), self.samples)
 
         def score(drawn: Tensor, held_out: Tensor) -> dict[str, float]:
-            return {"copies": copy_rate(drawn, learnt), "frechet": frechet_distance(drawn, held_out)}
+            return {"copies": copy_rate(drawn, train), "frechet": frechet_distance(drawn, held_out)}
 
         def validate(**settings: Any) -> dict[str, float]:
             return score(draw({"steps": self.steps} | settings, "search"), validation)
 
-        settings, expected = self._choose(validate, batch)
+        settings, validation_scores = self._choose_settings(validate, batch)
         settings = {"steps": self.steps} | settings
         drawn = draw(settings, "test")
+
         for metric, value in score(drawn, test).items():
             batch.log(self.steps, metric, value)
-            batch.log(self.steps, f"validation_{metric}", expected[metric])
-        batch.log(self.steps, "total_steps", sum(spent))
+            batch.log(self.steps, f"validation_{metric}", validation_scores[metric])
+        batch.log(self.steps, "total_steps", sum(steps_spent))
         batch.log(self.steps, "chosen_steps", settings["steps"])
         if (blocks := self._blocks(settings)) is not None:
             batch.log(self.steps, "chosen_blocks", len(blocks))
+
         framed = torch.nn.functional.pad(drawn[: SHOWN**2].reshape(SHOWN, SHOWN, 8, 8), (1, 1, 1, 1), value=-1.0)
         batch.keep("samples", framed.transpose(1, 2).reshape(1, 1, 10 * SHOWN, 10 * SHOWN))
 
-    def _choose(
+    def _choose_settings(
         self, validate: Callable[..., dict[str, float]], batch: Batch
     ) -> tuple[dict[str, Any], dict[str, float]]:
-        """Return the method's settings, with their values on the validation digits."""
+        """Return the method's settings, and the metrics on the validation digits."""
         from bandits.applications.tuning.search import search
 
         if self.method in ("lora", "full"):
             fixed = {"rate": (ADAPTER_RATES if self.method == "lora" else FULL_RATES)[-1]}
             return fixed, validate(**fixed)
+
         space: dict[str, Any] = {"rate": FULL_RATES, "steps": (max(1, self.steps // 100), self.steps)}
         if self.method in ("searched_masks", "random_masks"):
             space = {"rate": ADAPTER_RATES} | {f"block_{block}": [0, 1] for block in BLOCKS}
         optimiser = agent("random_search" if self.method == "random_masks" else self.by)
-        found = search(
+        result = search(
             validate, space, tries=self.tries, goal={"copies": "min", "frechet": "min"}, by=optimiser, seed=batch.seed32
         )
-        if failed := [attempt for attempt in found.tries if attempt.error]:  # they would shrink this method's budget
+        if failed := [attempt for attempt in result.tries if attempt.error]:  # failures would shrink the budget
             raise PlayError(f"the try {failed[0].label} has failed: {failed[0].error}")
-        found.table.drop(columns="seconds").to_csv(batch.folder() / "tries.csv", index=False)
-        chosen = min(found.front, key=lambda one: (max(one.values["copies"], self.most_copies), one.values["frechet"]))
+
+        result.table.drop(columns="seconds").to_csv(batch.folder() / "tries.csv", index=False)
+        chosen = min(
+            result.front,
+            key=lambda attempt: (max(attempt.values["copies"], self.most_copies), attempt.values["frechet"]),
+        )
         return chosen.settings, chosen.values
 
     def _blocks(self, settings: Mapping[str, Any]) -> list[int] | None:
-        """The blocks that get an adapter; None if all weights are trained."""
+        """Return the blocks that get an adapter; None if all weights are trained."""
         if self.method == "lora":
             return self.mask
         if self.method in ("searched_masks", "random_masks"):

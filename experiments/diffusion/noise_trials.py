@@ -18,7 +18,7 @@ from bandits.neural.experiment import Training
 from bandits.neural.methods.diffusion.models.recipe_settings import SETTINGS
 from bandits.neural.methods.diffusion.noise_search import rewards
 
-from .photographs import FAMILIES, MOST, picture
+from .photographs import FAMILIES, MAX_SIDE, picture
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -31,15 +31,15 @@ __all__ = ["NoiseDigits", "NoisePipeline"]
 
 POLICIES = ("find", "find_unclipped", "reinforce", "cross_entropy")
 METHODS = (*POLICIES, "best_of_n", "none")
-_SHOWN = 3  # images on a side of the grid that is kept for the report
+_GRID_SIDE = 3  # images on a side of the grid that is kept for the report
 _CHUNK = 10  # images that a pre-trained network takes at once, so that best-of-N fits into memory
 
 
 class NoiseSearch(ABC):
-    """Base of trials in which a method delivers ``samples`` images for ``calls`` calls of the sampler, these included.
+    """Base of trials in which a method delivers ``samples`` images within a total of ``calls`` sampler calls.
 
     A policy learns from ``calls - samples`` calls, and then draws the images without selection. "best_of_n" selects
-    them from all ``calls``. "none" draws them from N(0, I), and leaves the other calls unused.
+    the images from all ``calls``. "none" draws the images from N(0, I), and leaves the other calls unused.
     """
 
     at_once: ClassVar = 1
@@ -59,7 +59,7 @@ class NoiseSearch(ABC):
 
     @property
     def control(self) -> bool:
-        """The sampler as it is."""
+        """Whether the method is the control: the unmodified sampler."""
         return self.method == "none"
 
     @abstractmethod
@@ -67,8 +67,8 @@ class NoiseSearch(ABC):
         """Return the sampler and the reward of a replication."""
 
     def measure(self, replication: int, images: Tensor, scores: Tensor) -> dict[str, float]:
-        """Return the diversity of the delivered images: their mean root-mean-square distance from each other."""
-        return {"diversity": float(_distances(images, images).sum()) / (len(images) * (len(images) - 1))}
+        """Return the diversity of the delivered images: the mean pairwise root-mean-square distance."""
+        return {"diversity": float(_compute_distances(images, images).sum()) / (len(images) * (len(images) - 1))}
 
     def run(self, batch: Batch) -> None:
         """Log the metrics of the delivered images, the best reward of any call, and the calls made; keep some images.
@@ -86,19 +86,21 @@ class NoiseSearch(ABC):
             images, scores = self._deliver(rollouts)
             row = {"reward": float(scores.mean()), "best_reward": max(rollouts.rewards), "calls": len(rollouts.rewards)}
             rows.append(row | self.measure(replication, images.cpu(), scores))
-            grids.append(_grid(images))
+            grids.append(_tile_images(images))
+
         for metric in rows[0]:
             batch.log(self.calls, metric, torch.tensor([row[metric] for row in rows], dtype=torch.float64))
         batch.keep("images", picture(torch.stack(grids)))
 
     def _deliver(self, rollouts: Rollouts) -> tuple[Tensor, Tensor]:
-        """Return the method's images and their rewards, in the order in which they were drawn."""
+        """Return the method's images and rewards, in sampling order."""
         from bandits.neural.methods.diffusion.noise_search.policies import fit_policy
 
         if self.method == "best_of_n":
             _, images, scores = rollouts.draw(rollouts.prior, self.calls)
             best = scores.topk(self.samples).indices.sort().values
             return images[best.to(images.device)], scores[best]
+
         policy = rollouts.prior
         if self.method in POLICIES:
             policy = fit_policy(rollouts, self.calls - self.samples, self.method, self.learning_rate, self.group_size)
@@ -110,16 +112,16 @@ class NoiseDigits(NoiseSearch):
     """Initial-noise optimisation for an unconditional model of 8 x 8 digits: replication r wants the digit r mod 10.
 
     The reward is a classifier's probability of that digit. ``diversity`` is the mean distance between two delivered
-    images, and ``distance`` that to the nearest training image of the digit. Both weight an image by its reward, so
-    that other digits hardly count, and are divided by their values for real images of the digit.
+    images, and ``distance`` the distance to the nearest training image of the digit. Both weight an image by its
+    reward, so that other digits hardly count, and are divided by the values for real images of the digit.
 
     Args:
         method: "find", "find_unclipped", "reinforce", "cross_entropy", "best_of_n", or "none".
-        calls: Budget of images from the sampler, including those that are delivered.
+        calls: Budget of images from the sampler, including the delivered images.
         samples: Number of images to deliver.
         steps: Steps of DDIM for an image.
-        learning_rate: Of a policy, in (0, 1]; by default that of the method.
-        group_size: Images from one update of a policy to the next; by default that of the method.
+        learning_rate: Learning rate of the policy, in (0, 1]; the default depends on the method.
+        group_size: Images from one update of a policy to the next; the default depends on the method.
         model_seed: Seed of the diffusion model.
         training: Fraction of the recipe's training steps. Less than 1 is faster but worse.
     """
@@ -145,7 +147,7 @@ class NoiseDigits(NoiseSearch):
         self.training = checks.within("training", training, "(0, 1]")
 
     def needs(self) -> Sequence[Training]:
-        """The diffusion model and the classifier."""
+        """List the diffusion model and the classifier."""
         steps = max(1, round(SETTINGS["pix_eps"]["steps"] * self.training))
         return [Training("pix_eps", self.model_seed, {"steps": steps}), Training("digit_classifier")]
 
@@ -166,10 +168,11 @@ class NoiseDigits(NoiseSearch):
 
         digits = load_digits()
         real = digits.train[digits.train_labels == replication % 10]
-        among_real = _distances(real, real)
+        among_real = _compute_distances(real, real)
+
         pairs = scores.outer(scores).fill_diagonal_(0)
-        between = (pairs * _distances(images, images)).sum() / pairs.sum()
-        nearest = (scores * _distances(images, real).amin(1)).sum() / scores.sum()
+        between = (pairs * _compute_distances(images, images)).sum() / pairs.sum()
+        nearest = (scores * _compute_distances(images, real).amin(1)).sum() / scores.sum()
         return {
             "diversity": float(between) / super().measure(replication, real, scores)["diversity"],
             "distance": float(nearest / among_real.fill_diagonal_(math.inf).amin(1).mean()),
@@ -185,18 +188,18 @@ class NoisePipeline(NoiseSearch):
 
     Args:
         method: "find", "find_unclipped", "reinforce", "cross_entropy", "best_of_n", or "none".
-        calls: Budget of images from the sampler, including those that are delivered.
+        calls: Budget of images from the sampler, including the delivered images.
         samples: Number of images to deliver.
         steps: Steps of DDIM for an image.
-        learning_rate: Of a policy, in (0, 1]; by default that of the method.
-        group_size: Images from one update of a policy to the next; by default that of the method.
-        model: Folder of the pipeline, or its name in the local Hugging Face cache.
-        weights: Digest that the pipeline must have; ``--model`` fills it in.
+        learning_rate: Learning rate of the policy, in (0, 1]; the default depends on the method.
+        group_size: Images from one update of a policy to the next; the default depends on the method.
+        model: Folder of the pipeline, or a name in the local Hugging Face cache.
+        weights: Digest that the pipeline must have; filled in by ``--model``.
         reward: "classifier", or the name of a function under ``@register_reward`` in a plug-in.
         classifier: An image classifier of transformers: a folder, or a name in the local Hugging Face cache.
         label: The class that is rewarded.
         prompt: Prompt for the network.
-        scale: Weight of classifier-free guidance. It has no effect if the prompt is empty.
+        scale: Weight of classifier-free guidance; ignored if the prompt is empty.
         size: Side of the images in pixels; 0 is the size that the pipeline was made for.
         dtype: Data type of the pipeline's networks: float32 or bfloat16.
     """
@@ -232,9 +235,11 @@ class NoisePipeline(NoiseSearch):
         self.label = checks.text("label", label)
         self.prompt = checks.text("prompt", prompt)
         self.scale: float = checks.at_least("scale", scale, 0, most=checks.HUGE)
-        self.size = checks.whole("size", size, 0, MOST)
+        self.size = checks.whole("size", size, 0, MAX_SIDE)
         self.dtype = checks.choice("dtype", dtype, ("float32", "bfloat16"))
-        if reward not in (known := ("classifier", *rewards.OWN_REWARDS)):
+
+        known = ("classifier", *rewards.OWN_REWARDS)
+        if reward not in known:
             raise BadParameter(
                 f"reward must be {' or '.join(known)}, got {reward!r:.60}: a function of yours needs @register_reward "
                 "and --plugin"
@@ -286,17 +291,17 @@ class NoisePipeline(NoiseSearch):
         return partial(rewards.class_log_probability, network, processor, number)
 
 
-def _distances(a: Tensor, b: Tensor) -> Tensor:
-    """Root-mean-square distances (n, m) between images (n, ...) and (m, ...), as float64."""
+def _compute_distances(a: Tensor, b: Tensor) -> Tensor:
+    """Return the root-mean-square distances (n, m) between images (n, ...) and (m, ...), as float64."""
     import torch
 
     return torch.cdist(a.flatten(1).double(), b.flatten(1).double()) / math.sqrt(a[0].numel())
 
 
-def _grid(images: Tensor) -> Tensor:
+def _tile_images(images: Tensor) -> Tensor:
     """Tile the first images (n, C, H, W) into one square image, with a grey line after each."""
     from torch.nn.functional import pad
 
-    side = min(_SHOWN, math.isqrt(len(images)))
+    side = min(_GRID_SIDE, math.isqrt(len(images)))
     tiles = pad(images[: side**2], (0, 1, 0, 1)).unflatten(0, (side, side))
     return tiles.permute(2, 0, 3, 1, 4).flatten(3).flatten(1, 2)

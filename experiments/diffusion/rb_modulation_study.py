@@ -4,11 +4,11 @@ The paper's claim: if a cost on the final image steers the reverse process, the 
 still fits the prompt (Rout et al., ICLR 2025).
 
 A reference shows another digit than the one asked for. Methods see features of a network that tells five styles apart;
-the judges of style and digit are networks that they never see. "none" ignores the reference, and "guidance" is the
-gradient of the same cost taken through the model, as DPS has it. Every method had six candidates for its parameters.
+the judges of style and digit are networks that the methods never see. "none" ignores the reference, and "guidance" is
+the gradient of the same cost taken through the model, as in DPS. Every method had six hyperparameter candidates.
 
 Results: one network and 150 images (``bandits run rb_modulation --smoke --replications 150``; 95 % intervals
-over images; of other networks it says nothing):
+over images; other networks may differ):
 
                             in style               digit asked for        both                   colour_error
     none                    0.20 [0.14, 0.27]      0.91 [0.86, 0.96]      0.18 [0.12, 0.25]      0.98 [0.89, 1.06]
@@ -18,19 +18,19 @@ over images; of other networks it says nothing):
     proximal, published     0.23 [0.17, 0.31]      0.72 [0.65, 0.79]      0.19 [0.13, 0.26]      0.94 [0.85, 1.03]
 
 Proximal minus guidance, image by image: 0.12 [0.06, 0.18] of "both", with half of the work. Measured by the colours
-themselves, which are known here, it is ahead, too: it misses them by 0.24 [0.15, 0.32] less. So the claim holds here,
-for the proximal control; the exact one is no better than guidance. The optimiser and rate of the authors' code
-("published") change digits before colours.
+themselves, which are known here, the proximal control is ahead, too: the colour error is 0.24 [0.15, 0.32] lower. So
+the claim holds here, for the proximal control; the exact control is no better than guidance. The optimiser and rate of
+the authors' code ("published") change digits before colours.
 
-Images are judged as a screen shows them: what is brighter or darker than it can show is cut. The control leaves this
-range more often than guidance. Uncut, it would seem to miss the true colours.
+Images are clipped to the displayable range before evaluation. The control leaves this
+range more often than guidance. Without clipping, the control would seem to miss the true colours.
 
 The network here has no attention to a reference. `reference_attention` has one, for the method's other half.
 
 The quick size is one network and 24 images, the full size three networks and 500 images.
 
 ``--model FOLDER`` draws a prompt in the style of photographs with a pre-trained pipeline of Stable Cascade instead, as
-the authors do. It has not been run on real weights here.
+the authors do. This mode has not been run on real weights.
 """
 
 from __future__ import annotations
@@ -44,12 +44,12 @@ from bandits.simulation.specs import Spec
 __all__ = ["CANDIDATES", "EXPERIMENT", "TUNED"]
 
 _CONTROLS = [{"optimiser": "gd", "rate": rate} for rate in (0.3, 1.0, 3.0, 10.0, 30.0)]
-CANDIDATES: Mapping[str, Sequence[Mapping[str, Any]]] = {  # six for each method; the last of a control is the authors'
+CANDIDATES: Mapping[str, Sequence[Mapping[str, Any]]] = {  # six each; the Adam candidate is the authors'
     "guidance": [{"weight": weight} for weight in (0.3, 1.0, 3.0, 10.0, 30.0, 100.0)],
     "proximal": [*_CONTROLS, {"optimiser": "adam", "rate": 0.1}],
     "exact": [*_CONTROLS, {"optimiser": "adam", "rate": 0.1}],
 }
-TUNED: Mapping[str, Mapping[str, Any]] = {  # by 48 validation images and network 0; style_score there
+TUNED: Mapping[str, Mapping[str, Any]] = {  # tuned on 48 validation images, network 0; comments: style_score
     "guidance": {"weight": 10.0},  # 0.79
     "proximal": {"optimiser": "gd", "rate": 3.0},  # 0.94
     "exact": {"optimiser": "gd", "rate": 3.0},  # 0.81
@@ -57,18 +57,18 @@ TUNED: Mapping[str, Mapping[str, Any]] = {  # by 48 validation images and networ
 
 
 def variant(method: str, seed: int = 0, **options: Any) -> Spec:
-    """A method with its chosen parameters, or with others."""
+    """Declare a method with ``options``; by default with the tuned parameters."""
     return trial("style_mnist", method=method, options=options or TUNED.get(method, {}), model_seed=seed)
 
 
 def variants(seed: int) -> list[Spec]:
-    """Controls, tuned methods, and the proximal control with the optimiser and the rate of the authors' code."""
+    """Declare the controls, the tuned methods, and the proximal control with the authors' optimiser and rate."""
     methods = [variant(method, seed) for method in ("copy", "none", *CANDIDATES)]
     return [*methods, variant("proximal", seed, optimiser="adam", rate=0.1)]
 
 
-def on_a_pipeline(**more: int) -> list[Spec]:
-    """Stable Cascade without a reference, with one in its prompt, and with either half of the method or both."""
+def declare_pipeline_trials(**more: int) -> list[Spec]:
+    """Declare Stable Cascade with no reference, a reference in the prompt, and either half of the method or both."""
     methods = ("none", "concat", "afa", "control", "afa+control")
     return [trial("style_photographs", method=name, **more) for name in methods]
 
@@ -76,11 +76,11 @@ def on_a_pipeline(**more: int) -> list[Spec]:
 PHOTOGRAPHS = NeuralExperiment(
     name="rb_modulation",
     summary="RB-Modulation on photographs: a prompt in the style of a reference, by a pre-trained Stable Cascade.",
-    trials=on_a_pipeline(),
+    trials=declare_pipeline_trials(),
     replications=10,  # each photograph once
     seed=10,
     keep=4,
-    smoke={"replications": 2, "trials": on_a_pipeline(steps=3, decoder_steps=2)},
+    smoke={"replications": 2, "trials": declare_pipeline_trials(steps=3, decoder_steps=2)},
 )
 
 EXPERIMENT = register_experiment(

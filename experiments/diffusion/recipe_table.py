@@ -1,4 +1,4 @@
-"""Registers the training recipes of the small diffusion models and checks their settings, without torch."""
+"""Registers the training recipes of the small diffusion models and checks the settings, without torch."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from bandits.neural.training.declared import Declared
 from bandits.registry import register_recipe
 
 
-def _check(recipe: str, settings: Mapping[str, Any]) -> None:
-    """Raise `BadParameter` if a setting cannot have its value."""
+def _check_settings(recipe: str, settings: Mapping[str, Any]) -> None:
+    """Raise `BadParameter` if a setting has an invalid value."""
     for name, value in settings.items():
         if name in _CHECKS:
             _CHECKS[name](f"the setting '{name}' of recipe '{recipe}'", value)
@@ -26,26 +26,26 @@ def _check(recipe: str, settings: Mapping[str, Any]) -> None:
         )
 
 
-def _codec(settings: Mapping[str, Any]) -> list[tuple[str, dict[str, Any]]]:
-    """The codec that a recipe needs, if it learns from latents."""
+def _list_needed_codecs(settings: Mapping[str, Any]) -> list[tuple[str, dict[str, Any]]]:
+    """List the codec that a recipe on latents needs; nothing for other recipes."""
     return [(settings["codec"], {"steps": settings["codec_steps"]})] if "codec" in settings else []
 
 
-def _load(recipe: str) -> Any:
+def _load_recipe(recipe: str) -> Any:
     from bandits.neural.methods.diffusion.models.recipes import RECIPES
 
     return RECIPES[recipe]
 
 
-def _at_least(least: int) -> Callable[[str, Any], object]:
+def _make_count_check(least: int) -> Callable[[str, Any], object]:
     return lambda field, value: checks.count(field, value, least)
 
 
-def _one_of(*known: str) -> Callable[[str, Any], object]:
+def _make_choice_check(*known: str) -> Callable[[str, Any], object]:
     return lambda field, value: checks.choice(field, value, known)
 
 
-def _decay(field: str, value: Any) -> None:
+def _check_decay(field: str, value: Any) -> None:
     checks.within(field, value, "[0, 1]")
     if value == 1:
         raise BadParameter(
@@ -53,27 +53,30 @@ def _decay(field: str, value: Any) -> None:
         )
 
 
-def _series(field: str, value: Any) -> None:
-    """One that comes with a package, or a file."""
+def _check_series(field: str, value: Any) -> None:
+    """Check that the value names a built-in series or a file."""
     if not is_file(value):
         checks.choice(field, value, SERIES)
 
 
 _CHECKS: Mapping[str, Callable[[str, Any], object]] = {
-    **{name: _at_least(1) for name in ("steps", "codec_steps", "batch", "latent", "width", "times", "patch", "seen")},
+    **{
+        name: _make_count_check(1)
+        for name in ("steps", "codec_steps", "batch", "latent", "width", "times", "patch", "seen")
+    },
     **dict.fromkeys(("blur", "l2", "beta"), partial(checks.at_least, least=0, most=checks.FLOAT32_MAX)),
-    "depth": _at_least(0),
-    "shift": _at_least(0),
-    "classes": _at_least(0),
+    "depth": _make_count_check(0),
+    "shift": _make_count_check(0),
+    "classes": _make_count_check(0),
     **dict.fromkeys(("unlabelled", "hidden", "rises", "falls"), partial(checks.within, interval="[0, 1]")),
     "rate": partial(checks.positive, most=checks.FLOAT32_MAX),
     "spread": checks.yes_or_no,
-    "average": _decay,
-    "schedule": _one_of("linear", "scaled_linear"),
-    "codec": _one_of("ae16", "vae16", "mnist_codec"),
-    "network": _one_of("mlp", "unet", "conv"),
-    "data": _one_of(*IMAGES),
-    "series": _series,
+    "average": _check_decay,
+    "schedule": _make_choice_check("linear", "scaled_linear"),
+    "codec": _make_choice_check("ae16", "vae16", "mnist_codec"),
+    "network": _make_choice_check("mlp", "unet", "conv"),
+    "data": _make_choice_check(*IMAGES),
+    "series": _check_series,
 }
 
 _SUMMARIES = {
@@ -98,5 +101,12 @@ _SUMMARIES = {
 
 for _name, _settings in SETTINGS.items():
     register_recipe(
-        _name, Declared(_settings, partial(_load, _name), _SUMMARIES[_name], partial(_check, _name), needs=_codec)
+        _name,
+        Declared(
+            _settings,
+            partial(_load_recipe, _name),
+            _SUMMARIES[_name],
+            partial(_check_settings, _name),
+            needs=_list_needed_codecs,
+        ),
     )

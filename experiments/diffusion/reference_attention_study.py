@@ -1,12 +1,12 @@
 """Content leakage in stylisation: attention feature aggregation and its baselines on coloured MNIST.
 
 Where a network attends to prompt and reference in one row of tokens ("concat"), the reference's content comes along
-with its style. Attention feature aggregation (AFA) averages attentions to the prompt, to the reference and to both. The
+with the style. Attention feature aggregation (AFA) averages attentions to the prompt, to the reference and to both. The
 paper's claim: that keeps the content out (Rout et al., ICLR 2025). "afa+control" is the whole of RB-Modulation.
 
 The network is a small transformer that is told the digit and shown a reference. In training each image was its own
-reference, as for Stable Cascade. So the digit of a reference can leak; it is always another than the one asked for.
-Every method had eight candidates for its parameters. Guidance is by the digit alone, with the reference in the empty
+reference, as for Stable Cascade. So the digit of a reference can leak; that digit always differs from the target digit.
+Every method had eight hyperparameter candidates. Guidance is by the digit alone, with the reference in the empty
 prompt, too. The last two rows follow the authors: no reference there, and a weight of 3.
 
 Results: three networks and 150 images (``bandits run reference_attention --full --replications 150``; 95 %
@@ -30,7 +30,7 @@ is style, which every second image loses; so both are right about equally often.
 leak without that price: there concat is ahead by 0.65 [0.57, 0.72] of "both".
 
 With control, AFA, concat and no attention to the reference bring the style about equally often. Concat comes closer to
-the true colours, by 0.14 [0.10, 0.19] than AFA. These networks learn for minutes; of others this says nothing.
+the true colours, by 0.14 [0.10, 0.19] than AFA. The networks train for only minutes; other networks may differ.
 
 An added branch of attention, as in IP-Adapter, is not part of this study. The quick size is one network and 24 images,
 the full size three networks and 500 images.
@@ -56,7 +56,7 @@ CANDIDATES: Mapping[str, Sequence[Mapping[str, Any]]] = {  # eight for each meth
     **dict.fromkeys(("none", "concat", "afa"), _SCALES),
     **dict.fromkeys(("control", "concat+control", "afa+control"), _CONTROLS),
 }
-TUNED: Mapping[str, Mapping[str, Any]] = {  # by 96 validation images and network 0; style_score there
+TUNED: Mapping[str, Mapping[str, Any]] = {  # tuned on 96 validation images, network 0; comments: style_score
     "none": {"scale": 12.0},  # 0.18
     "concat": {"scale": 12.0},  # 0.88
     "afa": {"scale": 4.0},  # 0.26
@@ -67,17 +67,17 @@ TUNED: Mapping[str, Mapping[str, Any]] = {  # by 96 validation images and networ
 
 
 def tuned(method: str, seed: int = 0) -> Spec:
-    """A method with its chosen parameters, guided by the digit."""
+    """Declare a method with the tuned parameters, guided by the digit."""
     return trial("reference_mnist", method=method, model_seed=seed, **TUNED[method])
 
 
 def published(method: str, seed: int = 0) -> Spec:
-    """A method with the guidance of the authors' code."""
+    """Declare a method with the guidance of the authors' code."""
     return trial("reference_mnist", method=method, model_seed=seed, guided_by="prompt", scale=3.0)
 
 
 def variants(seed: int) -> list[Spec]:
-    """All methods with one network."""
+    """Declare all methods with one network."""
     attentions = ("none", "concat", "afa")
     return [*(tuned(method, seed) for method in TUNED), *(published(method, seed) for method in attentions)]
 

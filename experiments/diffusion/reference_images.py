@@ -34,17 +34,17 @@ class ReferenceMnist(StyleMnist):
     """Stylisation and content leakage on coloured MNIST, with a network that attends to the reference image.
 
     The task is that of `style_mnist`. In training, each image was its own reference, as in Stable Cascade. So the digit
-    of a reference can leak, and not only its colours. The trial measures both.
+    of a reference can leak, and not only the colours. The trial measures both.
 
     Args:
         method: none (no reference); concat (one attention to the tokens of image, digit and reference); afa (attention
             feature aggregation); control (the proximal control of RB-Modulation, without attention to the reference);
             concat+control; or afa+control (RB-Modulation).
         steps: Steps of the sampler.
-        options: Parameters of the control, such as ``{"rate": 0.1}``. Others keep their defaults.
+        options: Parameters of the control, such as ``{"rate": 0.1}``. Omitted parameters keep the defaults.
         scale: Weight of classifier-free guidance.
-        guided_by: "digit" keeps the reference in the empty prompt. "prompt" leaves it out, and rescales the guided
-            noise nearly to its spread without guidance, as the authors' code does.
+        guided_by: "digit" keeps the reference in the empty prompt. "prompt" leaves the reference out, and rescales the
+            guided noise nearly to the spread without guidance, as the authors' code does.
         part: "test", or "validation" for choosing parameters.
         model_seed: Seed of the generating network.
         training: Fraction of the recipes' training steps. Less than 1 is faster but worse.
@@ -84,16 +84,18 @@ class ReferenceMnist(StyleMnist):
         return self._steering
 
     def model(self, *parts: Any) -> PromptedDigits:
-        """The generative model, from a flow, its codec, the shape of latents, a schedule and a device."""
+        """Build the generative model from a flow, a codec, the shape of latents, a schedule and a device."""
         from bandits.neural.methods.diffusion.styles.painted import PromptedDigits
 
         return PromptedDigits(*parts)
 
     def prompts(self, asked: Tensor, unknown: Tensor, reference: Tensor) -> tuple[Any, Any]:
-        """The prompt with digits (B,) and references (B, size), and the empty one."""
+        """Return the conditional and the empty prompt, for digits (B,) and references (B, size)."""
         from bandits.neural.methods.diffusion.models.prompted import Prompt
         from bandits.neural.methods.diffusion.styles.aggregation import aggregate, together
 
         mix = aggregate if self.attention == "aggregated" else together
-        shown = reference * (self.attention != "hidden")
-        return Prompt(asked, shown, mix), Prompt(unknown, shown * (self.guided_by == "digit"), mix)
+        visible_reference = reference * (self.attention != "hidden")
+        conditional = Prompt(asked, visible_reference, mix)
+        empty = Prompt(unknown, visible_reference * (self.guided_by == "digit"), mix)
+        return conditional, empty

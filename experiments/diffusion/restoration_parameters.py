@@ -1,4 +1,4 @@
-"""Hyperparameters that `restoration_tuning` chose on validation images, each with its PSNR there, in dB.
+"""Hyperparameters that `restoration_tuning` chose on validation images, with the validation PSNR (dB) in comments.
 
 From 10 images and network 0 (float32 on a CPU): the best of ten, so the scores are slightly optimistic. So few images
 cannot distinguish similar candidates.
@@ -11,9 +11,9 @@ from typing import Any
 
 __all__ = ["DPS", "PAPERS_TRACE", "TUNED"]
 
-DPS = {"random": 0.5, "box": 0.5, "pool": 0.3, "gaussian_blur": 0.3, "motion_blur": 0.3}  # omega of its authors
+DPS = {"random": 0.5, "box": 0.5, "pool": 0.3, "gaussian_blur": 0.3, "motion_blur": 0.3}  # published omega
 
-PAPERS_TRACE = {"trace_mode": "paper", "trace_weight": "const"}  # of STSL; its defaults are this project's own
+PAPERS_TRACE = {"trace_mode": "paper", "trace_weight": "const"}  # STSL as published, unlike the defaults here
 
 TUNED: Mapping[str, Mapping[tuple[str, int], Mapping[str, Any]]] = {  # operator, (method, calls of the network)
     "random": {

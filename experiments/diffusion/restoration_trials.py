@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 __all__ = ["Restore", "RestoreMixture"]
 
-HIDING = ("random", "box", "pool")  # a blur may let everything pass
+HIDING = ("random", "box", "pool")  # operators that hide information; a blur may be invertible
 CHOICES = {
     "loss": ("norm", "sq"),
     "projection": ("adjoint", "pinv"),
@@ -32,15 +32,15 @@ CHOICES = {
 
 
 class Restore:
-    """The parameters that the trials share.
+    """Base class that validates and stores the parameters that the trials share.
 
     Args:
         method: zero_fill, tikhonov, codec_ceiling, dps, mcg, ddrm, latent_dps, gml_dps, psld, stsl or stsl_biased.
         operator: random (inpainting), box (inpainting), pool (super-resolution), gaussian_blur or motion_blur.
         sigma_y: Standard deviation of the measurement's noise.
         steps: Steps of the sampler.
-        options: Parameters of the method, such as ``{"omega": 1.0, "gamma": 0.1}``; its own defaults otherwise. A
-            measurement is put back by the adjoint, but averages of blocks by the pseudo-inverse.
+        options: Parameters of the method, such as ``{"omega": 1.0, "gamma": 0.1}``. Omitted parameters keep the
+            defaults. A measurement is put back by the adjoint, but averages of blocks by the pseudo-inverse.
         samples: Number of samples whose mean is the restoration. The controls draw nothing, and run once.
     """
 
@@ -54,7 +54,7 @@ class Restore:
 
     @property
     def control(self) -> bool:
-        """Whether it is a floor or a bound."""
+        """Whether the method is a control, which gives a floor or a bound on quality."""
         return self.method in (*CLASSICAL, "codec_ceiling", "exact")
 
     def __init__(
@@ -71,28 +71,32 @@ class Restore:
         checks.at_least("sigma_y", sigma_y, 0, most=checks.HUGE)
         checks.whole("steps", steps, 1, 1000)
         checks.whole("samples", samples, 1, 10_000)
+
         if options is not None and not isinstance(options, Mapping):
             raise ValueError(f"options must be parameters of the method, such as {{'omega': 1.0}}, got {options!r}")
         options = dict(options or {})
-        takes = options_of(method)
-        if unknown := sorted(set(options) - set(takes) | set(options) & {"steps", "sigma_y"}):
-            known = [name for name in takes if name not in ("steps", "sigma_y")]
+        accepted = options_of(method)
+        if unknown := sorted(set(options) - set(accepted) | set(options) & {"steps", "sigma_y"}):
+            known = [name for name in accepted if name not in ("steps", "sigma_y")]
             raise ValueError(f"{method} takes no option '{unknown[0]}': it takes {', '.join(known) or 'none'}")
         built_in = method not in OWN
-        for name, value in options.items() if built_in else ():
-            _check_option(method, name, value)
+        if built_in:
+            for name, value in options.items():
+                _check_option(method, name, value)
+
         self.method = method
         self.operator = operator
         self.sigma_y = sigma_y
         self.steps = steps
         self.samples = 1 if self.control else samples
-        if built_in and "projection" in takes:  # the adjoint of averages would make images too faint
+
+        if built_in and "projection" in accepted:  # the adjoint of averages would make images too faint
             options.setdefault("projection", "pinv" if operator == "pool" else "adjoint")
-        own = {"steps": steps, "sigma_y": sigma_y}
-        self.parameters = options | {name: value for name, value in own.items() if name in takes}
+        shared = {"steps": steps, "sigma_y": sigma_y}
+        self.parameters = options | {name: value for name, value in shared.items() if name in accepted}
 
     def _log(self, batch: Batch, run: Restored, x: Tensor, operator: Any, truth: Tensor) -> None:
-        """Log errors of x, one image for each replication, and the evaluations made; keep truth and x."""
+        """Log errors of x, one image for each replication, and the network evaluations; keep truth and x."""
         from bandits.neural.methods.diffusion.inverse.image_metrics import psnr, seen_and_hidden_error, ssim
 
         seen, hidden = seen_and_hidden_error(operator, x, truth)
@@ -112,7 +116,7 @@ class Restore:
 
 
 def _check_option(method: str, name: str, value: Any) -> None:
-    """Refuse what the method would refuse, but before any model is trained for it."""
+    """Validate an option of the method before any model is trained."""
     if name in CHOICES:
         checks.choice(name, value, CHOICES[name])
     elif name in ("inner", "order"):
@@ -130,7 +134,8 @@ class RestoreMixture(Restore):
     """Inverse problems on a Gaussian mixture with its exact score: samples are compared with the exact posterior.
 
     Images of 8 x 8 pixels are sums of the first 8 cosines, weighted by latents from a mixture of 4 Gaussians. Methods
-    on latents and on pixels have the same posterior. The method "exact" draws from it, so its errors are the floor.
+    on latents and on pixels have the same posterior. The method "exact" draws from the posterior, and so gives the
+    floor of the errors.
 
     Args:
         method: Name of the method.
@@ -179,22 +184,25 @@ class RestoreMixture(Restore):
         operator = operator_of(self.operator, SHAPE, noise("operator"))
         y = measure(operator, truth, self.sigma_y, noise("measurement"), bounds=None)
         posterior = model.posterior(operator, y, self.sigma_y)
+
         chains = Chains(noise("sampling"), self.chains)
         if self.method == "exact":
             z = posterior.repeated(self.chains).sample(chains)
-            run = Restored(model.codec.decode(z), z)
+            restored = Restored(model.codec.decode(z), z)
         else:
             repeated = operator_of(self.operator, SHAPE, noise("operator"), self.chains)
             models: dict[str, Any] = {"latent": model.latent, "codec": model.codec, "pixel": model.pixel}
             y = y.repeat_interleave(self.chains, 0)
-            run = restore(self.method, repeated, y, chains, model.schedule, **models, **self.parameters)
-        drawn = run.x.reshape(batch.size, self.chains, -1)
-        several = 4 * self.chains
-        draws = posterior.repeated(several).sample(Chains(noise("posterior"), several))
-        exact = model.codec.decode(draws).reshape(batch.size, several, -1)
+            restored = restore(self.method, repeated, y, chains, model.schedule, **models, **self.parameters)
+
+        drawn = restored.x.reshape(batch.size, self.chains, -1)
+        n_exact = 4 * self.chains
+        draws = posterior.repeated(n_exact).sample(Chains(noise("posterior"), n_exact))
+        exact = model.codec.decode(draws).reshape(batch.size, n_exact, -1)
         mean = model.codec.decode(posterior.mean()).flatten(1)
         spread = posterior.covariance().diagonal(dim1=1, dim2=2)
+
         batch.log(self.steps, "energy_distance", energy_distance(drawn, exact))
         batch.log(self.steps, "mean_error", (drawn.mean(1) - mean).norm(dim=1))
         batch.log(self.steps, "spread_ratio", drawn.var(1).sum(1) / spread.sum(1))
-        self._log(batch, run, run.x[:: self.chains], operator, truth)
+        self._log(batch, restored, restored.x[:: self.chains], operator, truth)

@@ -25,12 +25,12 @@ __all__ = ["RestoreDigits", "RestoreMnist"]
 
 @dataclass(frozen=True)
 class Images:
-    """A data set, and the recipes of the networks that are trained on it.
+    """A data set, and the recipes of the networks for that data set.
 
     Attributes:
-        data: Its name in `bandits.neural.methods.diffusion.models.data`.
+        data: The data set's name in `bandits.neural.methods.diffusion.models.data`.
         codec, latent, pixel, judge: Recipes: a codec, noise predictors on latents and on pixels, and a classifier.
-        counts: Images to choose parameters by, and to judge by.
+        counts: Numbers of validation and test images.
         factor: Pixels on a side of the blocks of super-resolution.
     """
 
@@ -44,7 +44,7 @@ class Images:
 
 
 class RestoreImages(Restore):
-    """Restore images of a data set; replication r takes image r of its part.
+    """Restore images of a data set; replication r takes image r of ``part``.
 
     Args:
         method: Name of the method.
@@ -87,35 +87,35 @@ class RestoreImages(Restore):
 
     @property
     def items(self) -> int:
-        """Images of the part: replication r takes image r of them, with a mask and a start of its own."""
+        """The number of images in ``part``. Replication r uses image r, with a separate mask and start."""
         return self.images.counts[self.part]
 
     def needs(self) -> Sequence[Training]:
-        """The codec and the noise model of the method, and the classifier that judges what comes out."""
-        return list(self._networks().values())
+        """List the method's codec and noise predictor, and the classifier that scores the results."""
+        return list(self._plan_networks().values())
 
-    def _networks(self) -> dict[str, Training]:
-        """The networks to train, by their roles."""
+    def _plan_networks(self) -> dict[str, Training]:
+        """Return the networks to train, by role."""
         images = self.images
         judge = {"judge": Training(self.images.judge)}
         if self.method in CLASSICAL and not on_pixels(self.method):
             return judge
         if on_pixels(self.method):
-            return {"pixel": self._training(images.pixel)} | judge
-        networks = {"codec": self._training(images.codec)}
+            return {"pixel": self._plan_training(images.pixel)} | judge
+        networks = {"codec": self._plan_training(images.codec)}
         if self.method != "codec_ceiling":
             codec_steps = networks["codec"].settings["steps"]
-            networks["latent"] = self._training(images.latent, codec_steps=codec_steps)
+            networks["latent"] = self._plan_training(images.latent, codec_steps=codec_steps)
         return networks | judge
 
-    def _training(self, recipe: str, **more: int) -> Training:
+    def _plan_training(self, recipe: str, **more: int) -> Training:
         steps = max(1, round(SETTINGS[recipe]["steps"] * self.training))
         return Training(recipe, self.model_seed, {"steps": steps, **more})
 
     def run(self, batch: Batch) -> None:
         """Log psnr, ssim, errors, the classifier's agreement and evaluations; keep truth, measured and restored.
 
-        ``classifier_agreement`` is 1 where the classifier takes the restored image for the digit that it is; of the
+        ``classifier_agreement`` is 1 where the classifier labels the restored image correctly. For the
         true image the control "codec_ceiling" logs the same, as ``truth_agreement``.
         """
         import torch
@@ -131,22 +131,24 @@ class RestoreImages(Restore):
         images = load_images(self.images.data)
         chosen = [r % self.items for r in batch.replications]
         truth = getattr(images, self.part)[chosen].to(batch.device, dtype)
-        drawn = batch.noise("operator", dtype=dtype)
-        operator = operator_of(self.operator, tuple(truth.shape[1:]), drawn, factor=self.images.factor)
+        operator_noise = batch.noise("operator", dtype=dtype)
+        operator = operator_of(self.operator, tuple(truth.shape[1:]), operator_noise, factor=self.images.factor)
         y = measure(operator, truth, self.sigma_y, batch.noise("measurement", dtype=dtype))
+
         models: dict[str, Any] = {
             role: batch.trained(need.recipe, need.seed, dtype=dtype, **need.settings)
-            for role, need in self._networks().items()
+            for role, need in self._plan_networks().items()
         }
         judge = models.pop("judge")
         noise = batch.noise("sampling", dtype=dtype)
         recipe = self.images.pixel if on_pixels(self.method) else self.images.latent
         schedule = schedule_of(SETTINGS[recipe])
         draw = partial(restore, self.method, operator, y, noise, schedule, truth=truth, **models, **self.parameters)
-        run = posterior_mean(draw, self.samples)
-        self._log(batch, run, run.x, operator, truth)
+        restored = posterior_mean(draw, self.samples)
+
+        self._log(batch, restored, restored.x, operator, truth)
         labels = getattr(images, f"{self.part}_labels")[chosen]
-        batch.log(self.steps, "classifier_agreement", classifier_agreement(judge, run.x, labels))
+        batch.log(self.steps, "classifier_agreement", classifier_agreement(judge, restored.x, labels))
         if self.method == "codec_ceiling":
             batch.log(self.steps, "truth_agreement", classifier_agreement(judge, truth, labels))
         batch.keep("measured", measured_image(operator, y))
@@ -167,13 +169,13 @@ class RestoreDigits(RestoreImages):
         part: "test", or "validation" for choosing parameters.
         model_seed: Seed of the networks.
         training: Fraction of the recipes' training steps. Less than 1 is faster but worse.
-        samples: Number of samples to average. PSNR rewards their mean, which is blurrier than one of them.
+        samples: Number of samples to average. PSNR favours the mean, which is blurrier than a single sample.
     """
 
     images: ClassVar = Images(
         "digits", "ae16", "lat_eps", "pix_eps", "digit_classifier", {"test": 200, "validation": 97}, factor=2
     )
-    at_once: ClassVar = 600  # of so small networks: half of the time of 64 on a CPU, and a GPU hardly notices either
+    at_once: ClassVar = 600  # small networks: twice as fast as 64 on a CPU, and no burden for a GPU
 
     def __init__(
         self,
@@ -206,9 +208,9 @@ class RestoreMnist(RestoreImages):
         part: "test", or "validation" for choosing parameters.
         model_seed: Seed of the networks.
         training: Fraction of the recipes' training steps. Less than 1 is faster but worse.
-        precision: float32 or float64. With float64 an image does not depend on its batch, but takes three times as long
+        precision: float32 or float64. With float64 an image does not depend on the batch, but takes three times as long
             on a CPU.
-        samples: Number of samples to average. PSNR rewards their mean, which is blurrier than one of them.
+        samples: Number of samples to average. PSNR favours the mean, which is blurrier than a single sample.
     """
 
     images: ClassVar = Images(
@@ -220,7 +222,7 @@ class RestoreMnist(RestoreImages):
         {"test": 500, "validation": 300},
         factor=4,
     )
-    at_once: ClassVar = 32  # more take longer on a CPU, whose cache they leave
+    at_once: ClassVar = 32  # larger batches overflow a CPU's cache, and are slower
 
     def __init__(
         self,

@@ -1,11 +1,12 @@
 """Image editing with rectified flows: RF-Inversion and its baselines on MNIST (Rout et al., ICLR 2025).
 
-Edits make an 8 of a 3, a 7 of a 1 and a 4 of a 9, or a digit of a rough painting of it. All methods use one flow, which
-is told the digit, make about as many calls of it, and have parameters chosen from twelve candidates on validation
-images (`editing_tuning`). "published" has the pulls of the authors (gamma 0.5, and eta 0.9 for a quarter of the steps).
+Edits turn a 3 into an 8, a 1 into a 7 and a 9 into a 4, or a rough painting into a digit. All methods use one flow,
+which is told the digit, make about equally many network calls, and have parameters chosen from twelve candidates on
+validation images (`editing_tuning`). "published" has the pulls of the authors (gamma 0.5, and eta 0.9 for a quarter of
+the steps).
 
 Results: one network, 154 images and 24 calls (``bandits run rf_inversion --smoke --replications 154``;
-edit_score with 95 % intervals over images; of other networks it says nothing):
+edit_score with 95 % intervals over images; other networks may differ):
 
                                    digit                    strokes
     the image itself          0.02 [0.00, 0.04]        0.37 [0.33, 0.42]
@@ -21,31 +22,31 @@ edit_score with 95 % intervals over images; of other networks it says nothing):
     published                 0.50 [0.46, 0.53]        0.57 [0.55, 0.59]
 
 "no pull" is RF-Inversion with gamma = eta = 0: the image is inverted to pure noise and comes back by the network alone.
-With the pull towards the image, edits of strokes are better, image by image by 0.035 [0.029, 0.040]. Those of digits
+With the pull towards the image, edits of strokes are better, image by image by 0.035 [0.029, 0.040]. Edits of digits
 gain 0.03 [0.00, 0.06], which is not significant. So the claim holds here in part. But inverting only part of
 the way (70 % was best) does nearly as well without a pull: RF-Inversion minus "ODE inversion" is -0.01 [-0.04, 0.02]
-and 0.015 [0.006, 0.024], and it is not significantly different from DDIM inversion. Validation images chose gamma = 0,
-no pull towards fresh noise, for the ODE. Looking up the nearest real digit is as good as the best method.
+and 0.015 [0.006, 0.024], and RF-Inversion is not significantly different from DDIM inversion. Validation images chose
+gamma = 0, no pull towards fresh noise, for the ODE. Looking up the nearest real digit is as good as the best method.
 
-With 12 and 48 calls (24 images) no method gains or loses more than its interval, but for the SDE, which needs steps.
-Null-text inversion spends most of its calls on fitting its empty prompts, and has few steps left.
+With 12 and 48 calls (24 images) no method gains or loses more than its interval, except for the SDE, which needs steps.
+Null-text inversion spends most calls on fitting the empty prompts, and has few steps left.
 
-A round trip of 24 calls without an edit ends 0.18 from its start in latents of unit size with Euler's steps, 0.10 with
+A round trip of 24 calls without an edit ends 0.18 from the start in latents of unit size with Euler's steps, 0.10 with
 DDIM's, 6e-7 with BDIA, and 0.97 with gamma = 0.5 and no pull back: the image is lost then, and comes back by eta alone.
 
 On a normal law in ten dimensions (the paper's Table 5) a round trip of 100 steps misses by 0.078 with gamma = eta = 0,
 by 4.13 with gamma = 0.5, by 0.066 with eta = 0.5 and by 0.20 with both; the paper has 0.092, 4.78, 1.22 and 0.63. The
-last two differ, and the paper does not say in full how they were measured. What it says holds: a pull towards noise
-loses the image, and one towards the image brings it back.
+last two differ, and the paper does not say in full how the errors were measured. The paper's conclusion holds: a pull
+towards noise loses the image, and a pull towards the image brings the image back.
 
 The paper has photographs of bedrooms and churches from strokes (L2 82.65 against 86.72 and more for SDEdit and DDIM
-inversion) with a far larger network, compares with SDEdit at its published strength, and measures realism by KID.
+inversion) with a far larger network, compares with SDEdit at the published strength, and measures realism by KID.
 
 The quick size is one network, 24 images and 24 calls. The full size has three networks, 500 images and 12, 24 and 48
 calls; intervals and differences are over images and networks (`bandits.analysis.statistics.crossed`).
 
 ``--model FOLDER`` edits photographs by a prompt with a pre-trained pipeline of Flux or Stable Diffusion 3
-instead. It has not been run on real weights here.
+instead. This mode has not been run on real weights.
 """
 
 from __future__ import annotations
@@ -60,7 +61,7 @@ INVERSIONS = ("ODE inversion", "DDIM inversion", "BDIA", "RF-Inversion")
 
 
 def variants(seed: int, *calls: int) -> list[Spec]:
-    """Controls and tuned methods on every edit, and round trips, with one network."""
+    """Declare the controls and tuned methods on every edit, and round trips, with one network."""
     edits = [
         spec
         for edit in EDITS
@@ -73,8 +74,8 @@ def variants(seed: int, *calls: int) -> list[Spec]:
     return edits + [round_trip(title, count, model_seed=seed) for title in INVERSIONS for count in calls]
 
 
-def on_a_pipeline(steps: int) -> list[Spec]:
-    """A prompt's edits of photographs; of RF-Inversion with the paper's settings for such a change of style."""
+def declare_pipeline_trials(steps: int) -> list[Spec]:
+    """Declare text-guided edits of photographs. RF-Inversion has the paper's settings for a change of style."""
     settings: dict[str, dict[str, float]] = {
         "copy": {},
         "sdedit": {"strength": 0.75},
@@ -87,11 +88,11 @@ def on_a_pipeline(steps: int) -> list[Spec]:
 PHOTOGRAPHS = NeuralExperiment(
     name="rf_inversion",
     summary="Text-guided editing of photographs: RF-Inversion, SDEdit and plain inversion, on a pre-trained pipeline.",
-    trials=on_a_pipeline(steps=28),
+    trials=declare_pipeline_trials(steps=28),
     replications=10,  # each photograph once
     seed=8,
     keep=4,
-    smoke={"replications": 2, "trials": on_a_pipeline(steps=3)},
+    smoke={"replications": 2, "trials": declare_pipeline_trials(steps=3)},
 )
 
 EXPERIMENT = register_experiment(

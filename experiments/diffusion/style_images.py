@@ -43,7 +43,7 @@ class StyleMnist:
         method: none (ignores the reference); copy (returns the reference); guidance (uses the gradient of the feature
             distance through the model, as DPS does); proximal or exact (the two controls of RB-Modulation).
         steps: Steps of the sampler.
-        options: Parameters of the method, such as ``{"rate": 0.1}``. Others keep their defaults.
+        options: Parameters of the method, such as ``{"rate": 0.1}``. Omitted parameters keep the defaults.
         scale: Weight of classifier-free guidance by the digit.
         part: "test", or "validation" for choosing parameters.
         model_seed: Seed of the generating network.
@@ -60,7 +60,7 @@ class StyleMnist:
     task: ClassVar[tuple[str, ...]] = ("part", "training")
     takes: ClassVar = TAKES
     flow: ClassVar = "mnist_flow"  # recipe of the network that draws digits
-    longer: int = 1  # how many times as long that network trains as its recipe says
+    longer: int = 1  # factor on that recipe's training steps
     rescaled: float = 0.0  # see `Diffusion`
 
     def __init__(
@@ -80,6 +80,7 @@ class StyleMnist:
         checks.choice("part", part, tuple(_COUNTS))
         checks.count("model_seed", model_seed, 0)
         checks.within("training", training, "(0, 1]", "it is a fraction of the recipes' steps")
+
         self.method = method
         self.steps = steps
         self.scale = scale
@@ -90,12 +91,12 @@ class StyleMnist:
 
     @property
     def items(self) -> int:
-        """References that replications share."""
+        """The number of reference images that replications use in turn."""
         return _COUNTS[self.part]
 
     @property
     def control(self) -> bool:
-        """Whether it is there as a bound."""
+        """Whether the method is the control, which copies the reference and so gives a bound."""
         return self.method == "copy"
 
     @property
@@ -104,37 +105,38 @@ class StyleMnist:
         return self.method
 
     def model(self, *parts: Any) -> PaintedDigits:
-        """The generative model, from a flow, its codec, the shape of latents, a schedule and a device."""
+        """Build the generative model from a flow, a codec, the shape of latents, a schedule and a device."""
         from bandits.neural.methods.diffusion.styles.painted import PaintedDigits
 
         return PaintedDigits(*parts)
 
     def prompts(self, asked: Tensor, unknown: Tensor, reference: Tensor) -> tuple[Any, Any]:
-        """The prompt with digits (B,) and the empty one; the model here is not told of references (B, size)."""
+        """Return the conditional and the empty prompt for digits (B,). This model ignores references (B, size)."""
         return asked, unknown
 
     def needs(self) -> Sequence[Training]:
-        """The networks that draw digits, the features, and the judges of the style and of the digit."""
+        """List the networks that draw digits, the features, and the judges of the style and of the digit."""
 
-        def training(name: str, seed: int, times: int = 1, **more: int) -> Training:
+        def plan_training(name: str, seed: int, times: int = 1, **more: int) -> Training:
             steps = max(1, round(SETTINGS[name]["steps"] * self.training * times))
             return Training(name, seed, {"steps": steps, **more})
 
-        codec = training("mnist_codec", self.model_seed)
+        codec = plan_training("mnist_codec", self.model_seed)
         return [
             codec,
-            training(self.flow, self.model_seed, self.longer, codec_steps=codec.settings["steps"]),
-            training("style_classifier", 0),
-            training("style_classifier", 1),
-            training("painted_classifier", 0),
+            plan_training(self.flow, self.model_seed, self.longer, codec_steps=codec.settings["steps"]),
+            plan_training("style_classifier", 0),
+            plan_training("style_classifier", 1),
+            plan_training("painted_classifier", 0),
         ]
 
     def run(self, batch: Batch) -> None:
-        """Log whether the result has the reference's style and the digit asked for; keep it beside the reference.
+        """Log whether the result has the reference's style and the target digit; keep the result and the reference.
 
         in_style is 1 where the judge sees the reference's style, recognised where the other judge sees the digit asked
-        for, and leaked where it sees the reference's own. style_score is in_style times recognised. colour_error is the
-        root mean square distance to the reference's colours, known here: a classifier takes any blue for blue.
+        for, and leaked where that judge sees the reference's digit. style_score is in_style times recognised.
+        colour_error is the root mean square distance to the reference's colours, known here: a classifier takes any
+        blue for blue.
         """
         import torch
 
@@ -144,40 +146,47 @@ class StyleMnist:
         from bandits.neural.methods.diffusion.styles.steered import features_cost, steered
         from bandits.neural.pipelines.schedule import scaled_linear
 
-        codec, flow, features, judge, reader = (
+        codec, flow, features, style_judge, digit_judge = (
             batch.trained(need.recipe, need.seed, **need.settings) for need in self.needs()
         )
+
         chosen = [r % self.items for r in batch.replications]
         labels = f"{self.part}_labels"
-        grey, reference, shown, style = (
+        grey, reference, reference_digit, style = (
             getattr(load_images(source), name)[chosen].to(batch.device)
             for source, name in (("mnist", self.part), ("painted", self.part), ("painted", labels), ("styles", labels))
         )
-        asked = (shown + 1 + torch.tensor(batch.replications, device=batch.device) % 9) % 10  # never the digit shown
+        offset = torch.tensor(batch.replications, device=batch.device) % 9
+        target_digit = (reference_digit + 1 + offset) % 10  # never the reference's digit
         x = reference
-        wanted = colours = torch.tensor(STYLES, device=batch.device)[style]
+        target_colours = colours = torch.tensor(STYLES, device=batch.device)[style]
+
         with torch.no_grad():
             latents = codec.encode(grey)
         schedule = scaled_linear()
         noise = batch.noise("sampling")
         model = self.model(flow, codec, tuple(latents.shape[1:]), schedule, batch.device)
-        unknown = torch.full_like(asked, SETTINGS[self.flow]["classes"])
-        cond, uncond = self.prompts(asked, unknown, torch.cat([latents.flatten(1), wanted.flatten(1)], 1))
+        unknown = torch.full_like(target_digit, SETTINGS[self.flow]["classes"])
+        cond, uncond = self.prompts(
+            target_digit, unknown, torch.cat([latents.flatten(1), target_colours.flatten(1)], 1)
+        )
         guidance = {"cond": cond, "uncond": uncond, "scale": self.scale, "rescaled": self.rescaled}
         diffusion = Diffusion(model, schedule, noise, steps=self.steps, **guidance)
+
         if self.method != "copy":
             cost = features_cost(features, reference)
             z = steered(
                 self.steering, diffusion, noise.normal(model.size), lambda z: cost(model.paint(z)), **self.options
             )
             x, colours = model.paint(z).clamp(-1, 1), model.colours(z).clamp(-1, 1)  # what a screen can show
-        in_style = classifier_agreement(judge, x, style)
-        recognised = classifier_agreement(reader, x, asked)
+
+        in_style = classifier_agreement(style_judge, x, style)
+        recognised = classifier_agreement(digit_judge, x, target_digit)
         batch.log(self.steps, "in_style", in_style)
         batch.log(self.steps, "recognised", recognised)
-        batch.log(self.steps, "leaked", classifier_agreement(reader, x, shown))
+        batch.log(self.steps, "leaked", classifier_agreement(digit_judge, x, reference_digit))
         batch.log(self.steps, "style_score", in_style * recognised)
-        batch.log(self.steps, "colour_error", (colours - wanted).square().mean((1, 2)).sqrt())
+        batch.log(self.steps, "colour_error", (colours - target_colours).square().mean((1, 2)).sqrt())
         batch.log(self.steps, "nfe_forward", float(diffusion.forward))
         batch.log(self.steps, "nfe_backward", float(diffusion.backward))
         batch.keep("reference", reference)
@@ -185,7 +194,7 @@ class StyleMnist:
 
 
 def checked_options(method: str, options: Mapping[str, Any] | None, takes: Sequence[str]) -> dict[str, Any]:
-    """The parameters of a method, if it takes them."""
+    """Check the options against ``takes``, the names that the method accepts, and return a copy."""
     if options is not None and not isinstance(options, Mapping):
         raise ValueError(f"options must be parameters of the method, such as {{'rate': 0.1}}, got {options!r}")
     for name, value in (options or {}).items():
@@ -196,7 +205,7 @@ def checked_options(method: str, options: Mapping[str, Any] | None, takes: Seque
 
 
 def _check_option(name: str, value: Any) -> None:
-    """Refuse what the method would refuse, but before any model is trained for it."""
+    """Validate an option of the method before any model is trained."""
     if name == "inner":
         checks.count(name, value, 1)
     elif name == "rate":

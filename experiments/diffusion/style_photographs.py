@@ -1,6 +1,6 @@
 """Stylised text-to-image generation with a pre-trained Stable Cascade: the set-up of RB-Modulation's authors.
 
-Steps, weights and optimiser are those with which a public demo [1] calls the authors' code [2].
+Steps, weights and optimiser are the values that a public demo [1] passes to the authors' code [2].
 
 References:
     [1] github.com/camenduru/RB-Modulation-hf, ``app.py``.
@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from bandits import checks, register_trial
 
-from .photographs import MOST, ShowsPhotographs, picture
+from .photographs import MAX_SIDE, ShowsPhotographs, picture
 from .reference_images import METHODS, ReferenceMnist
 from .style_images import checked_options
 
@@ -31,23 +31,24 @@ class StylePhotographs(ShowsPhotographs):
     """Text-to-image generation in the style of a reference, with a pre-trained Stable Cascade (``--model``).
 
     Replication r uses image r of ``--images`` as the reference, or of ten photographs that come with scikit-learn and
-    scikit-image. ``style_similarity`` is the cosine between the style features of both images. The control raises these
-    very features, so it says little about the control: look at the images.
+    scikit-image. ``style_similarity`` is the cosine between the style features of both images. The control optimises
+    the same features, so the metric says little about the control: look at the images.
 
-    The features are those of CSD if its checkpoint lies in the folder of the pipeline as ``csd.pth``, as in the
-    authors' code. Otherwise the pipeline's own image encoder makes them. Where the authors' code describes a preview of
-    the reference, this describes the reference.
+    The features come from CSD if the checkpoint lies in the folder of the pipeline as ``csd.pth``, as in the
+    authors' code. Otherwise the pipeline's own image encoder computes the features. Where the authors' code encodes a
+    preview of the reference, this trial encodes the reference itself.
 
     Args:
         method: none (no reference); concat (Stable Cascade with an image as part of its prompt); afa (attention feature
             aggregation); control (no attention to the reference); concat+control; or afa+control (RB-Modulation).
         prompt: What to draw.
         steps: Steps of the prior.
-        options: Parameters of the control, such as ``{"rate": 0.1}``. Others keep their defaults.
-        model: Folder of the pipeline, or its name in the local Hugging Face cache.
-        weights: Digest that the pipeline must have; ``--model`` fills it in. It identifies a cell; the folder does not.
-        images: Your own references: a folder of files, a tensor, or a Hugging Face data set; ``--images`` sets it. Each
-            is cropped to its central square.
+        options: Parameters of the control, such as ``{"rate": 0.1}``. Omitted parameters keep the defaults.
+        model: Folder of the pipeline, or a name in the local Hugging Face cache.
+        weights: Digest that the pipeline must have; filled in by ``--model``. The digest, not the folder, identifies a
+            cell.
+        images: Your own references: a folder of files, a tensor, or a Hugging Face data set; set by ``--images``. Each
+            is cropped to the central square.
         images_digest: Digest that the images must have; filled in when the trial is declared.
         size: Side of the images in pixels; 0 is the size that the pipeline was made for.
         guidance: Weight of classifier-free guidance in the prior.
@@ -82,7 +83,7 @@ class StylePhotographs(ShowsPhotographs):
         checks.choice("method", method, tuple(METHODS))
         checks.whole("steps", steps, 1, 1000)
         checks.whole("decoder_steps", decoder_steps, 1, 1000)
-        checks.whole("size", size, 0, MOST)
+        checks.whole("size", size, 0, MAX_SIDE)
         checks.at_least("guidance", guidance, 0, most=checks.HUGE)
         checks.choice("dtype", dtype, ("bfloat16", "float32", "float64"))
         for name, value in (("model", model), ("weights", weights), ("prompt", prompt)):
@@ -90,6 +91,7 @@ class StylePhotographs(ShowsPhotographs):
         self.options = checked_options(method, options, ReferenceMnist.takes[method])
         if not model:
             raise ValueError("model is required: give the folder of a Stable Cascade pipeline with --model")
+
         self.method = method
         self.prompt = prompt
         self.steps = steps
@@ -102,14 +104,14 @@ class StylePhotographs(ShowsPhotographs):
         self.dtype = dtype
 
     def check(self) -> None:
-        """Refuse a pipeline that is missing, cannot be used, or is another; and a size that does not fit it."""
+        """Check that the pipeline exists, is usable, has the declared digest and supports the image size."""
         from bandits.neural.pipelines.pretrained import examine
 
         examine(self.model, self.weights, self.families).side_of(self.size)
         self.check_images()
 
     def run(self, batch: Batch) -> None:
-        """Log the similarity of styles and the evaluations made; keep the reference and the drawing."""
+        """Log the similarity of styles and the network evaluations; keep the reference and the drawing."""
         import torch
 
         from bandits.neural.methods.diffusion.models.own_images import load_photographs
@@ -123,6 +125,7 @@ class StylePhotographs(ShowsPhotographs):
         pipeline = batch.pretrained(self.model, self.weights, family="stable_cascade", dtype=self.dtype)
         install(pipeline.prior, pipeline.prior.config.clip_seq, active=attention == "aggregated")
         reference = load_photographs(batch.replications, side, self.images).to(batch.device)
+
         noise = batch.noise("sampling")
         diffusion = Diffusion(
             pipeline,
@@ -135,12 +138,14 @@ class StylePhotographs(ShowsPhotographs):
             scale=self.guidance,
             rescaled=0.7,
         )
+
         cost = features_cost(pipeline.style, reference)
         start = noise.normal(*pipeline.shape(side))
         options = self.options if steering == "none" else {"anchor": 1 / start[0].numel(), **self.options}
         z = steered(steering, diffusion, start, lambda z: cost(pipeline.preview(z)), **options)
         generators = [torch.Generator().manual_seed(seed) for seed in batch.torch_seeds]
         drawn = pipeline.decode(z, self.prompt, generators, steps=self.decoder_steps)
+
         with torch.no_grad():
             batch.log(self.steps, "style_similarity", 1 - cost(drawn))
         batch.log(self.steps, "nfe_forward", float(diffusion.forward))

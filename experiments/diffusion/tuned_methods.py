@@ -1,6 +1,6 @@
-"""A method that a study tunes: candidates for its parameters, and the trials that it becomes.
+"""A method that a study tunes: hyperparameter candidates, and the trials that evaluate each candidate.
 
-All methods of a study call the network about equally often: one that needs more calls for a step has fewer steps.
+All methods of a study call the network about equally often: a method that needs more calls for a step has fewer steps.
 """
 
 from __future__ import annotations
@@ -17,15 +17,15 @@ __all__ = ["TunedMethod"]
 
 @dataclass(frozen=True)
 class TunedMethod:
-    """A method with candidates for its parameters.
+    """A method with hyperparameter candidates.
 
     A ``task`` below is the trial without a method, such as ``trial("edit_mnist", edit="digit")``.
 
     Attributes:
-        name: What the trial calls it.
-        grid: Candidates for its parameters.
+        name: The trial's ``method`` parameter.
+        grid: Hyperparameter candidates.
         calls: Calls of the network for each step; guidance, a ``scale`` other than 1, takes one more.
-        fixed: Parameters that make it what it is.
+        fixed: Parameters that define the method, and are not tuned.
     """
 
     name: str
@@ -34,16 +34,16 @@ class TunedMethod:
     fixed: Mapping[str, Any] = field(default_factory=dict)
 
     def with_steps(self, task: Spec, steps: int, parameters: Mapping[str, Any], **more: Any) -> Spec:
-        """The trial with so many steps; options of the task stay."""
+        """Declare the trial with ``steps`` steps, keeping the task's options."""
         given = {"method": self.name, **task.given}
         options = {**given.pop("options", {}), **self.fixed, **parameters}
         return trial(task.name, **given, steps=steps, options=options, **more)
 
     def with_calls(self, task: Spec, calls: int, parameters: Mapping[str, Any], **more: Any) -> Spec:
-        """The trial with about so many calls of the network."""
-        for_each = self.calls + (parameters.get("scale", 1.0) != 1)
-        return self.with_steps(task, max(2, round(calls / for_each)), parameters, **more)
+        """Declare the trial with about ``calls`` network calls."""
+        calls_per_step = self.calls + (parameters.get("scale", 1.0) != 1)
+        return self.with_steps(task, max(2, round(calls / calls_per_step)), parameters, **more)
 
     def candidates(self, task: Spec, calls: int, **more: Any) -> list[Spec]:
-        """Every candidate with about so many calls of the network, on validation images."""
+        """Declare every candidate on validation images, with about ``calls`` network calls."""
         return [self.with_calls(task, calls, setting, part="validation", **more) for setting in self.grid]

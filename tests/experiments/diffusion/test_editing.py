@@ -56,7 +56,7 @@ def test_items_are_the_images_that_an_edit_can_start_from(part):
     labels = getattr(load_images("mnist"), f"{part}_labels")
     assert EditMnist(part=part).items == sum(int((labels == digit).sum()) for digit in PAIRS)
     assert EditMnist(part=part, edit="strokes").items == len(labels)
-    _, shown, asked = EditMnist(part=part)._images(range(20))
+    _, shown, asked = EditMnist(part=part)._load_examples(range(20))
     assert [PAIRS[int(digit)] for digit in shown] == asked.tolist()
 
 
