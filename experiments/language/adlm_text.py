@@ -1,11 +1,11 @@
 """Anchored diffusion language model (ADLM) and its controls on real text, rare letters as anchors (Rout et al. 2025).
 
-Networks read 12 characters at a time of Python's language reference. One that predicts no better than counts of pairs
-of letters has not learnt to use the context, and is not compared. Two fifths of the reference occur in it twice, so
+Networks read 12 characters at a time of Python's language reference. A network that predicts no better than counts of
+pairs of letters has not learnt to use the context, and is not compared. Two fifths of the reference occur twice, so
 networks have seen some of the test texts in training.
 
 Results: three runs of the quick size (1200 steps; negative log-likelihood, logged as ``surprise``, in nats per
-character, with 95 % intervals). No effect of anchors shows: ADLM and the same networks without them differ by 0.00
+character, with 95 % intervals). No effect of anchors shows: ADLM and the same networks without anchors differ by 0.00
 [-0.02, 0.03].
 
                               surprise              better than pairs by
@@ -14,12 +14,12 @@ character, with 95 % intervals). No effect of anchors shows: ADLM and the same n
     MDLM                      2.25 [2.19, 2.30]     0.23 [0.17, 0.28]
     autoregressive            1.60 [1.56, 1.65]     0.87 [0.81, 0.92]
 
-Of the autoregressive model the number is exact, of the others an upper bound. The quick size takes 25 CPU minutes. The
-full size, with 5000 steps, has not been run.
+For the autoregressive model the number is exact, for the other models an upper bound. The quick size takes 25 CPU
+minutes. The full size, with 5000 steps, has not been run.
 
 With ``--text`` networks read the characters of your own text. With ``--model`` they read the tokens of GPT-2 or BERT,
 as in the paper. The full size is then the paper's [1]: texts of 1024 tokens, 18 blocks, and a million steps of 512
-texts. That is for many GPUs, and we have not run it. The quick size has texts of 128 tokens, and only shows that it
+texts. That is for many GPUs, and has not been run. The quick size has texts of 128 tokens, and only shows that the code
 works.
 
 References:
@@ -37,7 +37,7 @@ __all__ = ["as_published"]
 
 
 def _networks(**size: float) -> list[Spec]:
-    """ADLM as published, the same networks without anchors, one network, and an autoregressive one."""
+    """Declare ADLM as published, the same networks without anchors, MDLM, and an autoregressive model."""
     return [
         trial("language_model", data="manual", method=method, **size).named(name)
         for method, name in (
@@ -49,7 +49,9 @@ def _networks(**size: float) -> list[Spec]:
     ]
 
 
-def _study(name: str, full: Sequence[Spec], small: Sequence[Spec], tried: int, **more: Any) -> NeuralExperiment:
+def _declare_study(
+    name: str, full: Sequence[Spec], small: Sequence[Spec], smoke_replications: int, **more: Any
+) -> NeuralExperiment:
     return NeuralExperiment(
         name=name,
         summary="Anchored diffusion language model (ADLM) against MDLM and controls, on real text.",
@@ -59,24 +61,24 @@ def _study(name: str, full: Sequence[Spec], small: Sequence[Spec], tried: int, *
         against=full[1:2],
         seed=1,
         keep=3,
-        smoke={"replications": tried, "trials": small, "about": small[:1], "against": small[1:2]},
+        smoke={"replications": smoke_replications, "trials": small, "about": small[:1], "against": small[1:2]},
         **more,
     )
 
 
 def as_published(name: str) -> NeuralExperiment:
-    """The paper's comparison on tokens of a pre-trained model."""
+    """Declare the paper's comparison on tokens of a pre-trained model."""
     full = _networks(length=1024, most=5, width=768, heads=12, blocks=18, steps=1_000_000, texts=512, lr=3e-4)
     small = _networks(length=128, width=32, blocks=3, steps=20, texts=2, lr=5e-3)
-    return _study(name, full, small, tried=1, replications=3)
+    return _declare_study(name, full, small, smoke_replications=1, replications=3)
 
 
 EXPERIMENT = register_experiment(
-    _study(
+    _declare_study(
         "adlm_text",
         _networks(width=64, texts=128, lr=3e-3, steps=5000),
         _networks(width=64, texts=128, lr=3e-3, steps=1200),
-        tried=3,
+        smoke_replications=3,
         replications=10,
         pretrained=as_published("adlm_text"),
     ),

@@ -19,16 +19,16 @@ if TYPE_CHECKING:
 METHODS = ("adlm", "two_stage", "mdlm", "autoregressive")
 _ANCHORS = ("rare", "deciding", "common", "all")
 _DATA = ("rare_word", "manual")
-_JUDGED_BY = 480  # texts
+_TEST_TEXTS = 480  # held-out texts for evaluation
 
 
 @register_trial("language_model", source="Rout et al. (2025); MDLM: Sahoo et al. (2024)")
 class LanguageModel:
     """Masked diffusion (MDLM, ADLM) or autoregressive language model: logs the test negative log-likelihood.
 
-    The metric is ``surprise``, in nats per token. For an autoregressive model it is exact. For the others it is an
-    upper bound (NELBO). If a network does not use the context, its ``surprise`` is NaN. It uses the context if it
-    predicts better than token frequencies and, in the manual, than counts of pairs of neighbours.
+    The metric is ``surprise``, in nats per token. For an autoregressive model the value is exact. For the other models
+    the value is an upper bound (NELBO). If a network does not use the context, ``surprise`` is NaN. Using the context
+    means predicting better than token frequencies and, in the manual, than counts of pairs of neighbours.
 
     Args:
         method: "mdlm", one network; "two_stage", with a second network that reads the logits of the first; "adlm",
@@ -38,22 +38,22 @@ class LanguageModel:
             gamma grow at first.
         anchors: For "adlm": what the first network learns to find: "rare" tokens or, as controls, as many "common"
             tokens, or "all". "deciding" is the word that decides the others; only the made-up language has one.
-        most: A token counts as rare if it occurs at most this many times in its text. The paper has 5 for 1024 tokens.
+        most: Largest number of occurrences of a rare token in one text. The paper has 5 for 1024 tokens.
         data: "rare_word", a made-up language in which one rare word decides the rest; or "manual", characters of the
             language reference that comes with Python. Neither counts where there is a ``text`` or a ``model``.
         words: Number of rare words in the made-up language, and of common words.
         width: Width of the transformer.
-        blocks: Number of its blocks.
+        blocks: Number of transformer blocks.
         steps: Training steps.
         texts: Texts in each step.
         lr: Learning rate of Adam.
         length: Tokens of a text.
         heads: Number of attention heads.
-        text: File or folder with text of your own; ``--text`` sets it.
-        text_digest: Digest that it must have, filled in where the trial is declared.
-        model: Folder of a pre-trained model, whose tokenizer cuts the text; ``--model`` sets it. Without it, every
+        text: File or folder with text of your own; set by ``--text``.
+        text_digest: Digest that the text must have, filled in when the trial is declared.
+        model: Folder of a pre-trained model, whose tokenizer cuts the text; set by ``--model``. By default, every
             character is a token.
-        weights: Digest that the model must have; ``--model`` fills it in.
+        weights: Digest that the model must have; filled in by ``--model``.
     """
 
     gpus: ClassVar = 0.25
@@ -95,6 +95,7 @@ class LanguageModel:
         checks.choice("data", data, _DATA)
         for name, value in {"text": text, "text_digest": text_digest, "model": model, "weights": weights}.items():
             checks.text(name, value)
+
         self.text = text
         self.text_digest = text_digest
         self.model = model
@@ -105,6 +106,7 @@ class LanguageModel:
                 "anchors='deciding' needs the synthetic language: use data='rare_word', or anchors='rare'. For your "
                 "own text, run adlm_text, or adlm with --model"
             )
+
         checks.whole("words", words, 2, 26, "each is a letter")
         checks.whole("length", length, 2, 4096)
         checks.whole("heads", heads, 1, 64)
@@ -116,6 +118,7 @@ class LanguageModel:
         checks.count("texts", texts, 1)
         checks.positive("lr", lr, most=checks.FLOAT32_MAX)
         checks.at_least("lr", lr, 0, most=checks.HUGE)
+
         self.released = released
         self.length = length
         self.heads = heads
@@ -132,7 +135,7 @@ class LanguageModel:
 
     @staticmethod
     def resolve(given: Mapping[str, Any]) -> dict[str, Any]:
-        """Fill in the digest of the text where a trial is declared; `check` refuses a text that is not there."""
+        """Fill in the digest of the text when a trial is declared; `check` refuses a text that is not there."""
         from bandits.neural.methods.language.subjects import digest_of, whole_text
 
         text = given.get("text")
@@ -141,7 +144,7 @@ class LanguageModel:
         return {**given, "text": str(Path(text).absolute()), "text_digest": digest_of(whole_text(text))}
 
     def check(self) -> None:
-        """Refuse a model or a text that is missing, too small, or another than the declared one."""
+        """Check that the model and the text exist, are large enough and have the declared digests."""
         if self.data != "own":
             return
         from bandits.neural.methods.language.own_text import tokens_of
@@ -154,29 +157,32 @@ class LanguageModel:
         if self.text and digest_of(whole_text(self.text)) != self.text_digest:
             raise BadParameter(f"the text in {self.text} has changed since the experiment was declared")
         available = len(tokens_of(self.text, self.text_digest, self.model, self.weights).text)
-        if available < (least := 20 * self.length):
+        least = 20 * self.length
+        if available < least:
             raise BadParameter(
                 f"text: it has {available} tokens, expected {least} or more: give more text, or lower length"
             )
 
     def run(self, batch: Batch) -> None:
-        """Log ``surprise``, ``excess`` over the entropy where that is known, and what the context is worth."""
+        """Log ``surprise``, ``excess`` over the entropy where that is known, and the gain from the context."""
         import torch
 
         from bandits.neural.methods.language.learning import fit, judge, write
 
-        texts = self._source(batch)
+        texts = self._load_texts(batch)
         nets = fit(self, texts, batch)
-        judged = min(_JUDGED_BY, 8 * self.texts) if self.data == "own" else _JUDGED_BY  # these may be long
-        new = texts.held_out(batch.noise("test"), judged)
+
+        n_test = min(_TEST_TEXTS, 8 * self.texts) if self.data == "own" else _TEST_TEXTS  # a user's texts may be long
+        test = texts.held_out(batch.noise("test"), n_test)
         with torch.no_grad():
-            surprise = judge(self.method, nets, new, batch.noise("test", "masks"))
+            surprise = judge(self.method, nets, test, batch.noise("test", "masks"))
             written, appeared = write(self.method, nets, self.length, batch.noise("written"))
-        gains = (
-            {"gain_from_context": _unigram_entropy(new) - surprise} if self.data != "own" else {}
-        )  # of rare ones, too few
-        if (by_pairs := texts.by_pairs(new)) is not None:
-            gains["gain_over_pairs"] = by_pairs - surprise
+
+        gains: dict[str, Tensor] = {}
+        if self.data != "own":  # a user's text has too few samples of rare tokens to estimate the entropy
+            gains["gain_from_context"] = _unigram_entropy(test) - surprise
+        if (bigram_nll := texts.by_pairs(test)) is not None:
+            gains["gain_over_pairs"] = bigram_nll - surprise
         for name, gain in gains.items():
             batch.log(self.steps, name, gain)
             surprise = torch.where(gain > 0, surprise, torch.nan)
@@ -186,6 +192,7 @@ class LanguageModel:
                 f"(surprise) is not shown: train it for more than {self.steps} steps",
                 stacklevel=2,
             )
+
         batch.log(self.steps, "surprise", surprise)
         if self.data == "own":
             batch.log(self.steps, "perplexity", surprise.exp())
@@ -193,7 +200,7 @@ class LanguageModel:
             batch.log(self.steps, "excess", surprise - texts.entropy)
         batch.keep("written", appeared, words=[texts.spell(text) for text in written.tolist()])
 
-    def _source(self, batch: Batch) -> Texts:
+    def _load_texts(self, batch: Batch) -> Texts:
         from bandits.neural.methods.language.own_text import tokens_of
         from bandits.neural.methods.language.texts import Pieces, RareWord
 
@@ -204,11 +211,11 @@ class LanguageModel:
 
 
 def _unigram_entropy(texts: Tensor) -> Tensor:
-    """Entropy of single tokens in texts (B, N, L): what a model reaches that knows nothing but how often each comes."""
+    """Return the unigram entropy of texts (B, N, L): the loss of a model that knows only token frequencies."""
     import torch
 
-    most = int(texts.max()) + 1
-    counts = torch.stack([torch.bincount(text.reshape(-1), minlength=most) for text in texts])
+    n_tokens = int(texts.max()) + 1
+    counts = torch.stack([torch.bincount(text.reshape(-1), minlength=n_tokens) for text in texts])
     share = counts.double() / counts.sum(-1, keepdim=True)
     entropy: Tensor = -torch.special.xlogy(share, share).sum(-1)
     return entropy
@@ -244,7 +251,7 @@ class AnchoredTables:
         for seed in batch.noise("language").seeds():
             random = np.random.default_rng(seed)
             star = Star(random)
-            known = star.draw(random, self.texts)
-            new = star.draw(random, 2000)
-            excess.append(surprise_of_tables(known, new, anchored=self.context == "anchor") - star.entropy)
+            train = star.draw(random, self.texts)
+            test = star.draw(random, 2000)
+            excess.append(surprise_of_tables(train, test, anchored=self.context == "anchor") - star.entropy)
         batch.log(self.texts, "excess", np.array(excess))

@@ -16,22 +16,22 @@ if TYPE_CHECKING:
 
     from bandits.neural.batch import Batch
 
-_VIEWS = 8  # of each passage with other tokens hidden
+_VIEWS = 8  # random masks for each passage
 
 
 @register_trial("pretrained_language", source="NELBO of a masked language model: Sahoo et al. (2024)")
 class PretrainedLanguage:
     """Perplexity and negative log-likelihood of a pre-trained language model on passages of a text.
 
-    The negative log-likelihood is in nats per character. For models such as GPT-2 it is exact. For masked models such
-    as BERT it is the upper bound of a diffusion that uses them (NELBO). All models read the same characters, whatever
-    their tokens. Line breaks and repeated blanks count as one blank, because BERT sees no more. A model without capital
-    letters has less to predict: give it, and all models that you compare it with, a text without capitals.
+    The negative log-likelihood is in nats per character. For models such as GPT-2 the value is exact. For masked models
+    such as BERT the value is the upper bound of a diffusion that uses the model (NELBO). All models read the same
+    characters, whatever the tokenizer. Line breaks and repeated blanks count as one blank, because BERT sees no more. A
+    model without capital letters has less to predict: give all models in such a comparison a text without capitals.
 
     Args:
         model: Folder written by ``save_pretrained`` of transformers, with the tokenizer, or the name of a model fetched
             by ``hf download``.
-        text: A text file. Without it, the language reference that comes with Python.
+        text: A text file. By default, the language reference that comes with Python.
         length: Characters in a passage. Replication r reads passage r.
     """
 
@@ -76,28 +76,31 @@ class PretrainedLanguage:
         tokenizer = batch.model(("tokenizer", self.model), lambda: load_tokenizer(self.model))
         batch.weights.append(f"model: {digest_of(model)}")
         masked = finds_hidden_words(model.config)
-        ends = _beginning(tokenizer, masked), tokenizer.sep_token_id if masked else None
-        predict = partial(_logits, model, *ends)
+        boundary_tokens = _get_start_token(tokenizer, masked), tokenizer.sep_token_id if masked else None
+        predict = partial(_compute_logits, model, *boundary_tokens)
+
         surprises = []
-        for passage, seed in zip(self._passages(batch), batch.noise("masks").seeds(), strict=True):
+        for passage, seed in zip(self._read_passages(batch), batch.noise("masks").seeds(), strict=True):
             tokens = tokenizer(passage, add_special_tokens=False, verbose=False)["input_ids"]
             check_tokens(tokens, tokenizer, model.config, around=2 if masked else 1)
             if masked and tokenizer.unk_token_id in tokens:
                 raise TokenError(
-                    f"{self.model} does not know {_unknown(passage, tokenizer)!r}: remove the word from the text, so "
-                    "that all models predict the same text"
+                    f"{self.model} does not know {_find_unknown_word(passage, tokenizer)!r}: remove the word from "
+                    "the text, so that all models predict the same text"
                 )
+
             x = torch.tensor(tokens, device=batch.device)
             with torch.no_grad():
                 if masked:
                     surprises.append(_nelbo_terms(predict, x, tokenizer.mask_token_id, seed))
                 else:
-                    surprises.append(_exact(predict, x))
-        batch.log(0, "surprise_per_character", torch.stack([of_tokens.sum() for of_tokens in surprises]) / self.length)
-        batch.log(0, "perplexity", torch.stack([of_tokens.mean().exp() for of_tokens in surprises]))
+                    surprises.append(_compute_exact_nll(predict, x))
 
-    def _passages(self, batch: Batch) -> list[str]:
-        """The passage of each replication."""
+        batch.log(0, "surprise_per_character", torch.stack([nll.sum() for nll in surprises]) / self.length)
+        batch.log(0, "perplexity", torch.stack([nll.mean().exp() for nll in surprises]))
+
+    def _read_passages(self, batch: Batch) -> list[str]:
+        """Return the passage of each replication."""
         from bandits.neural.methods.language.texts import manual
 
         raw = Path(self.text).read_text(encoding="utf-8-sig") if self.text else manual()
@@ -110,25 +113,25 @@ class PretrainedLanguage:
         return [text[r * self.length : (r + 1) * self.length] for r in batch.replications]
 
 
-def _unknown(passage: str, tokenizer: Any) -> str:
-    """The first word with what the tokenizer has no token for."""
+def _find_unknown_word(passage: str, tokenizer: Any) -> str:
+    """Return the first word that contains an unknown token."""
     words = passage.split()
     return next((w for w in words if tokenizer.unk_token_id in tokenizer(w)["input_ids"]), words[0])
 
 
-def _beginning(tokenizer: Any, masked: bool) -> int:
-    """The token after which a text begins: without it, the first word has no probability."""
-    known = tokenizer.bos_token_id, tokenizer.eos_token_id, tokenizer.cls_token_id
-    for token in reversed(known) if masked else known:
+def _get_start_token(tokenizer: Any, masked: bool) -> int:
+    """Return the token that precedes a text, which is needed to give the first word a probability."""
+    candidates = tokenizer.bos_token_id, tokenizer.eos_token_id, tokenizer.cls_token_id
+    for token in reversed(candidates) if masked else candidates:
         if token is not None:
             return int(token)
     raise TokenError("the tokenizer has no token for the beginning of a text: set its bos_token")
 
 
-def _logits(model: Any, first: int, last: int | None, x: Tensor) -> Tensor:
-    """Logits after ``first`` and at each token of passages (N, L), (N, L + 1, vocabulary).
+def _compute_logits(model: Any, first: int, last: int | None, x: Tensor) -> Tensor:
+    """Return the logits (N, L + 1, vocabulary) after ``first`` and at each token of passages (N, L).
 
-    Models have learnt texts between such tokens, [CLS] and [SEP] for BERT: without them, it predicts far worse.
+    Models are trained on texts between boundary tokens, [CLS] and [SEP] for BERT, and predict far worse otherwise.
     """
     import torch
 
@@ -137,15 +140,15 @@ def _logits(model: Any, first: int, last: int | None, x: Tensor) -> Tensor:
     return logits[:, : x.shape[1] + 1]
 
 
-def _exact(predict: Callable[[Tensor], Tensor], x: Tensor) -> Tensor:
-    """Negative log-likelihood of each token of a passage, (L,)."""
+def _compute_exact_nll(predict: Callable[[Tensor], Tensor], x: Tensor) -> Tensor:
+    """Return the negative log-likelihood of each token of a passage, (L,)."""
     from bandits.neural.methods.language.masked_diffusion import surprise
 
     return surprise(predict(x[None])[0, :-1].log_softmax(-1), x).double()
 
 
 def _nelbo_terms(predict: Callable[[Tensor], Tensor], x: Tensor, mask: int, seed: int) -> Tensor:
-    """Each token's term of the NELBO of a passage, (L,): the mean over several ways to hide tokens."""
+    """Return each token's term of the NELBO of a passage, (L,): the mean over several ways to hide tokens."""
     import torch
 
     from bandits.neural.methods.language.masked_diffusion import hide, surprise

@@ -1,4 +1,4 @@
-"""Base class of the trials on text by subject: the source of the text, and the transformer that reads it."""
+"""Base class of the trials on text by subject: the source of the text, and the transformer to use."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ __all__ = ["ReadsText", "check_model"]
 
 
 def check_model(model: str, weights: str) -> None:
-    """Refuse what is no model of text, or another one than the declared."""
+    """Check that the model is a text model with the declared digest."""
     from bandits.neural.pipelines.pretrained import examine
 
     examine(model, weights, ("encoder",))
@@ -34,7 +34,7 @@ class ReadsText:
     where: ClassVar = {"model": "weights", "text": "text_digest"}
 
     def _read(self, length: int, text: str, text_digest: str, model: str, weights: str, rank: int) -> None:
-        """Take note of what to read, and with what."""
+        """Validate and store the parameters of the text and the model."""
         checks.whole("length", length, 4, 512)
         checks.count("rank", rank, 1)
         for name, value in {"text": text, "text_digest": text_digest, "model": model, "weights": weights}.items():
@@ -48,7 +48,7 @@ class ReadsText:
 
     @classmethod
     def resolve(cls, given: Mapping[str, Any]) -> dict[str, Any]:
-        """Fill in the digest of the text where a trial is declared; `check` refuses a folder that is not there."""
+        """Fill in the digest of the text when a trial is declared; `check` refuses a folder that is not there."""
         text = given.get("text")
         if not isinstance(text, str) or not Path(text).exists() or not text or given.get("text_digest"):
             return dict(given)
@@ -57,23 +57,24 @@ class ReadsText:
 
     @staticmethod
     def _digest(text: str) -> str:
-        """The hash that stands for the text in the key of a cell."""
+        """Return the hash that stands for the text in the key of a cell."""
         from bandits.neural.methods.language.subjects import digest_of_text
 
         return digest_of_text(text)
 
     def check(self) -> None:
-        """Refuse a model or a text that is missing, too small, or another than the declared one."""
+        """Check that the model and the text exist, are large enough and have the declared digests."""
         if self.model:
             check_model(self.model, self.weights)
         if self.text and self._digest(self.text) != self.text_digest:
             raise BadParameter(f"the text in {self.text} has changed since the experiment was declared")
-        tensor_checks.rank(self.rank, width := self._width(), width)
+        width = self._width()
+        tensor_checks.rank(self.rank, width, width)
         if self.text or self.model:
             self._passages(self._tokenizer())
 
     def _open(self, batch: Batch) -> tuple[Any, list[Tensor]]:
-        """The transformer, and the passages of each subject."""
+        """Load the transformer, and the passages of each subject."""
         from bandits.neural.methods.language.encoders import small_transformer
 
         if self.model:
@@ -83,7 +84,7 @@ class ReadsText:
         return small_transformer(len(tokenizer), self.length).to(batch.device), self._passages(tokenizer)
 
     def _width(self) -> int:
-        """Numbers that the transformer has for each token."""
+        """Return the transformer's hidden size."""
         from bandits.neural.methods.language.encoders import WIDTH
 
         if not self.model:
@@ -103,7 +104,7 @@ class ReadsText:
         return load_tokenizer(self.model) if self.model else word_tokenizer(texts_in(self.text))
 
     def _passages(self, tokenizer: Any) -> list[Tensor]:
-        """The passages of each subject, (N, length)."""
+        """Return the passages of each subject, (N, length)."""
         from bandits.neural.methods.language.passages import cut
         from bandits.neural.methods.language.subjects import subjects
 

@@ -12,7 +12,7 @@ import torch
 
 from bandits import load, trial
 from bandits.errors import BadParameter, PlayError
-from bandits.experiments.language.pretrained_language import _logits
+from bandits.experiments.language.pretrained_language import _compute_logits
 from bandits.neural.errors import TokenError
 from bandits.neural.experiment import TrialCell
 from bandits.neural.methods.language.anchored import anchored_loss, rare_tokens
@@ -240,8 +240,8 @@ def test_a_passage_stands_between_the_tokens_that_the_model_expects():
         return SimpleNamespace(logits=torch.nn.functional.one_hot(input_ids, 9))
 
     x = torch.tensor([[3, 4, 5]])
-    assert _logits(repeats, 7, 8, x).argmax(-1).tolist() == [[7, 3, 4, 5]]
-    assert _logits(repeats, 7, None, x).argmax(-1).tolist() == [[7, 3, 4, 5]]
+    assert _compute_logits(repeats, 7, 8, x).argmax(-1).tolist() == [[7, 3, 4, 5]]
+    assert _compute_logits(repeats, 7, None, x).argmax(-1).tolist() == [[7, 3, 4, 5]]
 
 
 @pytest.mark.parametrize(
