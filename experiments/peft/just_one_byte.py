@@ -24,23 +24,23 @@ if TYPE_CHECKING:
 
 __all__ = ["JustOneByte"]
 
-_SMALL_LAYERS = 2  # of the transformer with random weights
+_SMALL_LAYERS = 2  # depth of the transformer with random weights
 
 
 @register_trial("just_one_byte", source="Zelikman et al. (2023), Just One Byte (per gradient); on text classification")
 class JustOneByte(ReadsText):
     """Just One Byte: decentralised LoRA fine-tuning by forward passes, with one byte for each gradient.
 
-    Every worker has a replica of the adapter and a share of the training texts. In each step it sends one projected
-    gradient to all others, over the network of the multi-agent bandits. The model classifies a text by its similarity
-    to the names of the labels, so these should be words.
+    Every worker has a replica of the adapter and a share of the training texts. In each step a worker sends one
+    projected gradient to all others, over the network of the multi-agent bandits. The model classifies a text by
+    similarity to the names of the labels, so the names should be words.
 
     Logs the held-out ``loss`` (cross-entropy) and ``accuracy``, both as means over the replicas; the ``bits`` of all
-    messages so far; and the ``drift``: the largest distance between two replicas, as a share of their mean distance
-    from the initial weights. The adapter of worker 0 is saved with the run.
+    messages so far; and the ``drift``: the largest distance between two replicas, as a share of the replicas' mean
+    distance from the initial weights. The adapter of worker 0 is saved with the run.
 
     Args:
-        workers: Number of workers. A single one has all training texts.
+        workers: Number of workers. A single worker has all training texts.
         message: Format of a gradient: "byte", a sign and seven bits of the logarithm, or "float32".
         message_loss: Probability that a message is lost.
         away: Outages [worker, first step, last step], in which a worker trains on, but neither sends nor receives.
@@ -56,13 +56,13 @@ class JustOneByte(ReadsText):
         split: Held-out texts to evaluate on: "validation" to choose parameters, or "test".
         per_label: Largest number of texts of a label: half for training, and a quarter for each split.
         length: Tokens of a text that are read.
-        text: A table, or a folder with a file or subfolder for each label; ``--text`` sets it. Without it, the
+        text: A table, or a folder with a file or subfolder for each label; set by ``--text``. By default, the
             documentation of Python and SciPy functions, labelled by module.
         text_column: Column of a table with the texts.
         label_column: Column of a table with the labels.
-        text_digest: Digest that the text must have, filled in where the trial is declared.
-        model: Folder of a transformer; ``--model`` sets it. Without it, a small one with random weights.
-        weights: Digest that the model must have; ``--model`` fills it in.
+        text_digest: Digest that the text must have, filled in when the trial is declared.
+        model: Folder of a transformer; set by ``--model``. By default, a small one with random weights.
+        weights: Digest that the model must have; filled in by ``--model``.
     """
 
     gpus: ClassVar = 0.25
@@ -99,7 +99,7 @@ class JustOneByte(ReadsText):
         self.workers = checks.whole("workers", workers, 1, 1000)
         self.message = checks.choice("message", message, ("byte", "float32"))
         self.message_loss = checks.within("message_loss", message_loss, "[0, 1]")
-        self.away = _outages(away, workers)
+        self.away = _check_outages(away, workers)
         self.rejoin = checks.yes_or_no("rejoin", rejoin)
         self.steps = checks.count("steps", steps, 1)
         self.lr = checks.positive("lr", lr, most=1000)
@@ -114,21 +114,21 @@ class JustOneByte(ReadsText):
         self._read(length, text, text_digest, model, weights, rank)
 
     def run(self, batch: Batch) -> None:
-        """Train the replicas, and log their metrics."""
+        """Train the replicas, and log the metrics."""
         from bandits.neural.methods.peft.just_one_byte import Workers, projected_gradient
 
-        examples = self._examples()
-        classifier = self._classifier(batch, examples)
-        network = self._network(batch)
+        examples = self._load_examples()
+        classifier = self._build_classifier(batch, examples)
+        network = self._build_network(batch)
         rejoin = self.away if self.rejoin else ()
         workers = Workers(classifier.initial, network, lr=self.lr, one_byte=self.message == "byte", rejoin=rejoin)
         order = batch.noise("shards").permutation(examples.n_train)[0].cpu()
         shards = [order[worker :: self.workers] for worker in range(self.workers)]
 
-        def directions_of(t: int) -> list[Tensor]:
+        def draw_directions(t: int) -> list[Tensor]:
             return [batch.noise("direction", t, i).normal(len(classifier.initial))[0] for i in range(self.workers)]
 
-        def gradient_of(t: int, worker: int, direction: Tensor) -> float:
+        def estimate_gradient(t: int, worker: int, direction: Tensor) -> float:
             drawn = batch.noise("texts", t, worker).permutation(len(shards[worker]))[0].cpu()
             rows = shards[worker][drawn[: self.batch_size]]
             loss = partial(classifier.loss, rows=rows, labels=examples.labels[rows])
@@ -137,13 +137,13 @@ class JustOneByte(ReadsText):
         # The gradients are the whole checkpoint: sent again, they restore the replicas and the network's counts.
         history: list[list[float]] = batch.resume() or []
         for t, gradients in enumerate(history, start=1):
-            workers.step(t, gradients, directions_of(t))
+            workers.step(t, gradients, draw_directions(t))
         if not history:
             _evaluate(batch, 0, classifier, workers.replicas, examples)
 
         for t in range(len(history) + 1, self.steps + 1):
-            directions = directions_of(t)
-            history.append([gradient_of(t, worker, direction) for worker, direction in enumerate(directions)])
+            directions = draw_directions(t)
+            history.append([estimate_gradient(t, worker, direction) for worker, direction in enumerate(directions)])
             workers.step(t, history[-1], directions)
             batch.log(t, "bits", float(network.bits.sum()))
             batch.log(t, "drift", workers.drift())
@@ -153,28 +153,28 @@ class JustOneByte(ReadsText):
         classifier.save(workers.replicas[0], batch.folder() / "adapter")
 
     def check(self) -> None:
-        """Refuse a model or a text that is missing, too small, or another than the declared one."""
+        """Check that the model and the text exist, are large enough and have the declared digests."""
         super().check()
-        depth = self._depth()
+        depth = self._count_layers()
         checks.whole("layers", self.layers, 1, depth, f"the model has {depth}")
-        n_train = self._examples().n_train
+        n_train = self._load_examples().n_train
         if n_train < self.workers * self.batch_size:
             raise BadParameter(
                 f"{self.workers} workers with batch_size={self.batch_size} need {self.workers * self.batch_size} texts "
                 f"to train on, got {n_train}: lower one of the two, or add texts"
             )
 
-    def _network(self, batch: Batch) -> Network:
-        """The complete graph, with the faults of this trial."""
+    def _build_network(self, batch: Batch) -> Network:
+        """Build the complete graph, with the faults of this trial."""
         from bandits.network import Network
         from bandits.numerics.streams import Streams
 
         stream = Streams(batch.seed, first=batch.replications[0]).network
-        everyone = np.full((self.workers, self.workers), 1 / self.workers)
-        return Network(stream, everyone, n_arms=1, loss=self.message_loss, away=self.away)
+        complete_graph = np.full((self.workers, self.workers), 1 / self.workers)
+        return Network(stream, complete_graph, n_arms=1, loss=self.message_loss, away=self.away)
 
-    def _classifier(self, batch: Batch, examples: Examples) -> LabelSimilarity:
-        """The transformer with a new adapter. Its frozen layers read the texts once in each process."""
+    def _build_classifier(self, batch: Batch, examples: Examples) -> LabelSimilarity:
+        """Build the transformer with a new adapter. The frozen layers encode the texts once in each process."""
         from bandits.neural.methods.language.encoders import small_transformer
         from bandits.neural.methods.peft.label_similarity import LabelSimilarity, encode
 
@@ -187,14 +187,14 @@ class JustOneByte(ReadsText):
             small = partial(small_transformer, len(tokenizer), self.length, layers=_SMALL_LAYERS)
             transformer = batch.model(("small transformer", len(tokenizer), self.length), small)
 
-        def encoded_texts() -> Encoded:
+        def encode_texts() -> Encoded:
             texts, names = self._passages(tokenizer)
             return encode(transformer, texts, names, self.layers)
 
         key = ("encoded", self.model, self.layers, *(getattr(self, name) for name in self.task))
-        return LabelSimilarity(transformer, batch.model(key, encoded_texts), self.layers, self.rank)
+        return LabelSimilarity(transformer, batch.model(key, encode_texts), self.layers, self.rank)
 
-    def _examples(self) -> Examples:
+    def _load_examples(self) -> Examples:
         from bandits.neural.methods.language.labelled_texts import split_examples, texts_by_label
 
         grouped = texts_by_label(self.text, self.text_column, self.label_column, words=self.length // 2)
@@ -205,27 +205,28 @@ class JustOneByte(ReadsText):
 
         if self.model:
             return super()._tokenizer()
-        examples = self._examples()
+        examples = self._load_examples()
         # Repeated, the names are among the most frequent words. Both splits get the same tokenizer, and so one model.
         return word_tokenizer(examples.texts[: examples.n_train] + examples.names * examples.n_train)
 
     def _passages(self, tokenizer: Any) -> list[Tensor]:
-        """The tokens of the texts, (N, length), and of the labels' names, (K, length)."""
+        """Return the tokens of the texts, (N, length), and of the labels' names, (K, length)."""
         from bandits.neural.methods.language.labelled_texts import padded_tokens
 
-        examples = self._examples()
+        examples = self._load_examples()
         names = padded_tokens(examples.names, tokenizer, self.length)
         seen: dict[tuple[int, ...], int] = {}
         for label, tokens in enumerate(names.tolist()):
-            if (other := seen.setdefault(tuple(tokens), label)) != label:
+            other = seen.setdefault(tuple(tokens), label)
+            if other != label:
                 raise BadParameter(
                     f"text: the labels '{examples.names[other]}' and '{examples.names[label]}' have the same tokens, "
                     "so the model cannot tell them apart: rename one"
                 )
         return [padded_tokens(examples.texts, tokenizer, self.length), names]
 
-    def _depth(self) -> int:
-        """Number of layers of the transformer."""
+    def _count_layers(self) -> int:
+        """Return the number of layers of the transformer."""
         from bandits.neural.pipelines.folder import from_transformers
 
         if not self.model:
@@ -234,7 +235,7 @@ class JustOneByte(ReadsText):
 
     @staticmethod
     def _digest(text: str) -> str:
-        """Hash a table by its bytes, for it may be packed or binary."""
+        """Hash the text. A table may be compressed or binary, so the raw bytes are hashed."""
         from bandits.io.tables.files import content_of
         from bandits.io.tables.frames import digest_of
         from bandits.neural.methods.language.subjects import digest_of_text
@@ -251,17 +252,18 @@ def _evaluate(batch: Batch, t: int, classifier: LabelSimilarity, replicas: list[
     rows = torch.arange(examples.n_train, len(examples.texts), device="cpu")
     scores: list[tuple[float, float]] = []
     for worker, replica in enumerate(replicas):
-        twin = next((other for other in range(worker) if torch.equal(replicas[other], replica)), None)
-        if twin is None:
+        duplicate = next((other for other in range(worker) if torch.equal(replicas[other], replica)), None)
+        if duplicate is None:
             scores.append(classifier.evaluate(replica, rows, examples.labels[rows]))
         else:
-            scores.append(scores[twin])
+            scores.append(scores[duplicate])
+
     loss, accuracy = np.mean(scores, axis=0)
     batch.log(t, "loss", loss)
     batch.log(t, "accuracy", accuracy)
 
 
-def _outages(away: Any, workers: int) -> list[tuple[int, ...]]:
+def _check_outages(away: Any, workers: int) -> list[tuple[int, ...]]:
     """Check the parameter ``away``."""
 
     def is_outage(entry: Any) -> bool:

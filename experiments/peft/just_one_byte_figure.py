@@ -22,7 +22,7 @@ _PANELS = {"loss": "held-out loss", "drift": "drift of the replicas"}
 
 
 def draw_curves(opened: NeuralLog) -> Figure:
-    """Draw the mean of each trial over its replications."""
+    """Draw the mean of each trial over the replications."""
     from matplotlib.figure import Figure
 
     from bandits.analysis.plots.style import line_style
@@ -30,15 +30,15 @@ def draw_curves(opened: NeuralLog) -> Figure:
     figure = Figure(figsize=(8.0, 3.6), layout="constrained")
     for axis, (metric, title) in zip(figure.subplots(1, 2), _PANELS.items(), strict=True):
         rows = opened.to_pandas(metric)
-        for i, facts in enumerate(opened.trials):
-            mean = rows[rows["cell"] == facts.cell].groupby("step")["value"].mean()
-            axis.plot(mean.index, mean.to_numpy(), label=_label(facts.parameters), **line_style(i))
+        for i, info in enumerate(opened.trials):
+            mean = rows[rows["cell"] == info.cell].groupby("step")["value"].mean()
+            axis.plot(mean.index, mean.to_numpy(), label=_format_label(info.parameters), **line_style(i))
         axis.set(xlabel="step", ylabel=title)
     figure.legend(handles=figure.axes[0].lines, loc="outside lower center", ncols=3, fontsize=8, frameon=False)
     return figure
 
 
-def _label(parameters: Mapping[str, Any]) -> str:
+def _format_label(parameters: Mapping[str, Any]) -> str:
     if parameters["workers"] == 1:
         return "1 worker"
     words = [f"{parameters['workers']} workers", parameters["message"]]

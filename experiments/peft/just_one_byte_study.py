@@ -1,7 +1,7 @@
 """Decentralised fine-tuning with one byte for each gradient, against full precision, one worker, and a faulty network.
 
-Without ``--model`` the transformer is small and its weights are random, which shows the mechanism only: zeroth-order
-steps need a pre-trained model to learn much. With ``--model FOLDER`` it is your own.
+Without ``--model`` the transformer is small and has random weights, which shows the mechanism only: zeroth-order
+steps need a pre-trained model to learn much. ``--model FOLDER`` uses your own model.
 """
 
 from typing import Any
@@ -9,8 +9,8 @@ from typing import Any
 from bandits import NeuralExperiment, register_experiment, run_as_script, trial
 
 
-def _study(*, lr: float, lr_alone: float, **more: Any) -> NeuralExperiment:
-    """The five trials, with one learning rate for four workers and one for a single worker."""
+def _declare_study(*, lr: float, lr_alone: float, **more: Any) -> NeuralExperiment:
+    """Declare the five trials, with one learning rate for four workers and one for a single worker."""
     one_byte = trial("just_one_byte", lr=lr)
     alone = trial("just_one_byte", workers=1, lr=lr_alone)
     return NeuralExperiment(
@@ -34,7 +34,7 @@ def _study(*, lr: float, lr_alone: float, **more: Any) -> NeuralExperiment:
 
 
 EXPERIMENT = register_experiment(
-    _study(lr=1e-3, lr_alone=2e-3, pretrained=_study(lr=1e-3, lr_alone=2e-3)),
+    _declare_study(lr=1e-3, lr_alone=2e-3, pretrained=_declare_study(lr=1e-3, lr_alone=2e-3)),
     source="Zelikman et al. (2023)",
 )
 

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from bandits.neural.training.networks import Networks
 
 METHODS = ("lora_ml", "standard_retraining", "last_layer_ml", "reptile", "random_base")
-_MOST_SHOTS = {  # how many samples of a new task there are to learn from, and why
+_MOST_SHOTS = {  # the largest number of shots in each suite, and the reason
     "conflicting": (1200, "there are 1200 images to learn from"),
     "pairs": (200, "of the 354 images of an 8 or a 9 about 236, drawn at random, are for training"),
 }
@@ -69,6 +69,7 @@ class MetaLoraDigits:
             raise BadParameter(f"shots must list the numbers of samples of a new task, got {shots!r}")
         for n in shots:
             checks.whole("shots", n, 1, *_MOST_SHOTS[suite])
+
         self.method = method
         self.suite = suite
         self.tasks = tasks
@@ -93,16 +94,17 @@ class MetaLoraDigits:
         noise = partial(batch.noise, dtype=torch.float64)
 
         data = pairs(noise("tasks")) if self.suite == "pairs" else conflicting(noise("tasks"), tasks=self.tasks)
-        base = self._retrained(digit_networks(noise("start")), data.train, noise("adapters"))
+        base = self._retrain(digit_networks(noise("start")), data.train, noise("adapters"))
+
         record = sorted({self.steps * i // 10 for i in range(11)})
         for n in self.shots:
-            few = few_shot(noise("few"), data.new, n)
+            few_shot_set = few_shot(noise("few"), data.new, n)
             start = noise("fine-tuning")
-            path = fine_tune(base, few, data.test, start, rank=self.rank, steps=self.steps, record=record)
+            path = fine_tune(base, few_shot_set, data.test, start, rank=self.rank, steps=self.steps, record=record)
             for step, accuracy in path.items():
                 batch.log(step, f"accuracy_{n}", accuracy.mean(1))
 
-    def _retrained(self, base: Networks, tasks: TaskSet, noise: Noise) -> Networks:
+    def _retrain(self, base: Networks, tasks: TaskSet, noise: Noise) -> Networks:
         from bandits.neural.methods.peft.digit_retraining import last_layer_ml, lora_ml, reptile, standard_retraining
 
         if self.method == "lora_ml":

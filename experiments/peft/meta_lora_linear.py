@@ -33,11 +33,11 @@ class MetaLoraLinear:
         d: Dimension.
         k: Rank of each task's own part.
         tasks: Number of tasks to retrain on, T.
-        samples: Samples of each of these tasks.
+        samples: Samples of each retraining task.
         new_samples: Samples of the new task.
         noise_std: Standard deviation of the noise.
         outer: Steps of the base in LoRA-ML. The adapters take 10 steps before each.
-        restarts: Starts of LoRA-ML. The one with the lowest loss is kept.
+        restarts: Starts of LoRA-ML. The start with the lowest loss is kept.
         steps: Steps of fine-tuning.
     """
 
@@ -70,6 +70,7 @@ class MetaLoraLinear:
         checks.at_least("noise_std", noise_std, 0, most=checks.HUGE)
         for field, count in {"outer": outer, "restarts": restarts, "steps": steps}.items():
             checks.count(field, count, 1)
+
         self.method = method
         self.d = d
         self.k = k
@@ -82,7 +83,7 @@ class MetaLoraLinear:
         self.steps = steps
 
     def run(self, batch: Batch) -> None:
-        """Log ``test_error`` by step of fine-tuning, and ``base_error`` |A - A*|_F of what was retrained."""
+        """Log ``test_error`` by step of fine-tuning, and ``base_error`` |A - A*|_F of the retrained base."""
         import torch
 
         from bandits.neural.methods.peft.linear_lora_ml import fine_tune, fine_tuning_rank, least_squares
@@ -92,30 +93,32 @@ class MetaLoraLinear:
 
         truth = draw_tasks(noise("tasks"), d=self.d, k=self.k, tasks=self.tasks)
         targets = truth.targets
-        new = observe(noise("new task"), targets[:, -1], samples=self.new_samples, noise_std=self.noise_std)
+        new_task = observe(noise("new task"), targets[:, -1], samples=self.new_samples, noise_std=self.noise_std)
 
         def log(step: int, M: Tensor) -> None:
             batch.log(step, "test_error", (M - targets[:, -1]).square().sum((1, 2)))
 
         if self.method == "least_squares":
-            log(self.steps, least_squares(new))
+            log(self.steps, least_squares(new_task))
             return
+
         data = observe(noise("data"), targets[:, :-1], samples=self.samples, noise_std=self.noise_std)
-        A = self._retrained(data, batch)
+        A = self._retrain(data, batch)
         batch.log(0, "base_error", (A - truth.A).square().sum((1, 2)).sqrt())
+
         rank = fine_tuning_rank(k=self.k, tasks=self.tasks)
         record = sorted({0, *(self.steps * i // 20 for i in range(1, 21))})
-        _, path = fine_tune(A, new, noise("fine-tuning"), rank=rank, steps=self.steps, record=record)
+        _, path = fine_tune(A, new_task, noise("fine-tuning"), rank=rank, steps=self.steps, record=record)
         for step, M in path.items():
             log(step, M)
 
-    def _retrained(self, data: Statistics, batch: Batch) -> Tensor:
-        """The base, (B, d, d)."""
+    def _retrain(self, data: Statistics, batch: Batch) -> Tensor:
+        """Retrain the base matrix, (B, d, d)."""
         from bandits.neural.methods.peft.linear_lora_ml import lora_ml, standard_retraining
 
         if self.method == "standard_retraining":
             return standard_retraining(data)
         with warnings.catch_warnings():
-            warnings.simplefilter("ignore", UserWarning)  # what the theory does not promise, this trial may show
+            warnings.simplefilter("ignore", UserWarning)  # this trial may go beyond the theory's assumptions
             noise = batch.noise("adapters", dtype=data.C.dtype)
             return lora_ml(data, noise, k=self.k, outer=self.outer, restarts=self.restarts).A

@@ -18,14 +18,14 @@ METHODS = ("lora_ml", "standard_retraining", "random_base")
 class MetaLoraShallow:
     """LoRA fine-tuning of a shallow network on a new task, after retraining on T tasks by LoRA-ML or a baseline.
 
-    The network is c^T sigmoid(A x). Logs its mean squared error on new samples.
+    The network is c^T sigmoid(A x). Logs the mean squared error on new samples.
 
     Args:
         method: "lora_ml", "standard_retraining", or "random_base", no retraining at all.
         d: Dimension.
         k: Rank of each task's own part.
         tasks: Number of tasks to retrain on, T. The new task's adapter has rank 3k after two tasks, else k.
-        samples: Samples of each of these tasks.
+        samples: Samples of each retraining task.
         new_samples: Samples of the new task.
         noise_std: Standard deviation of the noise.
         epochs: Steps of retraining.
@@ -58,6 +58,7 @@ class MetaLoraShallow:
             checks.count(field, count, 1)
         tensor_checks.rank((3 if tasks == 2 else 1) * k, d, d, field="the rank of the new task's adapter")
         checks.at_least("noise_std", noise_std, 0, most=checks.HUGE)
+
         self.method = method
         self.d = d
         self.k = k
@@ -78,19 +79,21 @@ class MetaLoraShallow:
         noise = partial(batch.noise, dtype=torch.float64)
 
         truth = draw_shallow(noise("tasks"), d=self.d, k=self.k, tasks=self.tasks)
-        old = slice(0, self.tasks)
-        last = slice(self.tasks, None)
-        new = observe(noise("new task"), truth, last, samples=self.new_samples, noise_std=self.noise_std)
-        test = observe(noise("test"), truth, last, samples=1000, noise_std=0.0)
+        old_tasks = slice(0, self.tasks)
+        last_task = slice(self.tasks, None)
+        new_task_data = observe(noise("new task"), truth, last_task, samples=self.new_samples, noise_std=self.noise_std)
+        test = observe(noise("test"), truth, last_task, samples=1000, noise_std=0.0)
+
         net = init_net(noise("start"), self.d)
         if self.method != "random_base":
-            data = observe(noise("data"), truth, old, samples=self.samples, noise_std=self.noise_std)
+            data = observe(noise("data"), truth, old_tasks, samples=self.samples, noise_std=self.noise_std)
             k = self.k if self.method == "lora_ml" else None
             net = retrain(net, data, noise("adapters"), k=k, epochs=self.epochs)
+
         record = sorted({self.steps * i // 10 for i in range(11)})
         _, path = fine_tune(
             net,
-            new,
+            new_task_data,
             noise("fine-tuning"),
             rank=fine_tuning_rank(k=self.k, tasks=self.tasks),
             steps=self.steps,

@@ -23,7 +23,8 @@ __all__ = ["METHODS", "MetaLoraText"]
 _ADAPTER = ("adapter", "last layer")
 _LAST = ("last layer",)
 _ALL = ("transformer", "last layer")
-METHODS: Mapping[str, tuple[Collection[str] | None, Collection[str]]] = {  # what is each user's own: before, and now
+# The parts that are trained separately for each user: (in retraining, in fine-tuning). None skips retraining.
+METHODS: Mapping[str, tuple[Collection[str] | None, Collection[str]]] = {
     "lora_ml": (_ADAPTER, _ADAPTER),
     "standard_retraining": ((), _ADAPTER),
     "last_layer_ml": (_LAST, _ADAPTER),
@@ -32,9 +33,9 @@ METHODS: Mapping[str, tuple[Collection[str] | None, Collection[str]]] = {  # wha
     "full": (None, _ALL),
     "last_layer": (None, _LAST),
 }
-_OWN_LR = 3e-3  # of what each of the other users has alone
-_ASKED = 200  # held-out passages
-_SCALE = {"full": 0.1, "last_layer": 10.0}  # of the learning rates: the more weights, the smaller the steps
+_PER_USER_LR = 3e-3  # learning rate of the per-user parts in retraining
+_TEST_PASSAGES = 200  # held-out passages
+_SCALE = {"full": 0.1, "last_layer": 10.0}  # factors on learning rates: more weights need smaller steps
 
 
 @register_trial("meta_lora_text", source="after Meta-Learning Adaptable Foundation Models, language study; in small")
@@ -42,11 +43,11 @@ class MetaLoraText(ReadsText):
     """Personalisation by LoRA fine-tuning: learns which passages new users like from a few labels.
 
     Logs the accuracy on other passages. Each simulated user likes half of the subjects. Other users, who like other
-    halves, have labelled the same text before. The transformer may first be retrained on their answers. Every method
-    tries the same number of learning rates on separate users. The best ones are used and logged.
+    halves, have labelled the same text before. The transformer may first be retrained on the earlier users' labels.
+    Every method tries the same number of learning rates on separate users. The best rates are used and logged.
 
-    If ``text`` is a file of dialogues, as of ConvAI2, users are their speakers, and the question is which of the
-    replies to choose from, 20 there, was theirs: see `dialogues`.
+    If ``text`` is a file of dialogues, such as ConvAI2, the users are the speakers. The task is to pick the speaker's
+    reply among the candidates (20 in ConvAI2): see `dialogues`.
 
     Args:
         method: "lora_ml" retrains the transformer with an adapter for each user, "last_layer_ml" with a last layer
@@ -55,28 +56,28 @@ class MetaLoraText(ReadsText):
             Without retraining, "lora" learns an adapter, "full" all weights, and "last_layer" only the last layer.
         readers: Number of users to retrain on.
         retraining: Steps of retraining. In each, every user labels eight passages.
-        retraining_rates: Learning rates to choose from for retraining. A pre-trained transformer needs lower ones.
+        retraining_rates: Learning rates to choose from for retraining. A pre-trained transformer needs lower rates.
         new: Number of new users to test on.
         marked: Passages that a new user has labelled, or turns of a speaker to learn from.
         steps: Steps of AdamW for new users.
         rates: Learning rates to choose from for new users, with each of ``retraining_rates``. Methods without
-            retraining try as many in the same range. Those of "full" are a tenth, those of "last_layer" ten times as
-            large.
+            retraining try as many in the same range. The rates of "full" are a tenth, the rates of "last_layer" ten
+            times as large.
         head_rate: Learning rate of every last layer, which starts at zero and so needs larger steps than a pre-trained
-            transformer can bear. With it, adapters are retrained at ten times the transformer's rate, and the rates of
-            "last_layer" begin at this one. Without it, all that a user has alone is retrained at 0.003.
-        tune: False skips validation, and takes the only rate of each list as it is.
+            transformer can bear. If given, adapters are retrained at ten times the transformer's rate, and the rates of
+            "last_layer" begin at this rate. By default, all per-user parts are retrained at 0.003.
+        tune: False skips validation, and takes the only rate of each list unchanged.
         precision: "float32", or "bfloat16" for mixed precision: matrix products in bfloat16, weights in float32.
         rank: Rank of the adapters, which are on every linear layer.
-        length: Tokens in a passage; of a reply with its most recent context, the most that are read.
-        text: Folder with a file or subfolder for each subject, or a file of dialogues; ``--text`` sets it. Without it,
+        length: Tokens in a passage; for dialogues, the token limit for a reply with the most recent context.
+        text: Folder with a file or subfolder for each subject, or a file of dialogues; set by ``--text``. By default,
             the documentation of Python and SciPy functions.
-        text_digest: Digest that the text must have, filled in where the trial is declared.
-        model: Folder of a transformer; ``--model`` sets it. Without it, a small one with random weights.
-        weights: Digest that the model must have; ``--model`` fills it in.
+        text_digest: Digest that the text must have, filled in when the trial is declared.
+        model: Folder of a transformer; set by ``--model``. By default, a small one with random weights.
+        weights: Digest that the model must have; filled in by ``--model``.
     """
 
-    least_subjects: ClassVar = 4  # users like different halves of them
+    least_subjects: ClassVar = 4  # users like different halves of the subjects
     gpus: ClassVar = 0.5
     headline: ClassVar = ("accuracy",)
     larger_is_better: ClassVar = ("accuracy",)
@@ -108,6 +109,7 @@ class MetaLoraText(ReadsText):
         counts = {"readers": readers, "retraining": retraining, "new": new, "marked": marked, "steps": steps}
         for field, count in counts.items():
             checks.count(field, count, 1)
+
         for field, listed in {"retraining_rates": retraining_rates, "rates": rates}.items():
             if isinstance(listed, str) or not isinstance(listed, Sequence) or not listed:
                 raise BadParameter(f"{field} must list learning rates, got {listed!r:.60}")
@@ -124,6 +126,7 @@ class MetaLoraText(ReadsText):
                 f"{list(rates)}: set both"
             )
         checks.choice("precision", precision, ("float32", "bfloat16"))
+
         self.head_rate = head_rate
         self.tune = tune
         self.precision = precision
@@ -146,60 +149,66 @@ class MetaLoraText(ReadsText):
         transformer, subjects = self._open(batch)
         if self._note:
             warnings.warn(self._note, stacklevel=1)
-        before, others, new = self._groups(subjects, batch)
-        best = -1.0
+        retraining_users, validation_users, new_users = self._draw_groups(subjects, batch)
+
+        best_accuracy = -1.0
         chosen = (transformer, 0.0, 0.0)
         for retraining_lr, rates in self.candidates():
-            retrained = self._retrained(transformer, before, retraining_lr)
+            retrained = self._retrain(transformer, retraining_users, retraining_lr)
             for lr in rates:
-                accuracy = self._accuracy(retrained, others, lr) if self.tune else 0.0
-                if accuracy > best:
-                    best = accuracy
+                accuracy = self._evaluate(retrained, validation_users, lr) if self.tune else 0.0
+                if accuracy > best_accuracy:
+                    best_accuracy = accuracy
                     chosen = (retrained, retraining_lr, lr)
+
         retrained, retraining_lr, lr = chosen
-        batch.log(self.steps, "accuracy", self._accuracy(retrained, new, lr))
+        batch.log(self.steps, "accuracy", self._evaluate(retrained, new_users, lr))
         batch.log(self.steps, "lr", lr)
         if retraining_lr:
             batch.log(self.steps, "retraining_lr", retraining_lr)
 
     def candidates(self) -> list[tuple[float, Sequence[float]]]:
-        """Learning rates of retraining, 0 where there is none, each with those for new users.
+        """List pairs of a retraining rate (0 without retraining) and the fine-tuning rates to try.
 
-        There are as many pairs for every method.
+        Every method gets the same number of combinations.
         """
         if METHODS[self.method][0] is not None:
             return [(retraining_lr, self.rates) for retraining_lr in self.retraining_rates]
-        least = min(self.rates)
-        count = len(self.rates) * len(self.retraining_rates)
-        factor = (max(self.rates) / least) ** (1 / max(count - 1, 1))
-        first = self.head_rate if self.method == "last_layer" else None
-        return [(0.0, [(first or _SCALE.get(self.method, 1.0) * least) * factor**i for i in range(count)])]
 
-    def _groups(self, subjects: list[Tensor], batch: Batch) -> Sequence[Group]:
-        """Users to retrain on, others to choose learning rates by, and new ones."""
+        lowest_rate = min(self.rates)
+        count = len(self.rates) * len(self.retraining_rates)
+        factor = (max(self.rates) / lowest_rate) ** (1 / max(count - 1, 1))
+        first = self.head_rate if self.method == "last_layer" else None
+        return [(0.0, [(first or _SCALE.get(self.method, 1.0) * lowest_rate) * factor**i for i in range(count)])]
+
+    def _draw_groups(self, subjects: list[Tensor], batch: Batch) -> Sequence[Group]:
+        """Draw three groups of users: for retraining, for choosing learning rates, and for the test."""
         from bandits.neural.methods.language.passages import draw, split
         from bandits.neural.methods.peft.dialogues import draw_speakers
         from bandits.neural.methods.peft.reader_tasks import Likes, draw_readers
 
         if self._has_dialogues():
-            return draw_speakers(batch.noise("readers"), subjects, self._sizes(max(map(len, subjects))))
-        learn, *asked = split(subjects, batch.noise("passages"))
-        choose, judge = (draw(passages, _ASKED, batch.noise("asked"))[0] for passages in asked)
-        sizes = self._sizes(len(learn.subject))
-        marks = draw_readers(batch.noise("readers"), len(subjects), len(learn.subject), sizes)
-        return [Likes(mark, learn, ask) for mark, ask in zip(marks, (choose, choose, judge), strict=True)]
+            return draw_speakers(batch.noise("readers"), subjects, self._list_group_sizes(max(map(len, subjects))))
 
-    def _sizes(self, everything: int) -> list[tuple[int, int]]:
-        """The number of users of each group, and of the passages that each has marked."""
-        return [(self.readers, everything), (self.new // 2 or 1, self.marked), (self.new, self.marked)]
+        train, *held_out = split(subjects, batch.noise("passages"))
+        validation, test = (draw(passages, _TEST_PASSAGES, batch.noise("asked"))[0] for passages in held_out)
+        sizes = self._list_group_sizes(len(train.subject))
+        marks = draw_readers(batch.noise("readers"), len(subjects), len(train.subject), sizes)
+        return [
+            Likes(mark, train, queries) for mark, queries in zip(marks, (validation, validation, test), strict=True)
+        ]
+
+    def _list_group_sizes(self, n_passages: int) -> list[tuple[int, int]]:
+        """Return (number of users, labelled passages per user) for each group."""
+        return [(self.readers, n_passages), (self.new // 2 or 1, self.marked), (self.new, self.marked)]
 
     def _has_dialogues(self) -> bool:
-        """Whether the text is dialogues."""
+        """Return whether the text is dialogues."""
         return bool(self.text) and Path(self.text).is_file()
 
     @staticmethod
     def _digest(text: str) -> str:
-        """Dialogues are read in another way than up to 0.2.0, so their cells must have other keys."""
+        """Hash the text. Dialogues get a distinct digest, because releases up to 0.2.0 parsed dialogues differently."""
         from bandits.neural.methods.language.subjects import digest_of, digest_of_text
 
         if Path(text).is_file():
@@ -207,7 +216,7 @@ class MetaLoraText(ReadsText):
         return digest_of_text(text)
 
     def check(self) -> None:
-        """Also refuse to continue a run that read its dialogues in the former way."""
+        """Also refuse to continue a run that read dialogues in the former way."""
         from bandits.neural.methods.language.subjects import digest_of_text
 
         if self._has_dialogues() and self.text_digest == digest_of_text(self.text):
@@ -218,36 +227,39 @@ class MetaLoraText(ReadsText):
         super().check()
 
     def _passages(self, tokenizer: Any) -> list[Tensor]:
-        """The passages of each subject, (N, length), or the questions to each speaker, (n, C, length)."""
+        """Return the passages of each subject, (N, length), or the questions to each speaker, (n, C, length)."""
         from bandits.neural.methods.peft.dialogues import read_questions
 
         if not self._has_dialogues():
             return super()._passages(tokenizer)
-        count = sum(count for count, _ in self._sizes(0))
+        count = sum(count for count, _ in self._list_group_sizes(0))
         tokens, self._note = read_questions(self.text, tokenizer, self.length, count)
         return tokens
 
-    def _retrained(self, transformer: Any, before: Group, lr: float) -> Any:
-        """The transformer after it has met other users, who marked everything."""
+    def _retrain(self, transformer: Any, retraining_users: Group, lr: float) -> Any:
+        """Return the transformer after retraining on users who have labelled every passage."""
         from bandits.neural.methods.peft.readers import Readers
 
-        own = METHODS[self.method][0]
-        if own is None:
+        per_user_parts = METHODS[self.method][0]
+        if per_user_parts is None:
             return transformer
-        readers = Readers(transformer, len(before), own, self.rank, self.precision)
+
+        readers = Readers(transformer, len(retraining_users), per_user_parts, self.rank, self.precision)
         if self.method == "last_layer_first":
-            readers.fit(before.draw, steps=(self.retraining + 1) // 2, lr=self.head_rate or _OWN_LR)
-            readers.fit(before.draw, steps=(self.retraining + 1) // 2, lr=0.0, shared_lr=lr)
+            readers.fit(retraining_users.draw, steps=(self.retraining + 1) // 2, lr=self.head_rate or _PER_USER_LR)
+            readers.fit(retraining_users.draw, steps=(self.retraining + 1) // 2, lr=0.0, shared_lr=lr)
         else:
-            own_lr = _OWN_LR if self.head_rate is None else lr / _SCALE["full"]
-            readers.fit(before.draw, steps=self.retraining, lr=own_lr, shared_lr=lr, head_lr=self.head_rate)
+            per_user_lr = _PER_USER_LR if self.head_rate is None else lr / _SCALE["full"]
+            readers.fit(
+                retraining_users.draw, steps=self.retraining, lr=per_user_lr, shared_lr=lr, head_lr=self.head_rate
+            )
         return readers.transformer()
 
-    def _accuracy(self, transformer: Any, new: Group, rate: float) -> float:
-        """Accuracy on new users, after fine-tuning on what they have marked."""
+    def _evaluate(self, transformer: Any, new_users: Group, rate: float) -> float:
+        """Fine-tune on the new users' labelled passages, and return the held-out accuracy."""
         from bandits.neural.methods.peft.readers import Readers
 
-        readers = Readers(transformer, len(new), METHODS[self.method][1], self.rank, self.precision)
+        readers = Readers(transformer, len(new_users), METHODS[self.method][1], self.rank, self.precision)
         head_rate = None if self.method == "last_layer" else self.head_rate
-        readers.fit(new.draw, steps=self.steps, lr=rate, head_lr=head_rate)
-        return new.known(readers)
+        readers.fit(new_users.draw, steps=self.steps, lr=rate, head_lr=head_rate)
+        return new_users.known(readers)

@@ -1,8 +1,8 @@
 """Personalisation by LoRA fine-tuning: the effect of retraining a language model on other users first.
 
 Each simulated user likes half of the subjects, and has labelled a few passages. The claim is that of `meta_lora`, here
-on text and with the library ``peft``. Without ``--model`` the transformer is small, and its initial weights are random:
-all that it knows of language comes from retraining. With ``--model FOLDER`` it is your own.
+on text and with the library ``peft``. Without ``--model`` the transformer is small, and starts from random weights:
+all knowledge of language comes from retraining. ``--model FOLDER`` uses your own model.
 """
 
 from collections.abc import Mapping
@@ -12,11 +12,11 @@ from bandits import NeuralExperiment, register_experiment, run_as_script, trial
 from bandits.experiments.peft.meta_lora_text import METHODS
 from bandits.simulation.specs import Spec
 
-_PRETRAINED = {"retraining_rates": [2e-5, 5e-5], "rates": [2e-4, 6e-4], "head_rate": 1e-2}  # RoBERTa bears no more
+_PRETRAINED = {"retraining_rates": [2e-5, 5e-5], "rates": [2e-4, 6e-4], "head_rate": 1e-2}  # RoBERTa's upper limits
 
 
-def _study(parameters: Mapping[str, Any], **more: Any) -> NeuralExperiment:
-    def of(method: str) -> Spec:
+def _declare_study(parameters: Mapping[str, Any], **more: Any) -> NeuralExperiment:
+    def declare_trial(method: str) -> Spec:
         return trial("meta_lora_text", method=method, **parameters)
 
     return NeuralExperiment(
@@ -24,9 +24,9 @@ def _study(parameters: Mapping[str, Any], **more: Any) -> NeuralExperiment:
         summary="LoRA fine-tuning of a transformer for a new user, with and without meta-learning on other users.",
         claim="A transformer that was retrained with an adapter for each user (LoRA-ML) adapts better to a new one "
         "than one retrained on all users alike (after Meta-Learning Adaptable Foundation Models, 2024).",
-        trials=[of(method) for method in METHODS],
-        about=[of("lora_ml")],
-        against=[of("standard_retraining")],
+        trials=[declare_trial(method) for method in METHODS],
+        about=[declare_trial("lora_ml")],
+        against=[declare_trial("standard_retraining")],
         seed=1,
         keep=0,
         **more,
@@ -37,11 +37,11 @@ _QUICK = {"replications": 3, "*.retraining": 80, "*.new": 4, "*.steps": 20, "*.r
 _QUICK_PRETRAINED = {"replications": 3, "*.retraining": 30, "*.readers": 5, "*.new": 2, "*.steps": 15}
 
 EXPERIMENT = register_experiment(
-    _study(
+    _declare_study(
         {},
         replications=20,
         smoke=_QUICK,
-        pretrained=_study(_PRETRAINED, replications=10, smoke=_QUICK_PRETRAINED),
+        pretrained=_declare_study(_PRETRAINED, replications=10, smoke=_QUICK_PRETRAINED),
     ),
     source="Meta-Learning Adaptable Foundation Models",
 )
