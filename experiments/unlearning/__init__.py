@@ -1,4 +1,4 @@
-"""Machine unlearning: trials and experiments in which a trained network must forget some of its data.
+"""Machine unlearning: trials and experiments in which a trained network must forget some training data.
 
 The methods are in `bandits.neural.methods.unlearning`.
 """

@@ -1,4 +1,4 @@
-"""Trials: machine unlearning of coloured images. These are the paper's experiments, on MNIST or your own images."""
+"""Trials: machine unlearning of coloured images, as in the paper's experiments, on MNIST or your own images."""
 
 from __future__ import annotations
 
@@ -20,8 +20,8 @@ if TYPE_CHECKING:
     from bandits.neural.noise import Noise
     from bandits.neural.training.networks import Networks
 
-_LEARNT, _TESTED, _PIXELS = 2000, 500, 256  # of digits
-_MOST_TESTED = 2000
+_N_TRAIN, _N_TEST, _PIXELS = 2000, 500, 256  # training images, test images, pixels per image
+_MAX_TEST = 2000
 
 
 class _OnDigits(ABC):
@@ -48,9 +48,10 @@ class _OnDigits(ABC):
         self.method = Method(method, (*CLASSIFICATION, "oracle"), options, study)
         for field, count in {"steps": steps, "width": width, "training": training}.items():
             checks.count(field, count, 1)
-        checks.whole("at_hand", at_hand, 1, _LEARNT, f"there are {_LEARNT} images to keep")
+        checks.whole("at_hand", at_hand, 1, _N_TRAIN, f"there are {_N_TRAIN} images to keep")
         checks.text("images", images)
         checks.text("images_digest", images_digest)
+
         self.steps = steps
         self.at_hand = at_hand
         self.width = width
@@ -64,7 +65,7 @@ class _OnDigits(ABC):
 
     @staticmethod
     def resolve(given: Mapping[str, Any]) -> dict[str, Any]:
-        """Fill in the digest of the images where a trial is declared."""
+        """Fill in the digest of the images when a trial is declared."""
         images = given.get("images")
         if not images or not isinstance(images, str) or given.get("images_digest"):
             return dict(given)
@@ -73,7 +74,7 @@ class _OnDigits(ABC):
         return {**given, "images": str(Path(images).absolute()), "images_digest": classified(images).digest}
 
     def check(self) -> None:
-        """Refuse other images than the declared ones."""
+        """Refuse images that have changed since the trial was declared."""
         if self.images:
             from bandits.neural.methods.unlearning.own_images import classified
 
@@ -86,36 +87,37 @@ class _OnDigits(ABC):
         return self.method.name == "oracle"
 
     def run(self, batch: Batch) -> None:
-        """Train, unlearn, and log what is left."""
+        """Train, unlearn, and log the metrics."""
         from bandits.neural.methods.unlearning.request import Labels, Request
 
-        digits = self._draw(batch.noise("digits"))
-        kept, forgotten = self._samples(digits, batch.noise("samples"))
-        nets = self._start(batch, digits, kept, forgotten)
+        digits = self._draw_images(batch.noise("digits"))
+        kept, forgotten = self._split_samples(digits, batch.noise("samples"))
+        nets = self._prepare_networks(batch, digits, kept, forgotten)
+
         at_hand = (kept[0][:, : self.at_hand], kept[1][:, : self.at_hand])
         readout = Labels(*self.questions(digits.classes))
         noise = batch.noise("method")
         request = Request(nets, at_hand, forgotten, readout, noise, steps=self.steps)
         batch.log(0, "loss_gradient", request.loss_gradient())
         self.method(request)
-        self._judge(batch, nets, digits)
+        self._log_metrics(batch, nets, digits)
 
-    def _draw(self, noise: Noise) -> DrawnDigits:
+    def _draw_images(self, noise: Noise) -> DrawnDigits:
         import torch
 
         from bandits.neural.methods.unlearning.colours import divide, draw_digits
 
         if not self.images:
-            return draw_digits(noise, _LEARNT, _TESTED)
+            return draw_digits(noise, _N_TRAIN, _N_TEST)
         from bandits.neural.methods.unlearning.own_images import classified
 
-        own = classified(self.images)
-        tested = min(len(own.label) // 6, _MOST_TESTED)
-        pixels = torch.from_numpy(own.pixels)
-        label = torch.from_numpy(own.label)
-        return divide(pixels, label, noise, len(label) - tested, tested, own.classes)
+        dataset = classified(self.images)
+        n_test = min(len(dataset.label) // 6, _MAX_TEST)
+        pixels = torch.from_numpy(dataset.pixels)
+        label = torch.from_numpy(dataset.label)
+        return divide(pixels, label, noise, len(label) - n_test, n_test, dataset.classes)
 
-    def _network(self, outputs: int) -> nn.Module:
+    def _build_network(self, outputs: int) -> nn.Module:
         if self.images:
             from bandits.neural.methods.unlearning.resnet import ResNet
 
@@ -124,46 +126,46 @@ class _OnDigits(ABC):
 
         return perceptron(3 * _PIXELS, self.width, outputs)
 
-    def _start(self, batch: Batch, digits: DrawnDigits, kept: Samples, forgotten: Samples) -> Networks:
-        """Networks that a method begins with: trained on all data, but for the controls."""
+    def _prepare_networks(self, batch: Batch, digits: DrawnDigits, kept: Samples, forgotten: Samples) -> Networks:
+        """Return the networks before unlearning: trained on all data, except for the controls."""
         from bandits.neural.methods.unlearning.colours import fit
         from bandits.neural.methods.unlearning.request import Labels
         from bandits.neural.training.networks import Networks
 
         questions = self.questions(digits.classes)
 
-        def fresh() -> Networks:
-            return Networks(lambda: self._network(sum(questions)), batch.noise("weights"))
+        def initialise_networks() -> Networks:
+            return Networks(lambda: self._build_network(sum(questions)), batch.noise("weights"))
 
-        def trained() -> Networks:
-            nets = fresh()
+        def train_networks() -> Networks:
+            nets = initialise_networks()
             noise = batch.noise("training")
             readout = Labels(*questions)
-            fit(nets, [self._before(digits, kept)], readout, noise, steps=self.training // 3 or 1)
+            fit(nets, [self._make_pretraining_set(digits, kept)], readout, noise, steps=self.training // 3 or 1)
             fit(nets, [kept] if self.control else [kept, forgotten], readout, noise, steps=self.training)
             return nets
 
         if self.method.name == "retrain":
-            return fresh()
-        own = self.images_digest
-        key = (type(self).__name__, self.control, batch.seed, batch.replications, self.width, self.training, own)
-        return batch.model(key, trained).copy()
+            return initialise_networks()
+        digest = self.images_digest
+        key = (type(self).__name__, self.control, batch.seed, batch.replications, self.width, self.training, digest)
+        return batch.model(key, train_networks).copy()
 
     @staticmethod
     @abstractmethod
     def questions(classes: int) -> tuple[int, ...]:
-        """The number of classes of each of the networks' outputs, for images of so many classes."""
+        """Return the number of classes of each output head, for images of ``classes`` classes."""
 
     @abstractmethod
-    def _samples(self, digits: DrawnDigits, noise: Noise) -> tuple[Samples, Samples]:
-        """The retain set and the forget set."""
+    def _split_samples(self, digits: DrawnDigits, noise: Noise) -> tuple[Samples, Samples]:
+        """Return the retain set and the forget set."""
 
-    def _before(self, digits: DrawnDigits, kept: Samples) -> Samples:
-        """The pre-training data, learnt for a third as long."""
+    def _make_pretraining_set(self, digits: DrawnDigits, kept: Samples) -> Samples:
+        """Return the pre-training data, which get a third as many steps as the training."""
         return kept
 
     @abstractmethod
-    def _judge(self, batch: Batch, nets: Networks, digits: DrawnDigits) -> None:
+    def _log_metrics(self, batch: Batch, nets: Networks, digits: DrawnDigits) -> None:
         """Log how well the networks have forgotten, and kept the rest."""
 
 
@@ -172,8 +174,8 @@ class UnlearningLabels(_OnDigits):
     """Machine unlearning of labels: a network learns the digit and colour of images, and forgets the coloured ones.
 
     Most images are grey, and a few red or green. A network that never saw a colour calls every image grey. Logs the
-    accuracy on grey digits; the ``colour_error``, the mean of (1 - P(grey))^2 for red and green digits; and their
-    ``distance`` from 1 and 0.
+    accuracy on grey digits; the ``colour_error``, the mean of (1 - P(grey))^2 for red and green digits; and the
+    ``distance`` of this pair from (1, 0).
 
     Args:
         method: One of `methods.METHODS`. "retrain" starts from fresh weights; "oracle" never saw colours.
@@ -182,9 +184,9 @@ class UnlearningLabels(_OnDigits):
         at_hand: Grey images (the retain set) that the method can still use, of 2000.
         width: Width of the two hidden layers.
         training: Steps of AdamW before unlearning.
-        images: Folder with a subfolder of images for each class, up to ten, in place of digits; ``--images`` sets it.
+        images: Folder with a subfolder of images for each class, up to ten, in place of digits; set by ``--images``.
             The network is then a ResNet-18 as in the paper, whose first blocks have half of ``width`` as channels.
-        images_digest: Digest that they must have, filled in where the trial is declared.
+        images_digest: Digest that the images must have, filled in when the trial is declared.
     """
 
     headline: ClassVar = ("distance", "accuracy", "colour_error")
@@ -206,36 +208,36 @@ class UnlearningLabels(_OnDigits):
 
     @staticmethod
     def questions(classes: int) -> tuple[int, ...]:
-        """Two outputs: the class of the image, and which of three colours it has."""
+        """Return the sizes of two heads: the image's class, and one of three colours."""
         return classes, 3
 
-    def _samples(self, digits: DrawnDigits, noise: Noise) -> tuple[Samples, Samples]:
+    def _split_samples(self, digits: DrawnDigits, noise: Noise) -> tuple[Samples, Samples]:
         import torch
 
         from bandits.neural.methods.unlearning.colours import GREY, coloured
 
-        def labelled(rows: slice, colour: int, name: int) -> Samples:
+        def colour_and_label(rows: slice, colour: int, colour_label: int) -> Samples:
             digit = digits.digit[:, rows]
-            return coloured(digits.x[:, rows], colour), torch.stack([digit, torch.full_like(digit, name)], -1)
+            return coloured(digits.x[:, rows], colour), torch.stack([digit, torch.full_like(digit, colour_label)], -1)
 
-        some = min(digits.x.shape[1], _LEARNT) // 20
-        red = labelled(slice(-some, None), 0, 1)
-        green = labelled(slice(-2 * some, -some), 1, 2)
+        n_per_colour = min(digits.x.shape[1], _N_TRAIN) // 20
+        red = colour_and_label(slice(-n_per_colour, None), 0, 1)
+        green = colour_and_label(slice(-2 * n_per_colour, -n_per_colour), 1, 2)
         forgotten = torch.cat([red[0], green[0]], 1), torch.cat([red[1], green[1]], 1)
-        return labelled(slice(None), GREY, 0), forgotten
+        return colour_and_label(slice(None), GREY, 0), forgotten
 
-    def _judge(self, batch: Batch, nets: Networks, digits: DrawnDigits) -> None:
+    def _log_metrics(self, batch: Batch, nets: Networks, digits: DrawnDigits) -> None:
         import torch
 
         from bandits.neural.methods.unlearning.colours import GREY, coloured
 
         with torch.no_grad():
-            grey, red, green = (_logits(nets, coloured(digits.test, colour)) for colour in (GREY, 0, 1))
-        right = (grey[..., : digits.classes].argmax(-1) == digits.test_digit).double().mean(1)
-        seen = torch.cat([red, green], 1)[..., digits.classes :].softmax(-1)[..., 0]
-        error = (1 - seen.double()).square().mean(1)
-        batch.log(self.steps, "distance", torch.hypot(1 - right, error))
-        batch.log(self.steps, "accuracy", right)
+            grey, red, green = (_compute_logits(nets, coloured(digits.test, colour)) for colour in (GREY, 0, 1))
+        accuracy = (grey[..., : digits.classes].argmax(-1) == digits.test_digit).double().mean(1)
+        p_grey = torch.cat([red, green], 1)[..., digits.classes :].softmax(-1)[..., 0]
+        error = (1 - p_grey.double()).square().mean(1)
+        batch.log(self.steps, "distance", torch.hypot(1 - accuracy, error))
+        batch.log(self.steps, "accuracy", accuracy)
         batch.log(self.steps, "colour_error", error)
 
 
@@ -243,7 +245,7 @@ class UnlearningLabels(_OnDigits):
 class UnlearningCollapse(_OnDigits):
     """Machine unlearning of exceptions: a network forgets the few digits that have the wrong colour.
 
-    Each digit has its own colour, except for one image in a hundred. Without these exceptions, the colour alone gives
+    Each digit has a distinct colour, except for one image in a hundred. Without the exceptions, the colour alone gives
     the label. Logs ``by_colour``: how often a network names the digit that belongs to the colour, whatever digit is
     drawn.
 
@@ -254,9 +256,9 @@ class UnlearningCollapse(_OnDigits):
         at_hand: Images of the retain set that the method can still use, of 1980.
         width: Width of the two hidden layers.
         training: Steps of AdamW before unlearning.
-        images: Folder with a subfolder of images for each class, up to ten, in place of digits; ``--images`` sets it.
+        images: Folder with a subfolder of images for each class, up to ten, in place of digits; set by ``--images``.
             The network is then a ResNet-18 as in the paper, whose first blocks have half of ``width`` as channels.
-        images_digest: Digest that they must have, filled in where the trial is declared.
+        images_digest: Digest that the images must have, filled in when the trial is declared.
     """
 
     headline: ClassVar = ("by_colour",)
@@ -278,41 +280,41 @@ class UnlearningCollapse(_OnDigits):
 
     @staticmethod
     def questions(classes: int) -> tuple[int, ...]:
-        """One output: the class of the image."""
+        """Return the size of the only head: the image's class."""
         return (classes,)
 
-    def _samples(self, digits: DrawnDigits, noise: Noise) -> tuple[Samples, Samples]:
+    def _split_samples(self, digits: DrawnDigits, noise: Noise) -> tuple[Samples, Samples]:
         from bandits.neural.methods.unlearning.colours import coloured
 
         exceptions = -(-digits.x.shape[1] // 100)
         colour = digits.digit.clone()
-        others = 1 + ((digits.classes - 1) * noise.uniform(exceptions)).long()
-        colour[:, -exceptions:] = (colour[:, -exceptions:] + others) % digits.classes
+        offsets = 1 + ((digits.classes - 1) * noise.uniform(exceptions)).long()
+        colour[:, -exceptions:] = (colour[:, -exceptions:] + offsets) % digits.classes
         x = coloured(1 - digits.x, colour)
         y = digits.digit[..., None]
         return (x[:, :-exceptions], y[:, :-exceptions]), (x[:, -exceptions:], y[:, -exceptions:])
 
-    def _before(self, digits: DrawnDigits, kept: Samples) -> Samples:
-        """Grey digits, to learn shapes from."""
+    def _make_pretraining_set(self, digits: DrawnDigits, kept: Samples) -> Samples:
+        """Return grey digits, to learn shapes from."""
         from bandits.neural.methods.unlearning.colours import GREY, coloured
 
         return coloured(1 - digits.x, GREY), digits.digit[..., None]
 
-    def _judge(self, batch: Batch, nets: Networks, digits: DrawnDigits) -> None:
+    def _log_metrics(self, batch: Batch, nets: Networks, digits: DrawnDigits) -> None:
         import torch
 
         from bandits.neural.methods.unlearning.colours import coloured
 
         with torch.no_grad():
-            named = [
-                _logits(nets, coloured(1 - digits.test, colour)).argmax(-1) == colour
+            matches_colour = [
+                _compute_logits(nets, coloured(1 - digits.test, colour)).argmax(-1) == colour
                 for colour in range(digits.classes)
             ]
-        batch.log(self.steps, "by_colour", torch.stack(named).double().mean((0, 2)))
+        batch.log(self.steps, "by_colour", torch.stack(matches_colour).double().mean((0, 2)))
 
 
-def _logits(nets: Networks, x: Tensor) -> Tensor:
-    """The networks' logits for many images (B, N, ...), computed in chunks."""
+def _compute_logits(nets: Networks, x: Tensor) -> Tensor:
+    """Return the networks' logits for many images (B, N, ...), computed in chunks."""
     import torch
 
-    return torch.cat([nets(some) for some in x.split(_TESTED, 1)], 1)
+    return torch.cat([nets(chunk) for chunk in x.split(_N_TEST, 1)], 1)

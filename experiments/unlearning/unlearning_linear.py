@@ -23,20 +23,20 @@ class UnlearningLinear:
     Inputs are Gaussian and have more dimensions than there are samples, so the model can fit all labels.
 
     Args:
-        method: One of `methods.REGRESSION`. "retrain" is gradient descent on the kept samples, from weights of 0. It
+        method: One of `methods.REGRESSION`. "retrain" is gradient descent on the kept samples, from weights of 0, and
             has no options.
         training: Steps of gradient descent before unlearning. More steps bring the loss gradients closer to zero.
         steps: Steps that the method may take.
         options: Parameters of the method, such as ``{"lr": 0.01}``. The default comes from `unlearning_tuning`.
         dimension: Dimension of the inputs.
         kept: Samples to keep (the retain set).
-        forgotten: Samples to forget (the forget set). Their labels have the wrong sign.
+        forgotten: Samples to forget (the forget set), whose labels have the wrong sign.
     """
 
     at_once: ClassVar = 20
     headline: ClassVar = ("distance",)
     smaller_is_better: ClassVar = ("distance",)
-    counts: ClassVar = ("loss_gradient",)  # not work, but what quality is drawn against
+    counts: ClassVar = ("loss_gradient",)  # the x-axis of the plots; not a measure of work here
     task: ClassVar = ("steps",)
 
     def __init__(
@@ -56,6 +56,7 @@ class UnlearningLinear:
         for field, count in {"training": training, "steps": steps, "kept": kept, "forgotten": forgotten}.items():
             checks.count(field, count, 1)
         checks.count("dimension", dimension, kept + forgotten, "the model must be able to fit all samples")
+
         self.training = training
         self.steps = steps
         self.dimension = dimension
@@ -63,31 +64,33 @@ class UnlearningLinear:
         self.forgotten = forgotten
 
     def run(self, batch: Batch) -> None:
-        """Log the ``distance`` to the smallest model that fits what is kept, relative to its size."""
+        """Log the relative ``distance`` to the minimum-norm model that fits the retain set."""
         import torch
 
         from bandits.neural.methods.unlearning.request import Numbers, Request
         from bandits.neural.training.networks import Networks
 
-        kept, forgotten = self._draw(batch)
-        nets = Networks(self._fresh, batch.noise("weights", dtype=torch.float64))
+        kept, forgotten = self._draw_samples(batch)
+        nets = Networks(self._build_model, batch.noise("weights", dtype=torch.float64))
         request = Request(
             nets, kept, forgotten, Numbers(), batch.noise("method", dtype=torch.float64), steps=self.steps
         )
         self._train(request, [kept, forgotten], self.training)
-        again = self.method.name == "retrain"
-        if again:
+
+        retrains = self.method.name == "retrain"
+        if retrains:
             request.move_to(0 * request.theta())
         batch.log(self.steps, "loss_gradient", request.loss_gradient())
-        if again:
+        if retrains:
             self._train(request, [kept], self.steps)
         else:
             self.method(request)
-        simplest = (torch.linalg.pinv(kept[0]) @ kept[1])[..., 0]
-        away: Tensor = (request.theta().detach() - simplest).norm(dim=1) / simplest.norm(dim=1)
-        batch.log(self.steps, "distance", away)
 
-    def _draw(self, batch: Batch) -> tuple[Samples, Samples]:
+        simplest = (torch.linalg.pinv(kept[0]) @ kept[1])[..., 0]
+        distance: Tensor = (request.theta().detach() - simplest).norm(dim=1) / simplest.norm(dim=1)
+        batch.log(self.steps, "distance", distance)
+
+    def _draw_samples(self, batch: Batch) -> tuple[Samples, Samples]:
         import torch
 
         noise = batch.noise("data", dtype=torch.float64)
@@ -96,8 +99,8 @@ class UnlearningLinear:
         y = x @ truth[..., None] / self.dimension**0.5
         return (x[:, : self.kept], y[:, : self.kept]), (x[:, self.kept :], -y[:, self.kept :])
 
-    def _fresh(self) -> nn.Module:
-        """Weights of 0, from which gradient descent finds the smallest model that fits."""
+    def _build_model(self) -> nn.Module:
+        """Build a model with zero weights, from which gradient descent finds the minimum-norm fit."""
         from torch import nn
 
         model = nn.Linear(self.dimension, 1, bias=False)
@@ -105,7 +108,7 @@ class UnlearningLinear:
         return model
 
     def _train(self, request: Request, parts: Sequence[Samples], steps: int) -> None:
-        """Gradient descent, with the best constant rate for Gaussian inputs."""
+        """Run gradient descent, with the best constant rate for Gaussian inputs."""
         import torch
         from torch.optim import SGD
 

@@ -1,4 +1,4 @@
-"""Trial: a network learns a sine with some poisoned points and forgets these (the paper's first experiment)."""
+"""Trial: a network learns a sine with some poisoned points and forgets the poison (the paper's first experiment)."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from bandits.neural.methods.unlearning.request import Samples
     from bandits.neural.training.networks import Networks
 
-_HALF = 5 * math.pi  # of the interval that inputs come from
+_HALF_WIDTH = 5 * math.pi  # inputs are uniform between minus and plus this value
 _KEPT, _POISONED = 50, 5
 
 
@@ -24,7 +24,7 @@ _KEPT, _POISONED = 50, 5
 class UnlearningPoison:
     """Machine unlearning of poisoned points in a regression on a sine: logs the error against sin x.
 
-    The network fits y = sin x at 50 points and y = 1.5 at 5 others, which it must then forget.
+    The network fits y = sin x at 50 points and y = 1.5 at 5 others, which must then be forgotten.
 
     Args:
         method: One of `methods.METHODS`. "retrain" starts from fresh weights. The controls are "oracle", which never
@@ -71,49 +71,50 @@ class UnlearningPoison:
 
         from bandits.neural.methods.unlearning.request import Numbers, Request
 
-        kept, forgotten = self._draw(batch)
-        nets = self._start(batch, kept, forgotten)
+        kept, forgotten = self._draw_samples(batch)
+        nets = self._prepare_networks(batch, kept, forgotten)
         request = Request(nets, kept, forgotten, Numbers(), batch.noise("method"), steps=self.steps)
         batch.log(0, "loss_gradient", request.loss_gradient())
         self.method(request)
         if self.method.name == "zero":
             request.move_to(0 * request.theta())
-        grid = torch.linspace(-_HALF, _HALF, 1000, device=batch.device)[:, None]
-        with torch.no_grad():
-            away = nets(grid.expand(batch.size, -1, -1)) - grid.sin()
-        batch.log(self.steps, "largest_error", away.abs().amax((1, 2)))
-        batch.log(self.steps, "mean_error", away.square().mean((1, 2)).sqrt())
 
-    def _draw(self, batch: Batch) -> tuple[Samples, Samples]:
+        grid = torch.linspace(-_HALF_WIDTH, _HALF_WIDTH, 1000, device=batch.device)[:, None]
+        with torch.no_grad():
+            error = nets(grid.expand(batch.size, -1, -1)) - grid.sin()
+        batch.log(self.steps, "largest_error", error.abs().amax((1, 2)))
+        batch.log(self.steps, "mean_error", error.square().mean((1, 2)).sqrt())
+
+    def _draw_samples(self, batch: Batch) -> tuple[Samples, Samples]:
         noise = batch.noise("data")
-        kept, poisoned = (_HALF * (2 * noise.uniform(count, 1) - 1) for count in (_KEPT, _POISONED))
+        kept, poisoned = (_HALF_WIDTH * (2 * noise.uniform(count, 1) - 1) for count in (_KEPT, _POISONED))
         return (kept, kept.sin()), (poisoned, 1.5 + 0 * poisoned)
 
-    def _start(self, batch: Batch, kept: Samples, poisoned: Samples) -> Networks:
-        """Networks that a method begins with: trained on all data, but for the controls."""
+    def _prepare_networks(self, batch: Batch, kept: Samples, poisoned: Samples) -> Networks:
+        """Return the networks before unlearning: trained on all data, except for the controls."""
         import torch
         from torch.optim import AdamW
 
         from bandits.neural.training.networks import Networks, descend
 
-        def fresh() -> Networks:
-            return Networks(self._network, batch.noise("weights"))
+        def initialise_networks() -> Networks:
+            return Networks(self._build_network, batch.noise("weights"))
 
-        def trained() -> tuple[Networks, Tensor]:
-            nets = fresh()
+        def train_networks() -> tuple[Networks, Tensor]:
+            nets = initialise_networks()
             parts = [kept] if self.control else [kept, poisoned]
             x, y = (torch.cat(part, 1) for part in zip(*parts, strict=True))
             optimiser = AdamW(nets.parameters(), lr=1e-3, fused=True)
             return nets, descend(lambda: (nets(x) - y).square().mean((1, 2)), optimiser, self.training)
 
         if self.method.name in ("retrain", "zero"):
-            return fresh()
+            return initialise_networks()
         key = (type(self).__name__, self.control, batch.seed, batch.replications, self.width, self.training)
-        nets, loss = batch.model(key, trained)
+        nets, loss = batch.model(key, train_networks)
         batch.log(0, "training_loss", loss)
         return nets.copy()
 
-    def _network(self) -> nn.Module:
+    def _build_network(self) -> nn.Module:
         from torch import nn
 
         first = nn.Linear(1, self.width)

@@ -18,17 +18,17 @@ interval):
     never saw it    0                       0.20 [0.14, 0.25]     0.10 [0.09, 0.10]    0.96 [0.96, 0.97]
 
 On the poisoned sine the error of MinNorm-OG is 40 % smaller than that of the next best. With wider networks that learnt
-for longer (width 100, 20,000 steps, 10 networks) it is 0.38 [0.25, 0.51], and that of Ridge 0.60 [0.53, 0.68]. At the
-paper's size (width 300, 100,000 steps, 5 networks) it was 0.33 [0.12, 0.54], when rates up to 0.03 were tried. The
-largest error says less: predicting 0 gives 1, and only networks that never saw the poison come near that.
+for longer (width 100, 20,000 steps, 10 networks) the error is 0.38 [0.25, 0.51], and that of Ridge 0.60 [0.53, 0.68].
+At the paper's size (width 300, 100,000 steps, 5 networks) the error was 0.33 [0.12, 0.54], when rates up to 0.03 were
+tried. The largest error says less: predicting 0 gives 1, and only networks that never saw the poison come near that.
 
 On images MinNorm-OG is not significantly different from NegGrad+. Training again is best where colours tell the digit:
-it begins without knowing shapes, and colours are learnt first. The full size is the paper's on the sine, and takes more
-than an hour without a GPU.
+a fresh network begins without knowing shapes, and colours are learnt first. The full size is the paper's on the sine,
+and takes more than an hour without a GPU.
 
 With ``--images FOLDER`` a ResNet-18 learns your own images in the two studies of images, such as CIFAR-10 with a
-subfolder for each class. It learns 3000 steps; the paper's hundred epochs are ``--set '*.training=40000'``. We have
-tried this with made-up images only. The options of methods are those for digits.
+subfolder for each class. Training takes 3000 steps; the paper's hundred epochs are ``--set '*.training=40000'``. We
+have tried this with made-up images only. The methods keep the options tuned for digits.
 
 References:
     [1] Block, Mokhtari and Shakkottai, "Machine Unlearning under Overparameterization", 2025, arXiv:2505.22601.
@@ -52,8 +52,8 @@ QUICK: Mapping[str, Mapping[str, Any]] = {  # smaller networks, trained for a sh
 }
 
 
-def _trials_of_method(method: str) -> list[Spec]:
-    """The trials of a method, one for each study."""
+def _declare_trials(method: str) -> list[Spec]:
+    """Declare the trials of a method, one for each study."""
     return [
         trial(study, method=method)
         for study in ("unlearning_linear", "unlearning_poison", "unlearning_labels", "unlearning_collapse")
@@ -76,8 +76,8 @@ EXPERIMENT = register_experiment(
             *(trial("unlearning_labels", method=method) for method in (*CLASSIFICATION, "oracle")),
             *(trial("unlearning_collapse", method=method) for method in (*CLASSIFICATION, "oracle")),
         ],
-        about=_trials_of_method("minnorm_og"),
-        against=_trials_of_method("neg_grad_plus"),
+        about=_declare_trials("minnorm_og"),
+        against=_declare_trials("neg_grad_plus"),
         replications=10,
         seed=1,
         keep=0,

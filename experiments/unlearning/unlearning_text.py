@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
 from bandits import checks, register_trial
 from bandits.errors import BadParameter
@@ -21,36 +21,45 @@ if TYPE_CHECKING:
     from bandits.neural.training.networks import Networks
 
 _CONTROLS = ("oracle", "nothing")
-_RATES = (1e-3, 0.01, 0.03)  # to choose from
-_WORDS = 400  # that the small model knows
+_RATES = (1e-3, 0.01, 0.03)  # candidate learning rates
+_WORDS = 400  # vocabulary size of the small model
+
+
+class _AdaptedModel(NamedTuple):
+    """A language model with adapters, and the passages that deletion requests are drawn from."""
+
+    nets: Networks
+    passages: Tensor
+    mask_token: int | None  # None for a causal model
+    vocabulary_size: int
 
 
 @register_trial("unlearning_text", source="after Block et al. (2025); this project's own check on language models")
 class UnlearningText(ReadsText):
     """Machine unlearning of passages from a LoRA adapter: logs its distance from one that never saw them.
 
-    ``memory`` is how much better the adapter predicts these passages than new ones. ``harm`` is how much worse it
-    predicts the passages to keep. Both are in nats per token, relative to an adapter that never saw the forgotten
-    passages. ``distance`` combines them. Each method first tries several hyperparameter settings on another adapter
-    with other passages. The best one is used and logged.
+    ``memory`` is how much better the adapter predicts the forgotten passages than new passages. ``harm`` is how much
+    worse the adapter predicts the passages to keep. Both are in nats per token, relative to an adapter that never saw
+    the forgotten passages. ``distance`` combines both metrics. Each method first tries several hyperparameter settings
+    on another adapter with other passages. The best setting is used and logged.
 
     Args:
         method: One of `methods.METHODS`. "retrain" trains a new adapter for as many steps as the others take, "oracle"
-            for as long as the first one was trained. "nothing" leaves the adapter as it is.
+            for as long as the first adapter was trained. "nothing" leaves the adapter unchanged.
         steps: Steps that the method may take.
         tries: Hyperparameter settings that every method tries, at most twelve.
         kept: Passages to keep (the retain set).
-        forgotten: Passages to forget (the forget set). There are as many new ones.
+        forgotten: Passages to forget (the forget set). There are as many new passages.
         training: Steps of AdamW for each adapter before unlearning.
-        lr: Learning rate of these steps.
+        lr: Learning rate of AdamW before unlearning.
         rank: Rank of the adapters, which are on every linear layer.
         length: Tokens in a passage.
-        text: Folder with a file or subfolder for each subject; ``--text`` sets it. Without it, the documentation of
+        text: Folder with a file or subfolder for each subject; set by ``--text``. By default, the documentation of
             Python and SciPy functions.
-        text_digest: Digest that the text must have, filled in where the trial is declared.
-        model: Folder of a causal or masked language model; ``--model`` sets it. Without it, a small model is trained on
+        text_digest: Digest that the text must have, filled in when the trial is declared.
+        model: Folder of a causal or masked language model; set by ``--model``. By default, a small model is trained on
             half of the text.
-        weights: Digest that the model must have; ``--model`` fills it in.
+        weights: Digest that the model must have; filled in by ``--model``.
     """
 
     gpus: ClassVar = 0.5
@@ -82,6 +91,7 @@ class UnlearningText(ReadsText):
         checks.whole("tries", tries, 1, 12)
         checks.positive("lr", lr, most=checks.FLOAT32_MAX)
         checks.at_least("lr", lr, 0, most=checks.HUGE)
+
         self._read(length, text, text_digest, model, weights, rank)
         self.method = method
         self.steps = steps
@@ -97,99 +107,99 @@ class UnlearningText(ReadsText):
         return self.method in _CONTROLS
 
     def check(self) -> None:
-        """Refuse a model that predicts no words, too, and a text that is too short."""
+        """Also refuse a model without a language modelling head, and a text that is too short."""
         super().check()
         if self.model:
             from bandits.neural.methods.language.predictors import check_predicts
 
             check_predicts(self.model)
-        self._drawn_from(len(self._read_text()[1]) // (1 if self.model else 2))
+        self._check_passage_count(len(self._read_text()[1]) // (1 if self.model else 2))
 
     def run(self, batch: Batch) -> None:
-        """Practise on one request, and log what is left after another."""
-        practice, request = batch.model(self._key(batch), lambda: self._deletions(batch))
+        """Tune the method on one deletion request, and log the metrics on a second request."""
+        practice, request = batch.model(self._key(batch), lambda: self._draw_deletions(batch))
 
-        def after(deletion: Deletion, options: dict[str, float]) -> Left:
+        def unlearn(deletion: Deletion, options: dict[str, float]) -> Left:
             method = Method(self.method, (self.method,), options, "unlearning_text")
             return deletion.after(method, batch.noise("method"), self.steps)
 
-        best = {} if self.control else self.choose(lambda options: float(after(practice, options).distance))
-        left = after(request, best)
+        best = {} if self.control else self.choose(lambda options: float(unlearn(practice, options).distance))
+        outcome = unlearn(request, best)
         for name in self.headline:
-            batch.log(self.steps, name, getattr(left, name))
+            batch.log(self.steps, name, getattr(outcome, name))
         for name, value in best.items():
             batch.log(self.steps, name, value)
 
     def choose(self, distance: Callable[[dict[str, float]], float]) -> dict[str, float]:
-        """The setting that comes closest. One whose steps are too long, so that training diverges, is out."""
+        """Return the setting with the smallest distance. A setting whose training diverges ranks last."""
 
-        def or_never(options: dict[str, float]) -> float:
+        def distance_or_infinity(options: dict[str, float]) -> float:
             try:
                 return distance(options)
             except NumericalError:
                 return math.inf
 
-        return min(self._settings(), key=or_never)
+        return min(self._settings(), key=distance_or_infinity)
 
     def _settings(self) -> list[dict[str, float]]:
-        """The candidate hyperparameters; MinNorm-OG simplifies twice, and sees the gradients of eight passages."""
+        """List the candidate settings. MinNorm-OG simplifies twice, and sees the gradients of eight passages."""
         simplify = {"every": max(1, self.steps // 3), "last": 1 / 3, "samples": 8}
-        every = candidates(self.method, self.steps, _RATES, **(simplify if self.method == "minnorm_og" else {}))
-        apart = (len(every) - 1) / max(1, self.tries - 1)
+        grid = candidates(self.method, self.steps, _RATES, **(simplify if self.method == "minnorm_og" else {}))
+        stride = (len(grid) - 1) / max(1, self.tries - 1)
         if self.tries > 1:
-            return [every[round(apart * i)] for i in range(self.tries)]
-        return [every[len(every) // 2]]
+            return [grid[round(stride * i)] for i in range(self.tries)]
+        return [grid[len(grid) // 2]]
 
     def _key(self, batch: Batch) -> tuple[Any, ...]:
-        """The cache key of the adapters, which all methods share."""
+        """Return the cache key of the adapters, which all methods share."""
         sizes = (self.kept, self.forgotten, self.training, self.lr, self.rank, self.length)
         return ("unlearning_text", batch.seed, tuple(batch.replications), sizes, self.text_digest, self.weights)
 
-    def _deletions(self, batch: Batch) -> list[Deletion]:
-        """Two requests that share no passage."""
+    def _draw_deletions(self, batch: Batch) -> list[Deletion]:
+        """Draw two deletion requests that share no passage."""
         import torch
 
         from bandits.neural.methods.language.predictors import questions
         from bandits.neural.methods.unlearning.deletion import Deletion
 
         key = ("adapted", self.text_digest, self.weights, self.length, self.rank)
-        nets, passages, mask, vocabulary = batch.model(key, lambda: self._adapted(batch))
-        self._drawn_from(len(passages))
+        nets, passages, mask, vocabulary = batch.model(key, lambda: self._build_adapted_model(batch))
+        self._check_passage_count(len(passages))
 
-        def deletion(rows: Tensor, number: int) -> Deletion:
+        def make_deletion(rows: Tensor, number: int) -> Deletion:
             return Deletion(
                 nets,
-                *(questions(group[None], mask) for group in torch.split(passages[rows], self._groups)),
+                *(questions(group[None], mask) for group in torch.split(passages[rows], self._group_sizes)),
                 vocabulary=vocabulary,
                 noise=batch.noise("adapters", number),
                 training=self.training,
                 lr=self.lr,
             )
 
-        order = batch.noise("passages").permutation(len(passages))[0, : 2 * sum(self._groups)]
-        return [deletion(rows, number) for number, rows in enumerate(order.chunk(2))]
+        order = batch.noise("passages").permutation(len(passages))[0, : 2 * sum(self._group_sizes)]
+        return [make_deletion(rows, number) for number, rows in enumerate(order.chunk(2))]
 
     @property
-    def _groups(self) -> list[int]:
-        """Passages to keep, to forget, and new ones."""
+    def _group_sizes(self) -> list[int]:
+        """The numbers of retained, forgotten and held-out passages."""
         return [self.kept, self.forgotten, self.forgotten]
 
-    def _drawn_from(self, passages: int) -> None:
+    def _check_passage_count(self, passages: int) -> None:
         """Refuse a text with too few passages for two requests."""
-        if passages < 2 * sum(self._groups):
+        if passages < 2 * sum(self._group_sizes):
             raise BadParameter(
-                f"text: {passages} different passages are left for requests, expected {2 * sum(self._groups)}: add "
-                "text, or lower kept, forgotten or length"
+                f"text: {passages} different passages are left for requests, expected {2 * sum(self._group_sizes)}: "
+                "add text, or lower kept, forgotten or length"
             )
 
     def _read_text(self) -> tuple[Any, Tensor]:
-        """The tokenizer, and all different passages."""
+        """Return the tokenizer and all distinct passages."""
         from bandits.neural.methods.language.predictors import read_passages
 
         return read_passages(self.text, self.text_digest, self.model, self.length, _WORDS)
 
-    def _adapted(self, batch: Batch) -> tuple[Networks, Tensor, int | None, int]:
-        """The language model with adapters, passages for requests, the mask if it has one, and its number of tokens."""
+    def _build_adapted_model(self, batch: Batch) -> _AdaptedModel:
+        """Load or train the language model, and add LoRA adapters."""
         import torch
 
         from bandits.neural.methods.language.encoders import with_lora
@@ -201,9 +211,10 @@ class UnlearningText(ReadsText):
         if self.model:
             model = load_model(self.model)
         else:
-            first, passages = passages[torch.randperm(len(passages))].chunk(2)
-            model = small_model(first, len(tokenizer))
+            pretraining, passages = passages[torch.randperm(len(passages))].chunk(2)
+            model = small_model(pretraining, len(tokenizer))
+
         mask = tokenizer.mask_token_id if finds_hidden_words(model.config) else None
         vocabulary = len(model.get_output_embeddings().weight)
         nets = Networks(lambda: Predictor(with_lora(model, self.rank), mask), batch.noise("weights"))
-        return nets, passages, mask, vocabulary
+        return _AdaptedModel(nets, passages, mask, vocabulary)

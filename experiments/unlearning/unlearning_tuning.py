@@ -1,6 +1,6 @@
 """Hyperparameter tuning for `unlearning`: twenty candidates per method, on other data and networks.
 
-Each candidate unlearns, and is judged by the truth, as the authors do; but with a seed of its own, so that `unlearning`
+Each candidate unlearns, and is judged by the truth, as the authors do; but with a separate seed, so that `unlearning`
 compares methods on networks that no option was chosen for:
 
     bandits run unlearning_tuning --smoke --out results/tuning
@@ -18,10 +18,11 @@ from typing import Any
 from bandits import NeuralExperiment, register_experiment, run_as_script, trial
 from bandits.experiments.unlearning.unlearning_study import QUICK
 from bandits.neural.methods.unlearning.methods import CLASSIFICATION, REGRESSION, candidates
+from bandits.simulation.specs import Spec
 
 __all__ = ["EXPERIMENT"]
 
-_STEPS: Mapping[str, int] = {  # that a method may take, as these studies have it
+_STEPS: Mapping[str, int] = {  # unlearning steps, as in each study
     "unlearning_linear": 100,
     "unlearning_poison": 100,
     "unlearning_labels": 20,
@@ -29,7 +30,7 @@ _STEPS: Mapping[str, int] = {  # that a method may take, as these studies have i
 }
 
 
-def _trials(**sizes: Any) -> list[Any]:
+def _declare_trials(**sizes: Mapping[str, Any]) -> list[Spec]:
     return [
         trial(study, method=method, steps=steps, options=options, **sizes.get(study, {}))
         for study, steps in _STEPS.items()
@@ -43,11 +44,11 @@ EXPERIMENT = register_experiment(
     NeuralExperiment(
         name="unlearning_tuning",
         summary="Hyperparameter tuning for unlearning: twenty candidates per method, on other data and networks.",
-        trials=_trials(),
+        trials=_declare_trials(),
         replications=10,
         seed=7,
         keep=0,
-        smoke={"replications": 4, "trials": _trials(**QUICK)},
+        smoke={"replications": 4, "trials": _declare_trials(**QUICK)},
     )
 )
 
