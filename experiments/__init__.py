@@ -1,8 +1,8 @@
 """Registered experiments, and the trials and recipes that neural experiments use.
 
 `tour` and `quickstart` lie at the top level, and all others in a folder for each setting. The methods that neural
-experiments compare are in `bandits.neural.methods`. Run an experiment with ``bandits run NAME``, or import its
-declaration from its module:
+experiments compare are in `bandits.neural.methods`. Run an experiment with ``bandits run NAME``, or import the
+declaration from the experiment's module:
 ``from bandits.experiments.quickstart import EXPERIMENT``.
 """
 

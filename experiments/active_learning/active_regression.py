@@ -1,9 +1,9 @@
 """Active learning for regression: leverage score sampling of 72 out of 2,500 settings of a simulation.
 
 A polynomial of degree 7 (36 terms) predicts the largest displacement of a spring from its stiffness and driving
-frequency. The metric `error` is the sum of squared errors, as a share of that of the labels: 0.0029 with all
-of them. The last three agents are controls: sets with a large determinant, the same probabilities without spreading,
-and equal probabilities. Half a minute on two cores; `--horizon` is the number of labels.
+frequency. The metric `error` is the sum of squared errors, relative to the labels' sum of squares: 0.0029 with all
+rows labelled. The last three agents are controls: sets with a large determinant, the same probabilities without
+spreading, and equal probabilities. Half a minute on two cores; `--horizon` is the number of labels.
 """
 
 from bandits import Experiment, agent, environment, register_experiment, run_as_script

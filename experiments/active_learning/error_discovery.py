@@ -1,9 +1,9 @@
 """Error discovery by active learning: finding the failure patterns of a digit classifier.
 
 Agents choose the predictions to check, in batches of 25. The pool has 600 images of digits; the classifier has learnt
-from others, among which some kinds of handwriting are missing. The reward is the number of errors found, and `patterns`
-that of the groups of similar errors of which 10 are found. With `--set failures.data=made`, other items fail in each
-replication.
+from other images, among which some kinds of handwriting are missing. The reward is the number of errors found, and
+`patterns` counts the groups of similar errors with 10 errors found. With `--set failures.data=made`, other items fail
+in each replication.
 
 `ask_neighbours` looks next to known errors. `gp_ucb` is told that 10 % of the predictions are wrong, and its `length`
 was chosen on pools of the other kind, `made`. `gp_cdpp` is the published method. Two minutes on two cores.

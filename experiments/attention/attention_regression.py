@@ -15,10 +15,10 @@ if TYPE_CHECKING:
     from bandits.neural.methods.attention.contexts import Context
     from bandits.neural.noise import Noise
 
-_RATES = {"softmax": 0.05, "linear": 0.05, "gpt2": 2e-3}  # steps of Adam of what is learnt over contexts
+_RATES = {"softmax": 0.05, "linear": 0.05, "gpt2": 2e-3}  # Adam's learning rate for each trained method
 METHODS = (*_RATES, "least_squares", "cross_validated")
 _SLOPES = {"linear": 1.0, "cosine": 3.0}
-_ASKED = 500  # new contexts to judge by
+_TEST_CONTEXTS = 500  # held-out contexts for evaluation
 
 
 @register_trial("attention_regression", source="Collins et al. (2024), Section 4; the real data are this project's own")
@@ -30,7 +30,7 @@ class AttentionRegression:
             "least_squares", a linear fit to each context; or "cross_validated", the best window for each context. The
             last two learn nothing across contexts.
         data: "linear" or "cosine": functions of a direction w in a plane that all contexts of a replication share.
-            "linear" has slope 1, "cosine" is cos(3 w.x). "diabetes": 442 real patients; 142 of them are held out.
+            "linear" has slope 1, "cosine" is cos(3 w.x). "diabetes": 442 real patients, of whom 142 are held out.
         examples: Examples in a context.
         d: Input dimension of the functions. Patients have 10 measurements.
         noise_std: Standard deviation of the noise in the functions' labels.
@@ -71,24 +71,25 @@ class AttentionRegression:
         self.steps = steps
 
     def run(self, batch: Batch) -> None:
-        """Log ``unexplained``, and of functions in a plane the ``projection_error`` of what was learnt."""
+        """Log ``unexplained``; for functions in a plane, also the ``projection_error`` of the learnt weights."""
         import torch
 
         from bandits.neural.methods.attention.controls import cross_validated, least_squares
 
-        draw = self._source(batch)
-        new = draw(batch.noise("test", dtype=torch.float64), _ASKED, True)
+        draw = self._make_context_sampler(batch)
+        test = draw(batch.noise("test", dtype=torch.float64), _TEST_CONTEXTS, True)
         if self.method == "least_squares":
-            predicted = least_squares(new)
+            predicted = least_squares(test)
         elif self.method == "cross_validated":
-            predicted = cross_validated(new)
+            predicted = cross_validated(test)
         else:
-            predicted = self._learnt(draw, new, batch)
-        error = (predicted - new.target).square().mean(1)
-        batch.log(self.steps, "unexplained", error / new.target.var(1, unbiased=False))
+            predicted = self._train_and_predict(draw, test, batch)
 
-    def _source(self, batch: Batch) -> Callable[[Noise, int, bool], Context]:
-        """A function that draws contexts, whose queries are new patients or not."""
+        error = (predicted - test.target).square().mean(1)
+        batch.log(self.steps, "unexplained", error / test.target.var(1, unbiased=False))
+
+    def _make_context_sampler(self, batch: Batch) -> Callable[[Noise, int, bool], Context]:
+        """Return ``draw(noise, contexts, new)``, where ``new`` selects held-out patients as queries."""
         import torch
 
         from bandits.neural.methods.attention.contexts import draw_contexts
@@ -97,7 +98,8 @@ class AttentionRegression:
         if self.data == "diabetes":
             patients = Patients(batch.noise("split", dtype=torch.float64))
             return lambda noise, contexts, new: patients.draw(noise, contexts, self.examples, new=new)
-        basis = self._plane(batch)
+
+        basis = self._draw_plane(batch)
         slope = _SLOPES[self.data]
         return lambda noise, contexts, new: draw_contexts(
             noise,
@@ -109,15 +111,15 @@ class AttentionRegression:
             noise_std=self.noise_std,
         )
 
-    def _plane(self, batch: Batch) -> Tensor:
+    def _draw_plane(self, batch: Batch) -> Tensor:
         import torch
 
         from bandits.neural.methods.attention.contexts import subspace
 
         return subspace(batch.noise("plane", dtype=torch.float64), self.d, 2)
 
-    def _learnt(self, draw: Callable[[Noise, int, bool], Context], new: Context, batch: Batch) -> Tensor:
-        """Predictions of an attention layer that was trained on other contexts."""
+    def _train_and_predict(self, draw: Callable[[Noise, int, bool], Context], test: Context, batch: Batch) -> Tensor:
+        """Train an attention layer on contexts from ``draw``, and return the predictions for ``test``."""
         import torch
 
         from bandits.neural.methods.attention.prompts import Prompted, small_gpt2
@@ -130,10 +132,14 @@ class AttentionRegression:
             "gpt2": lambda d: Prompted(small_gpt2(), d),
         }
         dtype = torch.float32 if self.method == "gpt2" else torch.float64
-        layers = Networks(lambda: build[self.method](new.x.shape[-1]), batch.noise("weights", dtype=dtype))
+        layers = Networks(lambda: build[self.method](test.x.shape[-1]), batch.noise("weights", dtype=dtype))
+
         noise = batch.noise("contexts", dtype=torch.float64)
         learn(layers, lambda: draw(noise, self.contexts, False), steps=self.steps, lr=_RATES[self.method])
+
         with torch.no_grad():
             if self.data != "diabetes" and self.method != "gpt2":
-                batch.log(self.steps, "projection_error", projection_error(layers.weights["M"], self._plane(batch)))
-            return layers(new.x, new.y, new.q)
+                batch.log(
+                    self.steps, "projection_error", projection_error(layers.weights["M"], self._draw_plane(batch))
+                )
+            return layers(test.x, test.y, test.q)

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from bandits.neural.methods.attention.contexts import Context
     from bandits.neural.noise import Noise
 
-_ASKED = 2000  # new contexts to judge by
+_TEST_CONTEXTS = 2000  # held-out contexts for evaluation
 _FIXED: dict[str, Any] = {"examples": 100, "lipschitz": 2.0, "noise_std": 1.0}
 
 
@@ -22,8 +22,8 @@ _FIXED: dict[str, Any] = {"examples": 100, "lipschitz": 2.0, "noise_std": 1.0}
 class AttentionWindow:
     """In-context learning of affine functions: logs the excess error of the learnt attention window kappa.
 
-    Inputs lie on the sphere, and the error is relative to the best window. `window_theory` finds the best window; it is
-    exact for many examples. With few examples, a learnt window can be slightly better: then the ``excess_error`` is
+    Inputs lie on the sphere, and the error is relative to the best window. `window_theory` finds the best window, and
+    is exact for many examples. With few examples, a learnt window can be slightly better: then the ``excess_error`` is
     below 0.
 
     Args:
@@ -40,7 +40,7 @@ class AttentionWindow:
     at_once: ClassVar = 10
     headline: ClassVar = ("excess_error",)
     smaller_is_better: ClassVar = ("excess_error",)
-    counts: ClassVar = ("signal",)  # not work, but what quality is drawn against
+    counts: ClassVar = ("signal",)  # the x-axis of the plots; not a measure of work here
     task: ClassVar = ("d",)
 
     def __init__(
@@ -78,27 +78,28 @@ class AttentionWindow:
         from bandits.neural.methods.attention.window import attend
         from bandits.neural.methods.attention.window_theory import best_kappa
 
-        def error(kappa: Tensor) -> Tensor:
-            return (attend(new.x, new.y, kappa[:, None, None] * new.q) - new.target).square().mean(1)
+        def compute_error(kappa: Tensor) -> Tensor:
+            return (attend(test.x, test.y, kappa[:, None, None] * test.q) - test.target).square().mean(1)
 
         setting: dict[str, Any] = {"examples": self.examples, "lipschitz": self.lipschitz, "noise_std": self.noise_std}
-        whole = torch.eye(self.d, dtype=torch.float64, device=batch.device).expand(batch.size, -1, -1)
+        identity = torch.eye(self.d, dtype=torch.float64, device=batch.device).expand(batch.size, -1, -1)
 
         def draw(noise: Noise, contexts: int) -> Context:
-            return draw_contexts(noise, contexts, function="affine", basis=whole, **setting)
+            return draw_contexts(noise, contexts, function="affine", basis=identity, **setting)
 
-        best = torch.full((batch.size,), best_kappa(d=self.d, **setting), dtype=whole.dtype, device=batch.device)
+        best = torch.full((batch.size,), best_kappa(d=self.d, **setting), dtype=identity.dtype, device=batch.device)
         if self.method == "learnt":
-            noise = batch.noise("contexts", dtype=whole.dtype)
-            kappa = self._learnt(lambda: draw(noise, self.contexts), batch)
+            noise = batch.noise("contexts", dtype=identity.dtype)
+            kappa = self._learn_kappa(lambda: draw(noise, self.contexts), batch)
         else:
             kappa = torch.full_like(best, best_kappa(d=self.d, **_FIXED))
-        new = draw(batch.noise("test", dtype=whole.dtype), _ASKED)
+
+        test = draw(batch.noise("test", dtype=identity.dtype), _TEST_CONTEXTS)
         batch.log(self.steps, "kappa", kappa)
         batch.log(self.steps, "signal", self.examples * (self.lipschitz / self.noise_std) ** 2)
-        batch.log(self.steps, "excess_error", error(kappa) / error(best) - 1)
+        batch.log(self.steps, "excess_error", compute_error(kappa) / compute_error(best) - 1)
 
-    def _learnt(self, draw: Callable[[], Context], batch: Batch) -> Tensor:
+    def _learn_kappa(self, draw: Callable[[], Context], batch: Batch) -> Tensor:
         import torch
 
         from bandits.neural.methods.attention.window import Window, learn

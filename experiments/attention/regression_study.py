@@ -1,11 +1,12 @@
 """In-context regression: softmax attention against linear attention (Collins et al. 2024).
 
-Linear attention fails on a cosine, as on every even function. On lines through the origin it is ahead, as it should be,
-and on 442 real patients by a little. No layer is needed for lines: least squares in each context is better than both.
+Linear attention fails on a cosine, as on every even function. On lines through the origin linear attention is ahead, as
+expected, and on 442 real patients by a little. No layer is needed for lines: least squares in each context is better
+than both.
 
-At full size a small GPT-2 reads the same contexts. Five of them took 24 minutes on a CPU core. They leave 4 % [3, 5] of
-the variance on cosines and 2.5 % [2.2, 2.9] on lines: unlike a window, they learn the curves themselves. They memorise
-the training patients, and leave 100 % [85, 116] on new ones.
+At full size a small GPT-2 reads the same contexts. Five replications took 24 minutes on a CPU core. GPT-2 leaves 4 %
+[3, 5] of the variance on cosines and 2.5 % [2.2, 2.9] on lines: unlike a window, the model learns the curves
+themselves. GPT-2 memorises the training patients, and leaves 100 % [85, 116] on new patients.
 """
 
 from bandits import NeuralExperiment, register_experiment, run_as_script, trial

@@ -27,13 +27,14 @@ _VARIED = {"lipschitz": 2.0, "noise_std": 1.0, "examples": 100}
 
 
 def draw_windows(opened: NeuralLog) -> Figure:
-    """Mean of the learnt kappa with its 95 % interval against n L^2 / sigma^2, on logarithmic axes."""
+    """Plot the mean learnt kappa with a 95 % interval against n L^2 / sigma^2, on logarithmic axes."""
     from matplotlib.backends.backend_agg import FigureCanvasAgg
     from matplotlib.figure import Figure
 
     figure = Figure(figsize=(6.0, 4.0), layout="constrained")
     FigureCanvasAgg(figure)
     axis = figure.subplots()
+
     d = int(opened.trials[0].parameters["d"])
     signal = np.geomspace(10, 20_000, 60)
     best = np.array([best_kappa(d=d, examples=1, lipschitz=s**0.5, noise_std=1.0) for s in signal])
@@ -42,23 +43,30 @@ def draw_windows(opened: NeuralLog) -> Figure:
     guide = best[-1] * (signal / signal[-1]) ** power
     axis.plot(signal, guide, ":", color="grey", linewidth=1, label=f"slope {power:.2f}, for long contexts")
     axis.axhline(1, linestyle="--", color="grey", linewidth=1, label="before training")
-    for (name, usual), marker in zip(_VARIED.items(), "os^", strict=True):
-        _draw_learnt(axis, opened, name, usual, marker)
+
+    for (name, default), marker in zip(_VARIED.items(), "os^", strict=True):
+        _draw_learnt_windows(axis, opened, name, default, marker)
     axis.set(xscale="log", yscale="log", xlabel="n L² / σ²", ylabel="κ (a narrower window is higher)")
     axis.legend(fontsize=8, frameon=False)
     return figure
 
 
-def _draw_learnt(axis: Axes, opened: NeuralLog, name: str, usual: float, marker: str) -> None:
-    """The learnt windows where one parameter differs from the usual."""
+def _draw_learnt_windows(axis: Axes, opened: NeuralLog, name: str, default: float, marker: str) -> None:
+    """Plot the learnt windows of the trials whose parameter ``name`` differs from the default."""
     table = opened.summary()
     kappa = table[table["metric"] == "kappa"].set_index("cell")
-    cells = [f for f in opened.trials if f.parameters["method"] == "learnt" and f.parameters[name] != usual]
-    rows = kappa.loc[[facts.cell for facts in cells]]
-    x = [f.parameters["examples"] * (f.parameters["lipschitz"] / f.parameters["noise_std"]) ** 2 for f in cells]
-    ends = np.nan_to_num([rows["mean"] - rows["low"], rows["high"] - rows["mean"]])
+    cells = [
+        info for info in opened.trials if info.parameters["method"] == "learnt" and info.parameters[name] != default
+    ]
+    rows = kappa.loc[[info.cell for info in cells]]
+
+    x = [
+        info.parameters["examples"] * (info.parameters["lipschitz"] / info.parameters["noise_std"]) ** 2
+        for info in cells
+    ]
+    error_bars = np.nan_to_num([rows["mean"] - rows["low"], rows["high"] - rows["mean"]])
     varied = {"lipschitz": "other slopes L", "noise_std": "other noise σ", "examples": "other lengths n"}[name]
-    axis.errorbar(x, rows["mean"], ends, fmt=marker, markersize=6, capsize=3, label=f"learnt, {varied}")
+    axis.errorbar(x, rows["mean"], error_bars, fmt=marker, markersize=6, capsize=3, label=f"learnt, {varied}")
 
 
 if __name__ == "__main__":

@@ -1,12 +1,12 @@
 """Classification with bandit feedback: three labelled data sets as contextual bandits.
 
 Digits (10 classes), breast cancer (2), and a synthetic set with the shape of Covertype (7 unbalanced classes). Regret
-counts errors, so it is linear where no rule is right on all rows. `ucb1` ignores the features and finds the most
+counts errors, and so is linear where no rule is right on all rows. `ucb1` ignores the features and finds the most
 frequent class: the control. The neural agents alone can learn rules that are not linear.
 
-Each agent has one of six settings, tried on other replications of 2,000 rounds: one that is good on all three sets, and
-mostly the one that explores least. SquareCB also plays with the rate of its theorem, which explores nearly all the time
-over so few rounds. Needs scikit-learn (`pip install -e '.[data]'`). Some minutes on two cores, seconds with --smoke.
+Each agent has one of six settings, tried on other replications of 2,000 rounds: the chosen setting is good on all three
+sets, and mostly explores least. SquareCB also plays with the theoretical rate, which explores nearly all the time over
+so few rounds. Needs scikit-learn (`pip install -e '.[data]'`). Some minutes on two cores, seconds with --smoke.
 
 References:
     Bietti, Agarwal and Langford, "A Contextual Bandit Bake-off", JMLR 22 (2021), for the setting; the data sets, agents

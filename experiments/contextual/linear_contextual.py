@@ -1,11 +1,11 @@
 """Linear contextual bandits: LinUCB, OFUL, Thompson sampling, SquareCB and others on four kinds of context.
 
-Ten arms with ten fresh features each; a hundred arms with five features that stay, where agents that ignore the context
+Ten arms with ten fresh features each; a hundred arms with five fixed features, where agents that ignore the context
 play a Gaussian bandit and must try every arm; one vector of features for five arms with a parameter each; and rewards 0
 and 1 whose log odds are linear. Regret is against the best arm of the round; no lower bound is drawn, because no
-instance-dependent one is known. Optimism with a fixed weight (LinUCB) and Thompson sampling do best, OFUL pays for its
-guarantee where there are many arms, and epsilon-greedy, like SquareCB with the rate of its theorem, goes on exploring:
-its regret is linear. A minute on two cores.
+instance-dependent bound is known. Optimism with a fixed weight (LinUCB) and Thompson sampling do best, OFUL pays for
+its guarantee where there are many arms, and epsilon-greedy, like SquareCB with the theoretical rate, goes on exploring,
+with linear regret. A minute on two cores.
 
 References:
     Li, Chu, Langford and Schapire (2010); Abbasi-Yadkori, Pal and Szepesvari (2011); Agrawal and Goyal (2013); Foster

@@ -1,10 +1,10 @@
 """Sparse misspecified linear bandits: a net of sparse parameters against least squares (Dong and Yang, ICML 2023).
 
-One of d features matters, means are within epsilon = 0.05 of linear in it, and the errors are chosen to mislead least
-squares. The net of sparse parameters commits to an arm within 4 epsilon of the best in every dimension; the error of
-least squares on a G-optimal design, which does not know of the sparsity, grows with d, up to 2 epsilon (1 + sqrt(d));
-exhaustive search (``etc`` with one round per arm; there is no noise) finds the best arm after K queries. The slope of
-the regret after the queries is the error. Under a minute on two cores.
+One of d features matters, means are within epsilon = 0.05 of linear in that feature, and the errors are chosen to
+mislead least squares. The net of sparse parameters commits to an arm within 4 epsilon of the best in every dimension;
+the error of least squares on a G-optimal design, which does not know of the sparsity, grows with d, up to
+2 epsilon (1 + sqrt(d)); exhaustive search (``etc`` with one round per arm; there is no noise) finds the best arm after
+K queries. The slope of the regret after the queries is the error. Under a minute on two cores.
 """
 
 from bandits import Experiment, agent, environment, register_experiment, run_as_script

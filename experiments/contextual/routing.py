@@ -1,13 +1,13 @@
 """Language model routing as a contextual bandit: choose a model for each request, by accuracy and cost.
 
 2,400 requests were put to three language models and a calculator (`benchmarks/neural/language_models.py`). A right
-answer brings 1 point. It costs 0.10 to ask the largest model, 0.02 to ask a smaller one, and nothing to use the
-calculator. Agents see eight numbers made from the words of a request, and choose a model.
+answer brings 1 point. The largest model costs 0.10, a smaller model 0.02, and the calculator nothing.
+Agents see eight numbers made from the words of a request, and choose a model.
 
-Agents play twice: with their usual parameters, and with the best of six settings. These were tried on other
+Agents play twice: with default parameters, and with the best of six settings. The settings were tried on other
 replications (seed 5, with the same table): alpha and scale from 0.02 to 1, epsilon from 0 to 0.2, gamma from 30 to
-10,000, prior_sd from 0.03 to 10. `ucb1` does not read the request. `always` asks the model that is best for all of them
-together. Two minutes on two cores.
+10,000, prior_sd from 0.03 to 10. `ucb1` does not read the request. `always` asks the model that is best for all
+requests together. Two minutes on two cores.
 """
 
 from bandits import Experiment, agent, environment, register_experiment, run_as_script

@@ -1,9 +1,9 @@
 """Delayed and censored feedback: five variants of a page, whose conversions count only within a window.
 
-A conversion takes 1,000 rounds on average, and counts only if it comes within 300. So three quarters are lost, of all
-variants alike. `conversion_ucb` knows the mean delay and the window; the others know neither. Less than a minute on two
-cores. For other delays: ``bandits run censored_conversions --delay exponential:100 --window 100 --set
-conversion_ucb.mean_delay=100 --set conversion_ucb.window=100``.
+A conversion takes 1,000 rounds on average, and counts only if the delay is within 300 rounds. So three quarters are
+lost, of all variants alike. `conversion_ucb` knows the mean delay and the window; the others know neither. Less than a
+minute on two cores. For other delays: ``bandits run censored_conversions --delay exponential:100 --window 100
+--set conversion_ucb.mean_delay=100 --set conversion_ucb.window=100``.
 """
 
 from bandits import Experiment, agent, environment, register_experiment, run_as_script

@@ -1,8 +1,8 @@
 """Dueling bandits on six answers whose Condorcet winner is not the Borda winner.
 
-The best answer beats each other one in 55 % of the comparisons. The second one beats the rest in 90 %. So an agent that
-counts how often each answer wins, against any opponent (its Borda score), takes the second one for the best at first.
-15 seconds on two cores.
+The best answer beats each other answer in 55 % of the comparisons. The second answer beats the rest in 90 %. So an
+agent that counts how often each answer wins, against any opponent (the Borda score), takes the second answer for the
+best at first. 15 seconds on two cores.
 """
 
 from bandits import environment, register_experiment, run_as_script

@@ -1,11 +1,12 @@
-"""Deep exploration: episodes until DeepSea is solved, against its depth, for neural and tabular agents.
+"""Deep exploration: episodes until DeepSea is solved, against the depth, for neural and tabular agents.
 
-A run has solved the sea once less than 80 % of its episodes so far have missed the treasure, as in bsuite. Each
-replication has a sea of its own. The horizon counts rounds, so a deeper sea gets fewer episodes; a run that is unsolved
+A run has solved the sea once less than 80 % of the episodes so far have missed the treasure, as in bsuite. Each
+replication has a separate sea. The horizon counts rounds, so a deeper sea gets fewer episodes; a run that is unsolved
 at the end is censored there.
 
 `deep_exploration_tuning` gives each agent six settings, at depth 8 and with another seed. `deep_exploration` plays the
-one with the fewest episodes on average. Both need torch. The results are in docs/results/episodic-rl.md.
+setting with the fewest episodes on average. Both experiments need torch. The results are in
+docs/results/episodic-rl.md.
 """
 
 from __future__ import annotations
@@ -38,6 +39,7 @@ def figures(log: Log) -> Iterator[tuple[str, Figure]]:
     cells = [cell for cell in log.cells if cell.metric == "episodes_to_solve"]
     if not cells:
         return
+
     figure = Figure(figsize=(7.2, 4.4), layout="constrained")
     panel = figure.subplots()
     labels = list(dict.fromkeys(cell.agent for cell in cells))
@@ -56,6 +58,7 @@ def figures(log: Log) -> Iterator[tuple[str, Figure]]:
                 panel.annotate(count, (x, episodes.max()), (0, 6), textcoords="offset points", ha="center", size=7)
             medians[x] = np.median(episodes) if solved.mean() > 0.5 else np.nan
         panel.plot(*zip(*sorted(medians.items()), strict=True), marker="_", markersize=10, color=colour, label=label)
+
     panel.plot([], [], "k^", fillstyle="none", label="runs that ended unsolved")
     panel.set(yscale="log", xlabel="depth N", ylabel="episodes until solved (runs and their median)")
     panel.set_xticks(sorted({cell.environment_parameters["size"] for cell in cells}))

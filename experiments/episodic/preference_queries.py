@@ -1,9 +1,9 @@
 """Preference-based reinforcement learning: rules for when to query which of two episodes was better.
 
-`preference_psrl` observes no reward, only preferences. Its published rule queries where its beliefs disagree by more
-than epsilon. Two controls query about as often: in the first episodes only, or in a random share of them. 400 pairs of
-episodes on three processes: RiverSwim, a newsletter that can annoy (277 pairs, because they are longer), and five steps
-that must all be right. Five CPU minutes. The results are in docs/episodic-rl.md.
+`preference_psrl` observes no reward, only preferences. The published rule queries where the agent's beliefs disagree by
+more than epsilon. Two controls query about as often: in the first episodes only, or in a random share of the episodes.
+400 pairs of episodes on three processes: RiverSwim, a newsletter that can annoy (277 pairs, because the episodes are
+longer), and five steps that must all be right. Five CPU minutes. The results are in docs/episodic-rl.md.
 """
 
 from bandits import Experiment, agent, environment, register_experiment, run_as_script

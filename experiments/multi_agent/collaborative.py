@@ -15,7 +15,7 @@ from bandits import Experiment, agent, environment, register_experiment, run_as_
 from bandits.simulation.specs import Spec
 
 
-def _population(n_learners: int, n_bandits: int, n_arms: int, network: str = "complete") -> Spec:
+def _declare_environment(n_learners: int, n_bandits: int, n_arms: int, network: str = "complete") -> Spec:
     spec = environment("collaborative", n_learners=n_learners, n_bandits=n_bandits, n_arms=n_arms, network=network)
     if network == "erdos_renyi":
         spec = spec.with_parameters(connect_bandits=True)
@@ -27,12 +27,12 @@ EXPERIMENT = register_experiment(
         name="collaborative",
         summary="Decentralised multi-agent bandits: context-aware and unaware gossip, no communication, full sharing.",
         environments=[
-            _population(24, 4, 40),
-            _population(24, 4, 40, "ring"),
-            _population(24, 4, 40, "erdos_renyi"),
-            _population(24, 4, 100),
-            _population(40, 8, 40),
-            _population(20, 2, 40),
+            _declare_environment(24, 4, 40),
+            _declare_environment(24, 4, 40, "ring"),
+            _declare_environment(24, 4, 40, "erdos_renyi"),
+            _declare_environment(24, 4, 100),
+            _declare_environment(40, 8, 40),
+            _declare_environment(20, 2, 40),
         ],
         agents=[
             agent("isolated_ucb"),

@@ -3,7 +3,7 @@
 30 learners and 25 Bernoulli arms, whose means are drawn uniformly from (0.05, 0.95). No constant of any agent was
 chosen on these instances. Independent Thompson sampling is the control, and `centralised`, which knows who shares a
 bandit and needs no network, is the reference. Graphs, faults and attacks have 3 bandits, and learner i plays bandit
-i mod 3. In "one arm differs", one learner's worst arm is raised above all others: nobody else can tell it so.
+i mod 3. In "one arm differs", one learner's worst arm is raised above all others: no other learner can report that arm.
 """
 
 import random
@@ -40,7 +40,7 @@ SETTINGS: dict[str, dict[str, Any]] = {
 }
 
 
-def _team(title: str) -> Spec:
+def _declare_environment(title: str) -> Spec:
     parameters = {"n_learners": N_LEARNERS, "means": MEANS[:3]} | SETTINGS[title]
     return environment("collaborative", **parameters).named(title)
 
@@ -49,7 +49,7 @@ EXPERIMENT = register_experiment(
     Experiment(
         name="collaborative_robustness",
         summary="Decentralised multi-agent bandits: clustered Thompson sampling and gossip, under faults and attacks.",
-        environments=[_team(title) for title in SETTINGS],
+        environments=[_declare_environment(title) for title in SETTINGS],
         agents=[
             agent("thompson_beta"),
             agent("gossip"),

@@ -1,10 +1,10 @@
 """Decentralised multi-agent bandits: group regret against the numbers of learners N and of bandits M.
 
 The reference instance of `collaborative` with K = 48, for N = 12 and 48, and M from 1 to N / 2. Gossip saves a learner
-the arms outside its sticky set of K M / N, and costs it the other bandits' best arms and the wait for its own. So it
-pays while each bandit has many learners, and loses when few partners share one's bandit: the sooner, the less the
-learner alone would waste. Each gossip agent stands beside the same learner without messages; independent Thompson
-sampling is the control. A minute on one core.
+the arms outside a sticky set of K M / N. In return the learner tries the other bandits' best arms, and waits for the
+right best arm to arrive. So gossip pays while each bandit has many learners, and loses when few partners share a
+bandit. The better a learner does alone, the sooner gossip loses. Each gossip agent is compared with the same learner
+without messages; independent Thompson sampling is the control. A minute on one core.
 
     bandits run collaborative_scaling --out results/scaling
     bandits plot results/scaling --against environment.n_bandits --log-axes xy

@@ -1,7 +1,7 @@
 """Federated linear bandit: DisLinUCB beside independent and pooled LinUCB, with nine settings of each.
 
-20 clients share one parameter, and one arrives in each round. ``--tune`` chooses each agent's setting on other
-replications than those that it reports.
+20 clients share one parameter, and one client arrives in each round. ``--tune`` chooses each agent's setting on
+separate replications, which are not reported.
 
     bandits run federated --tune 10 --out results/federated
 """

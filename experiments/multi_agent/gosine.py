@@ -1,9 +1,9 @@
 """Multi-agent bandits: GosInE gossip among 15 learners against no communication (Chawla et al., AISTATS 2020).
 
 K = 40 Bernoulli arms, alpha = 4, phases that end in rounds j^3, T = 64,000, 100 replications, as in the authors' code.
-Their instance has means 0.95 and 0.85 and the others drawn once from (0, 0.85); the draw here is our own, so curves
-compare with theirs in shape only. The even grid of means, on the complete network and on a ring, is this project's
-reference instance. Independent Thompson sampling is the control, and `gossip` has the same kind of messages
+The authors' instance has means 0.95 and 0.85 and the others drawn once from (0, 0.85); the draw here is our own, so
+curves compare with the paper's in shape only. The even grid of means, on the complete network and on a ring, is this
+project's reference instance. Independent Thompson sampling is the control, and `gossip` has the same kind of messages
 with a better learner inside. ``--dry-run`` predicts under two minutes on two cores.
 
 References:

@@ -1,7 +1,7 @@
 """Clustering of linear bandits: CLUB beside a model for each user and one for all, with nine settings of each.
 
-40 users fall into 2 unknown clusters, and one arrives in each round. ``--tune`` chooses each agent's setting on other
-replications than those that it reports.
+40 users fall into 2 unknown clusters, and one user arrives in each round. ``--tune`` chooses each agent's setting on
+separate replications, which are not reported.
 
     bandits run user_clusters --tune 10 --out results/user_clusters
 """

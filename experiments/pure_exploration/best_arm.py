@@ -1,8 +1,8 @@
 """Best-arm identification with fixed confidence: sample complexity at delta = 0.1, against the lower bound.
 
-The two instances of Garivier and Kaufmann (2016, Table 1). Their Track-and-Stop takes 4052 samples on the first and
-1406 on the second, on average. Every agent plays with the stopping rule that authors use in practice, and with one that
-is proved. Some minutes on two cores; seconds with --smoke, which plays an easier instance.
+The two instances of Garivier and Kaufmann (2016, Table 1). The paper's Track-and-Stop takes 4052 samples on the first
+and 1406 on the second, on average. Every agent plays with the stopping rule that authors use in practice, and with one
+that is proved. Some minutes on two cores; seconds with --smoke, which plays an easier instance.
 
 References:
     Garivier and Kaufmann, "Optimal Best Arm Identification with Fixed Confidence", COLT 2016.
@@ -10,7 +10,7 @@ References:
 
 from bandits import Experiment, agent, environment, register_experiment, run_as_script
 
-RACES = ("kl_lucb", "lucb", "successive_elimination")  # they stop by a proved rule, unless they are told otherwise
+RACES = ("kl_lucb", "lucb", "successive_elimination")  # by default, these agents stop by a proved rule
 
 EXPERIMENT = register_experiment(
     Experiment(

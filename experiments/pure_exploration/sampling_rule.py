@@ -36,7 +36,7 @@ class SamplingRule:
 
     Every rule plays as an agent, on Bernoulli instances that no training has seen. The worst instance of a class is
     found in two passes, and measured in a third on new episodes. ``worst_case_regret`` is the mean over the classes,
-    and ``mean_regret`` that over all instances. A learned rule saves its weights for the agent ``learned_sampling``.
+    and ``mean_regret`` the mean over all instances. A learned rule saves weights for the agent ``learned_sampling``.
 
     Args:
         method: "minimax", trained against the worst instances of all classes; "average", trained on the mean regret;
@@ -72,6 +72,7 @@ class SamplingRule:
         checks.count("steps", steps, 1)
         checks.count("instances", instances, 4, "the easiest class needs one")
         checks.count("episodes", episodes, 1)
+
         self.method = method
         self.n_arms = n_arms
         self.budget = budget
@@ -81,18 +82,18 @@ class SamplingRule:
 
     @property
     def control(self) -> bool:
-        """Specialists are a reference: no rule that a user can play knows the class."""
+        """Whether the method is "specialists": a control, since no practical rule knows the class."""
         return self.method == "specialists"
 
     def run(self, batch: Batch) -> None:
-        """Train the rule if it is a learned one, and log its regrets."""
+        """Train the rule if the method is learned, and log the regrets."""
         folder = batch.folder()  # refuses a batch of several replications, also for the known rules
         with reading_from(None):  # on a cluster, the new weights are on this node, not on the driver
             rules = self._train(batch, folder) if self.method in LEARNED else [KNOWN[self.method]]
             self._evaluate(rules, batch)
 
     def _train(self, batch: Batch, folder: Path) -> list[Spec]:
-        """Train and save the networks. Return their agents: one for all classes, or one for each."""
+        """Train and save the networks. Return the agents: one for all classes, or one for each."""
         from safetensors.torch import save_model
 
         from bandits.neural.methods.exploration.instances import draw_instances
@@ -108,6 +109,7 @@ class SamplingRule:
             nets = {"policy": training.minimax_rule()}
         else:
             nets = {"policy": training.average_rule()}
+
         rules = []
         for name, net in nets.items():
             file = str(folder / f"{name}.safetensors")
@@ -129,18 +131,19 @@ class SamplingRule:
             return self._regret(rules[rule], means[instance], self.episodes, seeds[0] + instance)
 
         worst_regrets = []
-        own_regrets = []  # of each instance, by the rule of its smallest class
+        instance_regrets = []  # each under the rule of the instance's smallest class
         for c, metric in enumerate(_CLASS_METRICS):
             rule = c % len(rules)
             members = np.flatnonzero(smallest <= c).tolist()
             suspects = sorted(members, key=partial(screen, rule))[-_SUSPECTS:]
-            again = [self._regret(rules[rule], means[i], 8 * self.episodes, seeds[1]) for i in suspects]
-            worst = suspects[np.argmax(again)]
+            second_pass = [self._regret(rules[rule], means[i], 8 * self.episodes, seeds[1]) for i in suspects]
+            worst = suspects[np.argmax(second_pass)]
             worst_regrets.append(self._regret(rules[rule], means[worst], 64 * self.episodes, seeds[2] + c))
-            own_regrets += [screen(rule, i) for i in members if smallest[i] == c]
+            instance_regrets += [screen(rule, i) for i in members if smallest[i] == c]
             batch.log(self.budget, metric, worst_regrets[-1])
+
         batch.log(self.budget, "worst_case_regret", float(np.mean(worst_regrets)))
-        batch.log(self.budget, "mean_regret", float(np.mean(own_regrets)))
+        batch.log(self.budget, "mean_regret", float(np.mean(instance_regrets)))
 
     def _regret(self, rule: Spec, means: FloatArray, episodes: int, seed: int) -> float:
         """Return an agent's mean simple regret on an instance."""

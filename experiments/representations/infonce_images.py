@@ -22,8 +22,8 @@ class InfoNCEImages:
     encoder learnt nothing that the images do not show by themselves.
 
     Args:
-        method: "infonce"; "untrained", the same encoder before its first step; "pixels", the images themselves; or
-            "pca", their first ``size`` principal components.
+        method: "infonce"; "untrained", the same encoder before training; "pixels", the images themselves; or
+            "pca", the first ``size`` principal components.
         data: "digits", 1797 images of 8 x 8 pixels, or "mnist", 5000 of 16 x 16.
         strength: Strength of the augmentations. At 1 an image is rotated by up to 0.3 radians, zoomed and sheared by up
             to 20 %, and shifted by up to a pixel. At 0 there is only noise.
@@ -38,7 +38,7 @@ class InfoNCEImages:
     at_once: ClassVar = 10
     headline: ClassVar = ("agreement",)
     larger_is_better: ClassVar = ("agreement",)
-    counts: ClassVar = ("augmentation",)  # not work, but what quality is drawn against
+    counts: ClassVar = ("augmentation",)  # the x-axis of the plots; not a measure of work here
     task: ClassVar = ("data", "size")
 
     def __init__(
@@ -62,6 +62,7 @@ class InfoNCEImages:
         checks.positive("beta", beta, most=checks.FLOAT32_MAX)
         checks.at_least("beta", beta, 0, most=checks.HUGE)
         checks.count("steps", steps, 1)
+
         self.method = method
         self.data = data
         self.strength = strength
@@ -73,7 +74,7 @@ class InfoNCEImages:
 
     @property
     def control(self) -> bool:
-        """Nothing is learnt from augmentations."""
+        """Whether the method is a control, which learns nothing from augmentations."""
         return self.method != "infonce"
 
     def run(self, batch: Batch) -> None:
@@ -85,10 +86,10 @@ class InfoNCEImages:
         x = x.to(batch.device)
         if self.method == "infonce":
             batch.log(self.steps, "augmentation", self.strength)
-        batch.log(self.steps, "agreement", agreement_with(labels, self._embedded(x, batch)))
+        batch.log(self.steps, "agreement", agreement_with(labels, self._embed(x, batch)))
 
-    def _embedded(self, x: Tensor, batch: Batch) -> Tensor:
-        """The embeddings that are clustered, (B, N, size)."""
+    def _embed(self, x: Tensor, batch: Batch) -> Tensor:
+        """Return the embeddings that are clustered, (B, N, size)."""
         import torch
 
         flat = x.flatten(1)
@@ -99,9 +100,9 @@ class InfoNCEImages:
             directions = torch.linalg.eigh(centred.T @ centred)[1][:, -self.size :]
             scores: Tensor = centred @ directions
             return scores.expand(batch.size, -1, -1)
-        return self._encoded(x, batch)
+        return self._encode(x, batch)
 
-    def _encoded(self, x: Tensor, batch: Batch) -> Tensor:
+    def _encode(self, x: Tensor, batch: Batch) -> Tensor:
         import torch
         from torch import nn
 
@@ -118,11 +119,11 @@ class InfoNCEImages:
             batch.noise("encoder", dtype=x.dtype),
         )
 
-        def augmented() -> tuple[Tensor, Tensor]:
+        def draw_augmented_pair() -> tuple[Tensor, Tensor]:
             drawn = x[noise.permutation(len(x))[:, : self.pairs]]
             return warped(drawn, noise, self.strength), warped(drawn, noise, self.strength)
 
         if self.method == "infonce":
-            batch.log(self.steps, "loss", learn(encoders, augmented, beta=self.beta, steps=self.steps))
+            batch.log(self.steps, "loss", learn(encoders, draw_augmented_pair, beta=self.beta, steps=self.steps))
         with torch.no_grad():
             return encoders(x.expand(batch.size, *x.shape))

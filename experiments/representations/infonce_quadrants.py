@@ -21,13 +21,13 @@ class InfoNCEQuadrants:
     """Contrastive learning (InfoNCE) on four square clusters: logs whether each gets its own code of two signs.
 
     A point x in (0.2, 1) x (0.2, 1), or in one of the other quadrants, is augmented to x + radius (-1, 1)^2. The four
-    squares are easy to find: k-means on the points finds them. The question is whether the loss does, too.
+    squares are easy to find: k-means on the points finds all four. The question is whether the loss does, too.
 
     Args:
-        method: "infonce"; or "untrained", the same encoder before its first step.
+        method: "infonce"; or "untrained", the same encoder before training.
         radius: Size of the augmentations.
-        frequency: Frequency of the random waves in the encoder's first layer. A higher one tells closer points apart.
-            At 0 the encoder reads the coordinates instead.
+        frequency: Frequency of the random waves in the encoder's first layer. A higher frequency tells closer points
+            apart. At 0 the encoder reads the coordinates instead.
         widths: Widths of the encoder's hidden layers. Without any, at frequency 0, the encoder is linear.
         points: Samples in each quadrant.
         beta: Inverse temperature.
@@ -37,7 +37,7 @@ class InfoNCEQuadrants:
     at_once: ClassVar = 10
     headline: ClassVar = ("homogeneity",)
     larger_is_better: ClassVar = ("homogeneity",)
-    counts: ClassVar = ("augmentation",)  # not work, but what quality is drawn against
+    counts: ClassVar = ("augmentation",)  # the x-axis of the plots; not a measure of work here
     task: ClassVar = ("frequency", "widths", "points")
 
     def __init__(
@@ -62,6 +62,7 @@ class InfoNCEQuadrants:
         checks.positive("beta", beta, most=checks.FLOAT32_MAX)
         checks.at_least("beta", beta, 0, most=checks.HUGE)
         checks.count("steps", steps, 1)
+
         self.method = method
         self.radius = radius
         self.frequency = frequency
@@ -72,7 +73,7 @@ class InfoNCEQuadrants:
 
     @property
     def control(self) -> bool:
-        """Nothing is learnt."""
+        """Whether the method is the control: the untrained encoder."""
         return self.method == "untrained"
 
     def run(self, batch: Batch) -> None:
@@ -84,25 +85,26 @@ class InfoNCEQuadrants:
         from bandits.neural.training.networks import Networks
 
         noise = batch.noise("augmentations", dtype=torch.float64)
-        x = self._draw(batch)
-        encoders = Networks(self._encoder, batch.noise("encoder", dtype=torch.float64))
+        x = self._draw_points(batch)
+        encoders = Networks(self._build_encoder, batch.noise("encoder", dtype=torch.float64))
 
-        def augmented() -> Tensor:
+        def augment() -> Tensor:
             return x + self.radius * (2 * noise.uniform(*x.shape[1:]) - 1)
 
         if not self.control:
             batch.log(self.steps, "augmentation", self.radius)
-            loss = learn(encoders, lambda: (augmented(), augmented()), beta=self.beta, steps=self.steps, lr=0.01)
+            loss = learn(encoders, lambda: (augment(), augment()), beta=self.beta, steps=self.steps, lr=0.01)
             batch.log(self.steps, "loss", loss)
+
         with torch.no_grad():
             code = code_of(encoders(x))
-            moved = torch.stack([code_of(encoders(augmented())) for _ in range(8)])
+            augmented_codes = torch.stack([code_of(encoders(augment())) for _ in range(8)])
         batch.log(self.steps, "homogeneity", homogeneity(code, _CLUSTERS))
         batch.log(self.steps, "codes", torch.nn.functional.one_hot(code, 4).amax(1).sum(1))
-        batch.log(self.steps, "cut", (moved != moved[0]).any(0).double().mean(1))
+        batch.log(self.steps, "cut", (augmented_codes != augmented_codes[0]).any(0).double().mean(1))
 
-    def _draw(self, batch: Batch) -> Tensor:
-        """The points, quadrant by quadrant, (B, 4 points, 2)."""
+    def _draw_points(self, batch: Batch) -> Tensor:
+        """Draw the points, quadrant by quadrant, (B, 4 points, 2)."""
         import torch
 
         noise = batch.noise("points", dtype=torch.float64)
@@ -110,7 +112,7 @@ class InfoNCEQuadrants:
         inside = 0.2 + 0.8 * noise.uniform(_CLUSTERS, self.points, 2)
         return (signs[:, None] * inside).reshape(batch.size, -1, 2)
 
-    def _encoder(self) -> nn.Module:
+    def _build_encoder(self) -> nn.Module:
         from itertools import pairwise
 
         from torch import nn

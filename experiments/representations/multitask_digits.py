@@ -30,8 +30,9 @@ class MultitaskDigits:
     Args:
         method: "multitask"; "single_task"; "random" features; or "pixels", a head on the images themselves.
         labelled: Labelled images of the new task.
-        unseen: Number of digits that no old task uses, from 9 down. The new task is to tell these apart, or all ten if
-            there are none. The theory promises nothing for them: the new task depends on other things.
+        unseen: Number of digits that no old task uses, from 9 down. The new task is to tell the unseen digits apart, or
+            all ten if there are none. The theory promises nothing for unseen digits: the new task depends on other
+            things.
         tasks: Number of tasks to learn features from. "single_task" uses only the first, with the samples of all.
         samples: Images for each step of a task.
         neurons: Number of features.
@@ -39,7 +40,7 @@ class MultitaskDigits:
 
     gpus: ClassVar = 0.25
     at_once: ClassVar = 10
-    counts: ClassVar = ("images",)  # not work, but what quality is drawn against
+    counts: ClassVar = ("images",)  # the x-axis of the plots; not a measure of work here
     headline: ClassVar = ("accuracy",)
     task: ClassVar = ("unseen",)
 
@@ -61,6 +62,7 @@ class MultitaskDigits:
         checks.count("tasks", tasks, 1)
         checks.count("samples", samples, 1)
         checks.count("neurons", neurons, 1)
+
         self.method = method
         self.labelled = labelled
         self.unseen = unseen
@@ -81,38 +83,45 @@ class MultitaskDigits:
         x = pixels.flatten(1).to(batch.device)
         digit = torch.from_numpy(labels).to(batch.device)
         x = (x - x.mean(0)) / x.std(0).mean()
-        known = digit < 10 - self.unseen
-        old = known & (torch.arange(len(x), device=x.device) < _OLD_IMAGES)
-        new = ~old if self.unseen == 0 else ~known
+        is_known = digit < 10 - self.unseen
+        in_old_tasks = is_known & (torch.arange(len(x), device=x.device) < _OLD_IMAGES)
+        in_new_task = ~in_old_tasks if self.unseen == 0 else ~is_known
+
         features = x.expand(batch.size, *x.shape)
         if self.method != "pixels":
             W = noise("weights").normal(self.neurons, x.shape[1])
             if self.method != "random":
-                W = learn_features(W, self._old_tasks(x[old], digit[old], noise("tasks")))
+                W = learn_features(W, self._draw_old_tasks(x[in_old_tasks], digit[in_old_tasks], noise("tasks")))
             features = relu_features(W, noise("bias").normal(self.neurons), features)
-        order = noise("new task").permutation(int(new.sum()))
-        shown = order[:, : self.labelled]
-        asked = order[:, self.labelled :]
-        kinds = torch.nn.functional.one_hot(digit[new], 10).to(x.dtype)
-        rows = torch.arange(batch.size, device=x.device)[:, None]
-        features = features[:, new]
-        predicted = probe(features[rows, shown], kinds[shown] - 0.1, features[rows, asked])
-        batch.log(1, "images", self.labelled)
-        batch.log(1, "accuracy", (predicted.argmax(-1) == digit[new][asked]).double().mean(1))
 
-    def _old_tasks(self, x: Tensor, digit: Tensor, noise: Noise) -> Iterator[Draw]:
-        """Tasks with labels 1 for a random half of the digits, and -1 for the others; both steps have own images."""
+        order = noise("new task").permutation(int(in_new_task.sum()))
+        train_rows = order[:, : self.labelled]
+        test_rows = order[:, self.labelled :]
+        one_hot = torch.nn.functional.one_hot(digit[in_new_task], 10).to(x.dtype)
+        rows = torch.arange(batch.size, device=x.device)[:, None]
+        features = features[:, in_new_task]
+        predicted = probe(features[rows, train_rows], one_hot[train_rows] - 0.1, features[rows, test_rows])
+        batch.log(1, "images", self.labelled)
+        batch.log(1, "accuracy", (predicted.argmax(-1) == digit[in_new_task][test_rows]).double().mean(1))
+
+    def _draw_old_tasks(self, x: Tensor, digit: Tensor, noise: Noise) -> Iterator[Draw]:
+        """Yield tasks that label a random half of the digits 1, and the rest -1. The two steps use disjoint images."""
         import torch
 
         halves = noise.permutation(len(x)).tensor_split(2, dim=1)
-        kinds = 10 - self.unseen
-        sides = [torch.where(noise.permutation(kinds) < kinds // 2, 1, -1).to(x.dtype) for _ in range(self.tasks)]
-        for side in sides[:1] * self.tasks if self.method == "single_task" else sides:
+        n_digits = 10 - self.unseen
+        task_signs = [
+            torch.where(noise.permutation(n_digits) < n_digits // 2, 1, -1).to(x.dtype) for _ in range(self.tasks)
+        ]
+        if self.method == "single_task":
+            task_signs = task_signs[:1] * self.tasks
+
+        for signs in task_signs:
             parts = iter(halves)
 
-            def draw(side: Tensor = side, parts: Iterator[Tensor] = parts) -> tuple[Tensor, Tensor]:
+            def draw(signs: Tensor = signs, parts: Iterator[Tensor] = parts) -> tuple[Tensor, Tensor]:
                 half = next(parts)
                 rows = half.gather(1, noise.permutation(half.shape[1])[:, : self.samples])
-                return x[rows], side.gather(1, digit[rows])
+                return x[rows], signs.gather(1, digit[rows])
 
             yield draw

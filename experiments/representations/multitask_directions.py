@@ -16,16 +16,16 @@ if TYPE_CHECKING:
     from bandits.neural.noise import Noise
 
 METHODS = ("multitask", "single_task", "random", "oracle")
-_ASKED = 2000  # new inputs to judge by
-_SHOWN = 0.05  # of the features' extent along the best direction: from there on they show another, and no noise
+_TEST_INPUTS = 2000  # held-out inputs for evaluation
+_RANK_TOLERANCE = 0.05  # a singular value above this share of the largest counts as a direction, not as noise
 
 
 @register_trial("multitask_directions", source="Collins et al. (2024), ICML; one step of its algorithm")
 class MultitaskDirections:
     """Multi-task representation learning in one round: logs a linear head's accuracy on a new task.
 
-    Inputs are Gaussian. Old tasks label them by the sign of a random combination of r = 3 hidden coordinates z. The new
-    task uses the sign of z1 z2 + z3 / 2, which is not linear in z.
+    Inputs are Gaussian. Old tasks label an input by the sign of a random combination of r = 3 hidden coordinates z. The
+    new task uses the sign of z1 z2 + z3 / 2, which is not linear in z.
 
     Args:
         method: "multitask"; "single_task"; "random" features; or "oracle", random features of the hidden coordinates.
@@ -39,7 +39,7 @@ class MultitaskDirections:
 
     gpus: ClassVar = 0.25
     at_once: ClassVar = 10
-    counts: ClassVar = ("inputs",)  # not work, but what quality is drawn against
+    counts: ClassVar = ("inputs",)  # the x-axis of the plots; not a measure of work here
     headline: ClassVar = ("accuracy",)
     task: ClassVar = ("labelled",)
 
@@ -58,6 +58,7 @@ class MultitaskDirections:
         for field, count in {"tasks": tasks, "samples": samples, "labelled": labelled}.items():
             checks.count(field, count, 1)
         checks.count("neurons", neurons, 3, "there are three directions to find")
+
         self.method = method
         self.dimension = dimension
         self.tasks = tasks
@@ -68,8 +69,8 @@ class MultitaskDirections:
     def run(self, batch: Batch) -> None:
         """Log the ``accuracy`` on the new task, and the ``alignment`` of the features with the hidden coordinates.
 
-        ``directions`` is how many of the three hidden ones the features show. One task shows one, and two show two
-        unless they are nearly alike.
+        ``directions`` is how many of the three hidden directions the features show. One task shows one, and two tasks
+        show two unless the tasks are nearly alike.
         """
         import torch
 
@@ -79,29 +80,31 @@ class MultitaskDirections:
 
         d = self.dimension
         M = torch.linalg.qr(noise("hidden").normal(d, 3))[0].mT
-        W = self._features(noise("weights").normal(self.neurons, d) / d**0.5, M, noise("tasks"))
+        W = self._learn_weights(noise("weights").normal(self.neurons, d) / d**0.5, M, noise("tasks"))
+
         x = noise("new task").normal(self.labelled, d)
-        new = noise("test").normal(_ASKED, d)
+        x_test = noise("test").normal(_TEST_INPUTS, d)
         bias = noise("bias").normal(self.neurons)
-        known, asked = (relu_features(W, bias, points) for points in (x, new))
-        predicted = probe(known, _new_task(x @ M.mT)[..., None], asked)[..., 0]
+        train_features, test_features = (relu_features(W, bias, points) for points in (x, x_test))
+        predicted = probe(train_features, _label_new_task(x @ M.mT)[..., None], test_features)[..., 0]
+
         batch.log(1, "inputs", d)
-        batch.log(1, "accuracy", (predicted.sign() == _new_task(new @ M.mT)).double().mean(1))
+        batch.log(1, "accuracy", (predicted.sign() == _label_new_task(x_test @ M.mT)).double().mean(1))
         if self.method != "oracle":
             batch.log(1, "alignment", alignment(W, M))
-            batch.log(1, "directions", torch.linalg.matrix_rank(W @ M.mT, rtol=_SHOWN))
+            batch.log(1, "directions", torch.linalg.matrix_rank(W @ M.mT, rtol=_RANK_TOLERANCE))
 
-    def _features(self, W: Tensor, M: Tensor, noise: Noise) -> Tensor:
+    def _learn_weights(self, W: Tensor, M: Tensor, noise: Noise) -> Tensor:
         from bandits.neural.methods.representations.multitask_relu import learn_features
 
         if self.method == "random":
             return W
         if self.method == "oracle":
             return W @ M.mT @ M
-        return learn_features(W, self._old_tasks(M, noise))
+        return learn_features(W, self._draw_old_tasks(M, noise))
 
-    def _old_tasks(self, M: Tensor, noise: Noise) -> Iterator[Draw]:
-        """Tasks with labels sign(theta.z)."""
+    def _draw_old_tasks(self, M: Tensor, noise: Noise) -> Iterator[Draw]:
+        """Yield tasks with labels sign(theta.z)."""
         single = self.method == "single_task"
         theta = noise.normal(1 if single else self.tasks, 3)
         for i in range(self.tasks):
@@ -113,5 +116,5 @@ class MultitaskDirections:
             yield draw
 
 
-def _new_task(z: Tensor) -> Tensor:
+def _label_new_task(z: Tensor) -> Tensor:
     return (z[..., 0] * z[..., 1] + z[..., 2] / 2).sign()

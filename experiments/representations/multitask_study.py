@@ -2,7 +2,7 @@
 
 In theory, few samples of a new task are then enough in any dimension, while random features need more and more. On
 images the same holds for tasks about the same digits. On digits that no old task knew, the features are worse than
-random ones: the theory promises nothing there.
+random features: the theory promises nothing there.
 
 Accuracy of a new task with 200 samples, at full size (20 networks; 6 minutes on two cores):
 

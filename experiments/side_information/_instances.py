@@ -9,9 +9,9 @@ from bandits.simulation.specs import Spec
 __all__ = ["AGENTS", "RANDOM_FAMILY", "WORKED_INSTANCES"]
 
 
-def instance(title: str, means: list[float], **who_sees_whom: object) -> Spec:
-    """An instance under a title that is shorter than its matrix."""
-    return environment("gaussian_side_observations", means=means, **who_sees_whom).named(title)
+def instance(title: str, means: list[float], **feedback_graph: object) -> Spec:
+    """Declare an instance with a short title, which replaces the noise matrix in labels."""
+    return environment("gaussian_side_observations", means=means, **feedback_graph).named(title)
 
 
 STEPS = [0.9, 0.7, 0.5, 0.3]

@@ -3,14 +3,14 @@
 Seven are small worked examples (`worked_instances`); twenty are random: 10 arms with means uniform on [0, 1], each
 seeing each other one with probability 0.3 at a noise level uniform on [0.5, 2], and itself at level 1. The constants C
 come from the linear program of Wu, Gyorgy and Szepesvari (2015). E12 is where the program pays: arm 0 is bad but shows
-all others, so C is 25 where a policy that never plays an arm for what it shows pays about 300 ln T. On the small
+all others, so C is 25 where a policy that never plays an arm for side observations pays about 300 ln T. On the small
 instances pooled UCB and Thompson sampling are as good as LP tracking or better up to T = 100,000. UCB-MaxN has linear
-regret on E5b and E10, whose matrices are not symmetric, and greedy play has it on most; they are here to show it. ucb1
-looks at its own rewards only. Some of the random instances have gaps so small that C ln T is out of reach of any policy
-at this T.
+regret on E5b and E10, whose matrices are not symmetric, and so has greedy play on most instances; both agents are
+included to show this failure. ucb1 ignores side observations. Some of the random instances have gaps so small that
+C ln T is out of reach of any policy at this T.
 
-About an hour on two cores, seconds with --smoke: measured were 11 core minutes at T = 100,000, the random family by
-three of its instances; the rest is extrapolated, ten times as long for ten times the rounds.
+About an hour on two cores, seconds with --smoke: T = 100,000 took 11 core minutes, with the random family estimated
+from three instances; the rest is extrapolated, ten times as long for ten times the rounds.
 
     bandits plot RUN --kind regret --kind ratio --kind allocation
     bandits plot RUN --kind allocation --environment E10 --agents lp_tracking,pooled_ucb,pooled_thompson

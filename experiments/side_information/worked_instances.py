@@ -1,7 +1,7 @@
 """Gaussian side information: LP-Thompson against LP tracking and pooled Thompson sampling, on the worked instances.
 
-`lp_thompson` is this project's own agent. The experiment tests whether its regret is within 10 % of the better of LP
-tracking and pooled Thompson sampling at T = 1e3, 1e4 and 1e5 on every instance. The log records these rounds:
+`lp_thompson` is this project's own agent. The experiment tests whether the agent's regret is within 10 % of the better
+of LP tracking and pooled Thompson sampling at T = 1e3, 1e4 and 1e5 on every instance. The log records these rounds:
 
     bandits show RUN, and bandits.load(RUN).summary(at=1000)
 

@@ -1,8 +1,8 @@
 """Thompson sampling against UCB on K Bernoulli arms (Chapelle and Li 2011, Figure 1).
 
-The best arm has mean 0.5, the others lie a gap below it: K in {10, 100}, gap in {0.02, 0.1}. The paper draws Thompson
+The best arm has mean 0.5, the others are lower by a gap: K in {10, 100}, gap in {0.02, 0.1}. The paper draws Thompson
 sampling and a UCB for Bernoulli rewards against the Lai-Robbins bound up to T = 10^7 over 100 repetitions; here T =
-10^6, and KL-UCB stands for its UCB, which inverts a Chernoff bound in the same way. Some minutes on two cores,
+10^6, and KL-UCB stands for the paper's UCB, which inverts a Chernoff bound in the same way. Some minutes on two cores,
 seconds with --smoke.
 
 References:

@@ -1,6 +1,6 @@
 """Bayesian regret in a short clinical trial: two arms and 148 patients, against the Bayes-optimal policy.
 
-Success rates are uniform on (0, 1). The Bayes-optimal policy is known by dynamic programming (`bayes_optimal`): it
+Success rates are uniform on (0, 1). The Bayes-optimal policy is known by dynamic programming (`bayes_optimal`), and
 loses 2.016 patients on average, and no agent can lose less. So this experiment also checks the simulation against a
 number that is exact. The size of 148 is that of a trial in Villar, Bowden and Wason (2015).
 

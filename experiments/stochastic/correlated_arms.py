@@ -1,11 +1,11 @@
 """Gaussian process bandits on correlated arms: 24 hours at which a newsletter can be sent.
 
 Between 5 and 15 % of the readers click, depending on the hour. In the first problem, hours that are close have similar
-rates, as the agents expect. In the second they do not: the control, where these agents are wrong.
+rates, as the agents expect. In the second problem, the control, rates are independent and the agents' model is wrong.
 
-The first three agents know the usual rate and how much it varies, and nothing of them was tuned: what the first two
+The first three agents know the usual rate and spread, and were not tuned: what the first two
 gain comes from similarity. The next four have the best of six settings, tried on 100 other replications of the first
-problem: they explore far less than theory says. Some minutes on two cores.
+problem: the tuned agents explore far less than theory says. Some minutes on two cores.
 """
 
 from bandits import Experiment, agent, environment, register_experiment, run_as_script

@@ -26,24 +26,24 @@ SHIFTED = "10-armed testbed, means around 4"
 
 
 def greedy(epsilon: float) -> Spec:
-    """Epsilon-greedy with sample averages."""
+    """Declare epsilon-greedy with sample averages."""
     return agent("epsilon_greedy", epsilon=epsilon, initial=0.0).named(f"greedy, epsilon = {epsilon:g}")
 
 
 def optimistic(initial: float, epsilon: float = 0.0) -> Spec:
-    """Estimates that start at ``initial``, with the constant step size 0.1."""
+    """Declare epsilon-greedy with estimates that start at ``initial``, and the constant step size 0.1."""
     spec = agent("epsilon_greedy", epsilon=epsilon, initial=initial, step_size=0.1)
     start = "optimistic" if initial else "realistic"
     return spec.named(f"{start}, Q1 = {initial:g}, epsilon = {epsilon:g}")
 
 
 def ucb(c: float) -> Spec:
-    """UCB with the book's c."""
+    """Declare UCB with the book's c."""
     return agent("ucb1", c=c * c).named(f"UCB, c = {c:g}")
 
 
 def gradient(rate: float, baseline: bool = True) -> Spec:
-    """The gradient bandit."""
+    """Declare the gradient bandit."""
     spec = agent("gradient_bandit", rate=rate, baseline=baseline)
     label = f"gradient, alpha = {rate:g}"
     return spec.named(label if baseline else f"{label}, no baseline")
@@ -66,19 +66,20 @@ AGENTS += [spec for method in STUDY.values() for spec in method.values()]
 
 
 def figures(log: Log) -> Iterator[tuple[str, Figure]]:
-    """The book's figures by name, each with those of its agents that played."""
+    """Yield the book's figures by name, leaving out the agents that did not play."""
     played = {(cell.environment, cell.agent) for cell in log.cells}
-    in_symbols = log.relabel({label: _in_symbols(label) for label in log.agent_labels})
+    in_symbols = log.relabel({label: _format_with_symbols(label) for label in log.agent_labels})
     for number, (testbed, columns, specs) in CURVES.items():
         if agents := [spec.label for spec in specs if (testbed, spec.label) in played]:
-            figure, panels = _figure(f"Figure {number}: {testbed}", len(columns))
+            figure, panels = _create_figure(f"Figure {number}: {testbed}", len(columns))
             for panel, column in zip(panels, columns, strict=True):
                 in_symbols.plot(column=column, agents=agents, environments=[testbed], ax=panel)
-                panel.set_xlim(left=-0.01 * panel.get_xlim()[1])  # the first rounds are not to hide in the axis
+                panel.set_xlim(left=-0.01 * panel.get_xlim()[1])  # keep the first rounds clear of the axis
                 panel.legend(loc="lower right", ncols=2, frameon=False, fontsize=9)
             yield f"figure-{number}", figure
+
     rows = log.summary(column="average_reward").set_index(["environment", "agent"])
-    figure, (panel,) = _figure(f"Figure 2.6: parameter study on the {TESTBED}", 1)
+    figure, (panel,) = _create_figure(f"Figure 2.6: parameter study on the {TESTBED}", 1)
     for name, method in STUDY.items():
         if points := {x: (TESTBED, spec.label) for x, spec in method.items() if (TESTBED, spec.label) in played}:
             mean, high = rows.loc[list(points.values()), ["average_reward", "high"]].to_numpy().T
@@ -90,12 +91,12 @@ def figures(log: Log) -> Iterator[tuple[str, Figure]]:
         yield "figure-2.6", figure
 
 
-def _in_symbols(label: str) -> str:
+def _format_with_symbols(label: str) -> str:
     return label.replace("epsilon =", "ε =").replace("alpha =", "α =").replace("Q1 =", "Q₁ =")
 
 
-def _figure(title: str, panels: int) -> tuple[Figure, Any]:
-    """An empty figure, and its panels from the top."""
+def _create_figure(title: str, panels: int) -> tuple[Figure, Any]:
+    """Create an empty figure. Return the figure and the panels, from top to bottom."""
     from matplotlib.figure import Figure
 
     figure = Figure(figsize=(7.2, 1.2 + 3.0 * panels), layout="constrained")

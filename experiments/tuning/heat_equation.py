@@ -1,12 +1,15 @@
 """Tuning SSOR for conjugate gradients along the heat equation (Khodak, Chow, Balcan and Talwalkar, ICLR 2024).
 
-5000 Crank-Nicolson steps on 25 x 25 and 50 x 50 points, 20 values of omega, the cost of a step the iterations of
-conjugate gradients; learners (Tsallis-INF, its copy in six bins of the diffusion, and ChebCB) against fixed values and
-the best of every step. Three trials, as in the paper, which differ by the learners' draws alone. A minute or two on a
-core, nearly all of it for solving every system with every omega once (each worker process does so for itself); the
-paper goes on to 400 x 400 points, and ``--set heat_equation.points=100`` takes five times as long. Cost against time,
-with conjugate gradients without preconditioner and what a golden-section search finds for every step beside it:
-``bandits plot RUN --kind cost``.
+5000 Crank-Nicolson steps on 25 x 25 and 50 x 50 points, with 20 values of omega. A step's cost is the number of
+conjugate gradient iterations. The learners (Tsallis-INF, Tsallis-INF in each of six bins of the diffusion, and ChebCB)
+are compared with fixed values and with the best value of every step. As in the paper, there are three trials, which
+differ only by the learners' draws.
+
+A run takes a minute or two on a core, mostly to solve every system with every omega, once in each worker process. The
+paper goes on to 400 x 400 points; ``--set heat_equation.points=100`` takes five times as long.
+
+``bandits plot RUN --kind cost`` draws cost against time, beside conjugate gradients without a preconditioner and a
+golden-section search at every step.
 """
 
 from bandits import Experiment, agent, environment, register_experiment, run_as_script

@@ -2,7 +2,7 @@
 
 The metric `simple_regret` says how far the best point so far lies above the global minimum. Branin's function has 2
 coordinates and three equally deep valleys, Hartmann's 6 and several of different depths. Agents whose package is
-missing are left out, and so are those that cannot wait for values. Three minutes on two cores, nearly all of it for
+missing are left out, and so are agents that cannot wait for values. Three minutes on two cores, almost entirely for
 `tpe`.
 """
 
