@@ -31,19 +31,27 @@ class TPE(OptunaAgent):
     Args:
         multivariate: Estimate joint densities, and not one for each coordinate.
         constant_liar: Count a point that waits for its value as a bad one, so that parallel evaluations spread out.
+        typed_ranges: In a search, treat categories and whole numbers as such. False treats all ranges as real.
     """
 
-    later_parameters = ("multivariate", "constant_liar")
+    later_parameters = ("multivariate", "constant_liar", "typed_ranges")
 
     def __init__(
-        self, problem: Problem, streams: Streams, *, multivariate: bool = True, constant_liar: bool = True
+        self,
+        problem: Problem,
+        streams: Streams,
+        *,
+        multivariate: bool = True,
+        constant_liar: bool = True,
+        typed_ranges: bool = True,
     ) -> None:
         super().__init__(problem, streams, multivariate=multivariate, constant_liar=constant_liar)
+        self._typed_ranges = typed_ranges
 
     def begin_ranges(self, ranges: Sequence[Range]) -> None:
         """Tell Optuna which coordinates of a search are categories, and which are whole numbers."""
         for study in self._optimisers:
-            if isinstance(study, Study):  # a subclass may make another optimiser
+            if self._typed_ranges and isinstance(study, Study):  # a subclass may make another optimiser
                 study.ranges = ranges
 
     @staticmethod

@@ -9,6 +9,7 @@ from bandits import agent, checks, register_trial
 from bandits.errors import BadParameter, PlayError
 from bandits.neural.experiment import Training
 from bandits.neural.methods.diffusion.models.recipe_settings import SETTINGS
+from bandits.simulation.specs import Spec
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -107,6 +108,9 @@ class MemControl:
         """List the network to train: the base model of MNIST."""
         return [Training(RECIPE, 0, {"steps": max(1, round(SETTINGS[RECIPE]["steps"] * self.training))})]
 
+    def _choose_optimiser(self) -> Spec:
+        return agent("random_search" if self.method == "random_masks" else self.by)
+
     def run(self, batch: Batch) -> None:
         """Log both metrics on the test and validation digits, and the choice; keep samples, and the search's tries."""
         import torch
@@ -163,7 +167,7 @@ class MemControl:
         space: dict[str, Any] = {"rate": FULL_RATES, "steps": (max(1, self.steps // 100), self.steps)}
         if self.method in ("searched_masks", "random_masks"):
             space = {"rate": ADAPTER_RATES} | {f"block_{block}": [0, 1] for block in BLOCKS}
-        optimiser = agent("random_search" if self.method == "random_masks" else self.by)
+        optimiser = self._choose_optimiser()
         result = search(
             validate, space, tries=self.tries, goal={"copies": "min", "frechet": "min"}, by=optimiser, seed=batch.seed32
         )
