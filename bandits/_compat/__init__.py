@@ -25,12 +25,12 @@ _MODULES = {f"bandits.{name}" for name in (*RENAMED, *CALLS, *ATTRIBUTES)}
 
 
 def install() -> None:
-    """Let Python ask this file first when it imports a module."""
+    """Install the import hook, ahead of Python's own finders."""
     sys.meta_path.insert(0, _Finder())
 
 
 def located(address: str) -> Any:
-    """The object at ``module:name`` or ``module:Class.name``. A module that begins with a dot is one of adapters."""
+    """Return the object at ``module:name`` or ``module:Class.name``. A leading dot marks a module of this package."""
     module, _, path = address.partition(":")
     home = import_module(module, __name__) if module.startswith(".") else import_module(f"bandits.{module}")
     return reduce(getattr, path.split("."), home)
@@ -50,7 +50,7 @@ class _Finder:
 
 
 class _Alias(Loader):
-    """Puts today's module in the place of the empty one that Python has made for an old path."""
+    """Replaces the empty module that Python has created for an old path by the current module."""
 
     def __init__(self, today: str) -> None:
         self._today = today
@@ -58,25 +58,29 @@ class _Alias(Loader):
     def exec_module(self, module: ModuleType) -> None:
         sys.modules[module.__name__] = today = import_module(self._today)
         for name, value in list(vars(today).items()):  # else importing the module plots.draw would hide the function
-            if (below := sys.modules.get(f"{self._today}.{name}")) and below is not value:
-                sys.modules[f"{module.__name__}.{name}"] = below
+            if (submodule := sys.modules.get(f"{self._today}.{name}")) and submodule is not value:
+                sys.modules[f"{module.__name__}.{name}"] = submodule
 
 
 class _Loader(SourceFileLoader):
-    """Runs a module's file, if it still has one, and adds what the tables say."""
+    """Executes a module's file, if there still is one, and adds the former names and signatures from `tables`."""
 
     def exec_module(self, module: ModuleType) -> None:
         if self.path:
             super().exec_module(module)
+
         short = self.name.removeprefix("bandits.")
         for path, former in CALLS.get(short, {}).items():
-            kind, _, name = path.rpartition(".")
-            if name in vars(owner := getattr(module, kind) if kind else module):  # or else it has a former name, too
+            class_name, _, name = path.rpartition(".")
+            if name in vars(
+                owner := getattr(module, class_name) if class_name else module
+            ):  # else `_add_names` wraps it
                 wrapped = _with_former_calls(getattr(owner, name), former)
                 setattr(owner, name, staticmethod(wrapped) if isinstance(vars(owner)[name], staticmethod) else wrapped)
+
         for path, today in ATTRIBUTES.get(short, {}).items():
-            kind, _, name = path.partition(".")
-            setattr(getattr(module, kind), name, _attribute(today))
+            class_name, _, name = path.partition(".")
+            setattr(getattr(module, class_name), name, _attribute(today))
         if short in RENAMED:
             _add_names(module, short)
 
@@ -94,13 +98,13 @@ def _add_names(module: ModuleType, short: str) -> None:
         return value
 
     # `from module import *` finds the former names only through __all__, which internal modules do not have
-    own = getattr(module, "__all__", [name for name in vars(module) if not name.startswith("_")])
-    vars(module).update(__getattr__=look_up, __all__=[*dict.fromkeys([*own, *renamed])])
+    public_names = getattr(module, "__all__", [name for name in vars(module) if not name.startswith("_")])
+    vars(module).update(__getattr__=look_up, __all__=[*dict.fromkeys([*public_names, *renamed])])
 
 
 def _with_former_calls(function: Callable[..., Any], former: FormerCall) -> Any:
     """Wrap a function, so that a call that does not fit its signature is read as one of version 0.1.0."""
-    how, position, types = former if isinstance(former, tuple) else (former, sys.maxsize, "")
+    adapter, position, types = former if isinstance(former, tuple) else (former, sys.maxsize, "")
 
     @wraps(function)
     def call(*values: Any, **named: Any) -> Any:
@@ -108,11 +112,12 @@ def _with_former_calls(function: Callable[..., Any], former: FormerCall) -> Any:
             try:
                 return function(*values, **named)
             except TypeError as error:
-                if error.__traceback__ and error.__traceback__.tb_next:  # the arguments did fit: it comes from inside
+                if error.__traceback__ and error.__traceback__.tb_next:  # raised inside the function: the arguments fit
                     raise
-        if isinstance(how, str):
-            return located(how)(*values, **named)
-        return function(*values, **{how.get(name, name): value for name, value in named.items()})
+
+        if isinstance(adapter, str):
+            return located(adapter)(*values, **named)
+        return function(*values, **{adapter.get(name, name): value for name, value in named.items()})
 
     return call
 

@@ -61,7 +61,7 @@ def _with_agents(given: dict[str, Any]) -> dict[str, Any]:
 
 
 def _command(name: str, positional: str = "", keywords: str = "", **renamed: str) -> Any:
-    """A command with one argument for each option, and with its former names and order."""
+    """Wrap a command so that it takes one argument per option, under the former names and in the former order."""
     command = for_typer(COMMANDS[name])
     options = signature(command).parameters
     defaults = {key: option.default for key, option in options.items() if option.default is not option.empty}
@@ -72,7 +72,7 @@ def _command(name: str, positional: str = "", keywords: str = "", **renamed: str
         load_plugins(given.pop("plugin", ()))
         if isinstance(given.get("runs"), str):
             given["runs"] = [given["runs"]]
-        command(**defaults | (given if name == "bench" else _with_agents(given)))  # its --only names no agents
+        command(**defaults | (given if name == "bench" else _with_agents(given)))  # bench --only names workloads
 
     call.__signature__ = former  # type: ignore[attr-defined]  # what `inspect.signature` returns
     return call

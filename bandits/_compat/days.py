@@ -11,7 +11,7 @@ import numpy as np
 from ..analysis.statistics.groups import Group
 from ..numerics.arrays import FloatArray, IntArray
 
-MOST_DRIFT = 0.05  # of a variant's share of the visitors from day to day
+MOST_DRIFT = 0.05  # largest tolerated drift of a variant's daily share of the visitors
 
 
 @dataclass(frozen=True)
@@ -27,34 +27,37 @@ class Days:
     length: int
 
     def shares(self, codes: IntArray, visitors: FloatArray) -> FloatArray | None:
-        """The share of the visitors that each variant had on each day, (K, days); None if it was always the same."""
-        seen = self._sums(codes, visitors)
-        a_day = np.maximum(seen.sum(axis=0), 1)
-        share: FloatArray = seen / a_day
-        off = np.abs(share - seen.sum(axis=1, keepdims=True) / seen.sum())
-        return share if (off > np.maximum(MOST_DRIFT, 2.5 / np.sqrt(a_day))).any() else None  # 5 standard errors
+        """Return each variant's share of the visitors on each day, shape (K, days), or None if the shares are stable."""
+        counts = self._sums(codes, visitors)
+        daily_visitors = np.maximum(counts.sum(axis=0), 1)
+        share: FloatArray = counts / daily_visitors
+        drift = np.abs(share - counts.sum(axis=1, keepdims=True) / counts.sum())
+        return (
+            share if (drift > np.maximum(MOST_DRIFT, 2.5 / np.sqrt(daily_visitors))).any() else None
+        )  # 5 standard errors
 
     def compare_within(
         self, groups: tuple[Group, ...], codes: IntArray, visitors: FloatArray, totals: FloatArray
     ) -> tuple[Group, ...] | None:
-        """The groups with the means over days that all of them share; None if there is no such day."""
-        seen = self._sums(codes, visitors)
+        """Return the groups with means stratified over the days that all groups share, or None if there is no such day."""
+        counts = self._sums(codes, visitors)
         sums = self._sums(codes, totals)
-        common = (seen > 0).all(axis=0)
+        common = (counts > 0).all(axis=0)
         if not common.any():
             return None
-        seen, sums = seen[:, common], sums[:, common]
-        weight = seen.sum(axis=0) / seen.sum()
-        means = (sums / seen) @ weight
-        sizes = seen.sum(axis=1)
-        spread = np.sqrt(sizes * (1 / seen @ weight**2))  # beside that of as many visitors in one day
+
+        counts, sums = counts[:, common], sums[:, common]
+        weight = counts.sum(axis=0) / counts.sum()
+        means = (sums / counts) @ weight
+        sizes = counts.sum(axis=1)
+        spread = np.sqrt(sizes * (1 / counts @ weight**2))  # relative to as many visitors on a single day
         return tuple(
             replace(group, n=int(n), mean=float(mean), sd=group.spread * float(factor))
             for group, n, mean, factor in zip(groups, sizes, means, spread, strict=True)
         )
 
     def _sums(self, codes: IntArray, values: FloatArray) -> FloatArray:
-        """The sum of the values of each variant on each day, (K, days)."""
+        """Return the sum of the values of each variant on each day, (K, days)."""
         dated = self.number >= 0
         days = int(self.number.max()) + 1
         cells = codes[dated] * days + self.number[dated]
@@ -64,9 +67,9 @@ class Days:
 
 
 def days_of(times: Any) -> Days | None:
-    """The days of these times; None if there is one at most."""
+    """Return the days of these timestamps, or None if there are fewer than two days."""
     number, days = times.dt.normalize().factorize(sort=True)
     if len(days) < 2:
         return None
-    step = min(np.diff(days)) / np.timedelta64(1, "D")  # of weeks, the last one counts whole
+    step = min(np.diff(days)) / np.timedelta64(1, "D")  # with weekly data, the last week counts in full
     return Days(number, math.ceil((days[-1] - days[0]) / np.timedelta64(1, "D") + step))

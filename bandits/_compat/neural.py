@@ -85,6 +85,6 @@ def letters(self: Any) -> str:
 def anchored_loss(
     logits: Any, y: Any, z: Any, x: Any, weight: Any, anchors: Any, gamma: float, *, hidden_only: bool = True
 ) -> Any:
-    """The weight is 0 where z shows a token, so z is not needed."""
+    """Call the current loss without z, which is redundant: the weight is 0 where z shows a token."""
     today = located("neural.methods.language.anchored:anchored_loss")
     return today(logits, y, x, weight, anchors, gamma, hidden_only=hidden_only)

@@ -22,7 +22,7 @@ def as_text(table: Any) -> str:
 
 
 def _facts(cell: str) -> SimpleNamespace:
-    """The metadata that a reader needs of a cell with one seed and a full log."""
+    """Return the metadata that a reader needs of a cell with one seed and a full log."""
     source = SimpleNamespace(cell=cell, offset=0)
     labels = {"agent": f"cell {cell}", "environment": "its environment"}
     plain: dict[str, Any] = {"block": 1, "checkpoints": None, "n_learners": None, "instances": {}}
@@ -40,7 +40,7 @@ def has(self: Any, cell: str, column: str) -> Any:
 def build_page(
     opened: Any, facts: Mapping[str, Any], place: str, figures: Mapping[str, str], lacking: Sequence[str]
 ) -> Html:
-    """Facts and place are read from the folder of the log."""
+    """Build the report's page. ``facts`` and ``place`` are ignored, and read from the log's folder instead."""
     return page.build_page(opened, opened.summary(), opened, figures, lacking)
 
 

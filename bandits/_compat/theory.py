@@ -15,7 +15,7 @@ from ..theory.simplex_batch import Program, State, new_room, solve_listed
 def solve_lanes(
     program: Program, state: State, means: FloatArray, lanes: IntArray, allocation: FloatArray, status: IntArray
 ) -> int:
-    """`solve_listed` with room of its own."""
+    """Call `solve_listed` with a newly allocated workspace."""
     return solve_listed(program, state, new_room(state), means, lanes, allocation, status)
 
 
@@ -31,7 +31,7 @@ def _solve_in_arrays(
 
 
 def solve(*values: Any, **named: Any) -> int:
-    """The simplex kernel with the 6 arguments of version 0.2.0, or the 14 of 0.1.0; in Python and in kernels."""
+    """Call the simplex kernel with the 6 arguments of version 0.2.0, or the 14 of 0.1.0; in Python and in kernels."""
     function: Any = solve_in_work if len(values) + len(named) == 6 else _solve_in_arrays
     return int(function.machine_code(*values, **named))
 

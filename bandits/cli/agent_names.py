@@ -1,4 +1,4 @@
-"""Agents and trials as ``--agents`` names them: ``moss,ucb1(c=1.0)``, or by their titles in tables."""
+"""Parsing of ``--agents``, which selects agents or trials by name, as in ``moss,ucb1(c=1.0)``, or by title."""
 
 from __future__ import annotations
 
@@ -16,19 +16,20 @@ from ..text.search import suggest
 
 
 def read_agents(lists: Sequence[str], option: str = "--agents") -> list[Spec]:
-    """Registered agents, with the parameters in brackets behind their names."""
+    """Parse comma-separated lists of registered agents, such as ``moss,ucb1(c=1.0)``."""
     calls = [_call(name, option) for name in names_in(lists)]
     return [agent(name, **parameters) for name, parameters in calls]
 
 
 def choose_agents(experiment: Experiment, lists: Sequence[str]) -> Experiment:
-    """The experiment with the agents that the lists name, its own or other registered ones.
+    """Return the experiment with the listed agents, which it declares or which are registered.
 
-    A list that begins with + adds its agents to what the other lists name, or else to all of the experiment.
+    A list that begins with + adds agents: to the other lists if there are any, otherwise to the experiment's agents.
     """
     additions = _additions(experiment.agents, lists)
     added = read_agents([name.removeprefix("+") for name in names_in(additions)])
     filters = [text for text in lists if text not in additions]
+
     chosen = [] if filters else list(experiment.agents)
     for name, parameters in _calls(experiment.agents, filters):
         try:
@@ -50,12 +51,12 @@ def choose_trials(experiment: NeuralExperiment, lists: Sequence[str]) -> NeuralE
 
 
 def _additions(specs: Sequence[Spec], lists: Sequence[str]) -> list[str]:
-    """The lists that begin with +, unless that is part of a title."""
+    """Return the lists that begin with +, unless the + is part of a title."""
     return [text for text in lists if text.startswith("+") and all(text != spec.title for spec in specs)]
 
 
 def _calls(specs: Sequence[Spec], lists: Sequence[str]) -> list[tuple[str, dict[str, Any]]]:
-    """Names with their parameters; a title is a name, whatever commas and brackets it has."""
+    """Parse the lists into (name, parameters) pairs. A title is one name, even if it has commas or brackets."""
     titles = {spec.title for spec in specs}
     calls: list[tuple[str, dict[str, Any]]] = []
     for text in lists:
@@ -67,31 +68,32 @@ def _calls(specs: Sequence[Spec], lists: Sequence[str]) -> list[tuple[str, dict[
 
 def _matching(specs: Sequence[Spec], name: str, parameters: dict[str, Any]) -> list[Spec]:
     """Return the specifications with this name and these parameters; raise `BadParameter` if there is none."""
-    named = [spec for spec in specs if name in {spec.name, *_words(spec)}]
-    if not named:
-        shared = set.intersection(*map(_words, specs))  # a model that all trials use tells none of them apart
+    matches = [spec for spec in specs if name in {spec.name, *_words(spec)}]
+    if not matches:
+        shared = set.intersection(*map(_words, specs))  # such as a model that all trials use
         names = sorted({word for spec in specs for word in {spec.name, *_words(spec) - shared}})
-        others = {}
-        more = ""
+        registered = {}
+        remedy = ""
         if specs[0].kind == "agent":
-            others = describe(entries("agent"))
-            more = ". 'bandits list agents' shows others, and --plugin loads yours"
-        hint = f"{suggest(name, dict.fromkeys(names, '') | others)} It has: {', '.join(names)}"
-        raise BadParameter(f"this experiment has no {specs[0].kind} '{name}'.{hint}{more}")
+            registered = describe(entries("agent"))
+            remedy = ". 'bandits list agents' shows others, and --plugin loads yours"
+        hint = f"{suggest(name, dict.fromkeys(names, '') | registered)} It has: {', '.join(names)}"
+        raise BadParameter(f"this experiment has no {specs[0].kind} '{name}'.{hint}{remedy}")
+
     for parameter, wanted in parameters.items():
-        own = {key for spec in named for key in _settings(spec)}
-        if parameter not in own:
-            raise BadParameter(f"--agents: '{name}' has no parameter '{parameter}'.{did_you_mean(parameter, own)}")
-        values = [(spec, plain(_settings(spec)[parameter])) for spec in named if parameter in _settings(spec)]
-        named = [spec for spec, value in values if _has_value(value, wanted)]
-        if not named:
+        accepted = {key for spec in matches for key in _settings(spec)}
+        if parameter not in accepted:
+            raise BadParameter(f"--agents: '{name}' has no parameter '{parameter}'.{did_you_mean(parameter, accepted)}")
+        values = [(spec, plain(_settings(spec)[parameter])) for spec in matches if parameter in _settings(spec)]
+        matches = [spec for spec, value in values if _has_value(value, wanted)]
+        if not matches:
             known = ", ".join(dict.fromkeys(v.label if isinstance(v, Spec) else str(v) for _, v in values))
             raise BadParameter(f"--agents: '{name}' has no {parameter} = {wanted} here, but {known}")
-    return named
+    return matches
 
 
 def _settings(spec: Spec) -> dict[str, Any]:
-    """Return all that may stand in the brackets behind its name."""
+    """Return the parameters by which a specification can be selected, including ``version``."""
     return {"version": spec.entries[0].version} | spec.parameters
 
 
@@ -104,12 +106,12 @@ def _has_value(value: Any, wanted: Any) -> bool:
 
 
 def _words(spec: Spec) -> set[str]:
-    """Return the title and the text parameters, by which tables name it: ``lora`` for ``meta_lora(method=lora)``."""
+    """Return the title and the values of string parameters, such as ``lora`` for ``meta_lora(method=lora)``."""
     return {text for text in (spec.title, *spec.given.values()) if text and isinstance(text, str)}
 
 
 def _call(text: str, option: str) -> tuple[str, dict[str, Any]]:
-    """A name, and the parameters in brackets behind it."""
+    """Split a text such as ``ucb1(c=1.0)`` into the name and the parameters."""
     try:
         return read_call(text)
     except ValueError:

@@ -9,13 +9,13 @@ from ..text.search import search
 from ..text.tables import print_table
 from ..text.terminal import say
 
-# The folders that lead every list: the core settings. experiments/ has the first under its other name.
+# The core settings lead every list. In experiments/, side_observations is called side_information.
 _FIRST = ("side_observations", "side_information", "multi_agent", "contextual", "stochastic")
 _COLUMN_WIDTH = 40  # of a list of names, so that the overview fits 100 columns
 
 
 def setting_of(entry: Entry) -> str:
-    """The setting that an entry belongs to, such as "Bandits with knapsacks"; empty if it has none."""
+    """Return the setting that an entry belongs to, such as "Bandits with knapsacks"; empty if it has none."""
     if not entry.built_in:
         return "Plug-ins"
     return entry.setting.partition(":")[0].rstrip(".")
@@ -31,10 +31,10 @@ def by_setting(entries: Iterable[Entry]) -> dict[str, list[Entry]]:
 
 
 def matching(entries: Iterable[Entry], query: str) -> list[Entry]:
-    """Entries of one kind that have every word of the query in their name, summary, source or setting."""
+    """Return entries of one kind that have every word of the query in their name, summary, source or setting."""
     entries = list(entries)
-    found = set(search(query, describe(entries)))
-    return [entry for entry in entries if entry.name in found]
+    names = set(search(query, describe(entries)))
+    return [entry for entry in entries if entry.name in names]
 
 
 def print_overview(groups: Mapping[str, Sequence[Entry]]) -> None:
@@ -42,12 +42,14 @@ def print_overview(groups: Mapping[str, Sequence[Entry]]) -> None:
     environments = [entry for entry in groups["environments"] if entry.built_in]
     rows = []
     for setting, agents in by_setting(entry for entry in groups["agents"] if entry.built_in).items():
-        own = [e.name for e in environments if e.folder == agents[0].folder or setting_of(e) == setting]
-        rows.append([setting, str(len(agents)), _abridge(own)])
+        environment_names = [e.name for e in environments if e.folder == agents[0].folder or setting_of(e) == setting]
+        rows.append([setting, str(len(agents)), _abridge(environment_names)])
     print_table("", ["setting", "agents", "environments"], rows, right=(1,))
+
     for group, listed in groups.items():
         if names := [entry.name for entry in listed if not entry.built_in]:
             say(f"Your {group}: {_abridge(names)}")
+
     say(f"bandits list KIND           list the {', '.join(groups)}, or all")
     say("bandits list KIND WORDS     search, as in: bandits list agents 'side information'")
     say("bandits list KIND NAME      explain one, as in: bandits list experiments tour")

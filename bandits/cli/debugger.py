@@ -13,7 +13,7 @@ from ..text.terminal import remark
 
 @contextmanager
 def post_mortem(wanted: bool) -> Iterator[None]:
-    """Open the debugger if the block fails in a user's code. Afterwards the exception goes on."""
+    """Open the debugger if the block fails in a user's code. Afterwards the exception propagates."""
     try:
         yield
     except Exception as error:
@@ -29,6 +29,7 @@ def _debug(error: BaseException) -> None:
     causes = [error]
     while (cause := causes[0].__cause__) is not None and cause not in causes:
         causes.insert(0, cause)
+
     for cause in causes:
         if (frames := _up_to_user(cause.__traceback__)) is not None:
             remark(in_one_line(cause))
@@ -37,10 +38,10 @@ def _debug(error: BaseException) -> None:
     remark("--pdb has no frame to open: your code raised nothing. To look at its rounds, use bandits.step_through")
 
 
-def _up_to_user(whole: TracebackType | None) -> TracebackType | None:
-    """Return a traceback without the frames of engine and libraries at its end; None if it has no others."""
+def _up_to_user(original: TracebackType | None) -> TracebackType | None:
+    """Cut a traceback after the last frame of the user's code. Return None if there is no such frame."""
     shortened = None
-    for frame, line in reversed(list(traceback.walk_tb(whole))):
+    for frame, line in reversed(list(traceback.walk_tb(original))):
         if shortened is not None or _is_users(frame):
             shortened = TracebackType(shortened, frame, frame.f_lasti, line)
     return shortened

@@ -1,4 +1,4 @@
-"""Look at what is installed and what the machine has, and say what to do about what is missing."""
+"""Checks of ``bandits doctor``: packages, cores, kernels and solvers, with a remedy for each problem."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from ..text.tables import print_table
 
 _PACKAGES = ("numpy", "scipy", "numba", "cvxpy", "ray", "pandas", "pyarrow", "matplotlib", "typer", "rich")
 _OPTIONAL = {"ray": "--backend ray needs it: pip install ray (there is none for Intel Macs or Python 3.15)"}
-if sys.version_info >= (3, 15):  # its solver OSQP has no wheels there
+if sys.version_info >= (3, 15):  # cvxpy's solver OSQP has no wheels there
     _OPTIONAL["cvxpy"] = "constrained diffusion sampling needs it: pip install cvxpy"
 
 
@@ -33,7 +33,7 @@ def examine() -> list[dict[str, Any]]:
 
 
 def check(name: str, found: str, ok: bool, remedy: str = "", *, required: bool = True) -> dict[str, Any]:
-    """The record of one check; ``found`` is what the machine has."""
+    """Return the record of one check; ``found`` is what the machine has."""
     return {"name": name, "found": found, "ok": ok, "required": required, "remedy": "" if ok else remedy}
 
 
@@ -42,7 +42,7 @@ def _python() -> dict[str, Any]:
 
 
 def package(name: str, remedy: str, *, required: bool = True) -> dict[str, Any]:
-    """The record of an installed package, or of one that is missing."""
+    """Check whether a package is installed, and record the version."""
     try:
         return check(name, metadata.version(name), True, required=required)
     except metadata.PackageNotFoundError:
@@ -58,8 +58,9 @@ def _kernels() -> dict[str, Any]:
         from ..numerics.streams import Streams
 
         drawn = float(Streams(0, 2).agent.uniform(1)[0])
-    except Exception as error:  # whatever keeps compiled code from running is what the user came to learn
+    except Exception as error:  # report any failure of compiled code
         return check("compiled kernels", f"{type(error).__name__}: {error}", False, "reinstall numba and llvmlite")
+
     from ..numerics.kernel_cache import cache_folder, why_not_kept
     from ..numerics.numba_internals import lost
 
@@ -71,6 +72,7 @@ def _kernels() -> dict[str, Any]:
         return check(
             "compiled kernels", state, False, "make that folder writable, or set NUMBA_CACHE_DIR to another one"
         )
+
     state = f"work, stored in {cache_folder()}"
     return check("compiled kernels", state, 0.0 < drawn < 1.0, "reinstall numba and llvmlite")
 
@@ -78,11 +80,12 @@ def _kernels() -> dict[str, Any]:
 def _solvers() -> dict[str, Any]:
     if "cvxpy" in _OPTIONAL and find_spec("cvxpy") is None:
         return check("convex solvers", "none", False, _OPTIONAL["cvxpy"], required=False)
+
     try:
         cvxpy: Any = import_module("cvxpy")  # most of its functions are not declared for type checkers
         x = cvxpy.Variable()
-        least = cvxpy.Problem(cvxpy.Minimize(x), [x >= 1]).solve()
-        return check("convex solvers", ", ".join(sorted(cvxpy.installed_solvers())), abs(least - 1) < 1e-3)
+        minimum = cvxpy.Problem(cvxpy.Minimize(x), [x >= 1]).solve()
+        return check("convex solvers", ", ".join(sorted(cvxpy.installed_solvers())), abs(minimum - 1) < 1e-3)
     except Exception as error:
         return check("convex solvers", f"{type(error).__name__}: {error}", False, "reinstall cvxpy")
 

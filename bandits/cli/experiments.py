@@ -1,4 +1,4 @@
-"""Experiments as the command line names and changes them."""
+"""Find or declare an experiment from command-line arguments, and apply the options that change it."""
 
 from __future__ import annotations
 
@@ -25,12 +25,13 @@ from .typed_numbers import whole_number
 
 
 def from_options(changes: Changes) -> tuple[Experiment, Changes]:
-    """The experiment that options alone declare, and the options that are still to be applied to it."""
-    needed = {"environment": "'bernoulli(means=[0.3,0.6])'", "agents": "ucb1,imed", "horizon": "1000"}
-    if missing := [f"--{name} {value}" for name, value in needed.items() if getattr(changes, name) in (None, [])]:
+    """Declare an experiment from options alone. Return the experiment and the options that remain to be applied."""
+    examples = {"environment": "'bernoulli(means=[0.3,0.6])'", "agents": "ucb1,imed", "horizon": "1000"}
+    if missing := [f"--{name} {value}" for name, value in examples.items() if getattr(changes, name) in (None, [])]:
         raise UsageError(
             f"name an experiment or a file, as in 'bandits run quickstart', or add options such as {' '.join(missing)}"
         )
+
     environments = _environments(changes.environment)
     declared = Experiment(
         name=environments[0].name,
@@ -41,19 +42,19 @@ def from_options(changes: Changes) -> tuple[Experiment, Changes]:
     return declared, replace(changes, environment=[], agents=[], horizon=None, replications=None)
 
 
-def _environments(lists: Sequence[str], own: Sequence[Spec] = ()) -> list[Spec]:
-    """Return the experiment's environments that the lists name by title, label or name; other names give new ones."""
-    titles = {spec.title for spec in own}
+def _environments(lists: Sequence[str], declared: Sequence[Spec] = ()) -> list[Spec]:
+    """Select declared environments by title, label or name. Any other name specifies a new environment."""
+    titles = {spec.title for spec in declared}
     chosen = []
     for text in names_in(lists, titles):
-        chosen += [spec for spec in own if text in (spec.label, spec.name)] or [read_spec("environment", text)]
+        chosen += [spec for spec in declared if text in (spec.label, spec.name)] or [read_spec("environment", text)]
     return chosen
 
 
 def with_changes(
     declared: Experiment | NeuralExperiment, changes: Changes, settings: Settings
 ) -> tuple[Any, list[str]]:
-    """Apply the options to an experiment. Return it, and remarks for the user."""
+    """Apply the options, and return the changed experiment with notes for the user."""
     if isinstance(declared, NeuralExperiment):
         return _changed_trials(declared, changes, settings)
     return _changed_agents(declared, changes, settings), []
@@ -62,28 +63,34 @@ def with_changes(
 def _changed_agents(declared: Experiment, changes: Changes, settings: Settings) -> Experiment:
     if changes.full:
         raise BadParameter("--full works only with neural experiments; others always run at full size")
-    if neural := changes.typed("model", "images", "text", "keep"):
-        raise BadParameter(f"--{next(iter(neural))} works only with neural experiments")
+    if neural_options := changes.typed("model", "images", "text", "keep"):
+        raise BadParameter(f"--{next(iter(neural_options))} works only with neural experiments")
+
     declared = declared.replace(**changes.typed("release"))
-    declared = declared.smoked() if changes.smoke else declared
+    if changes.smoke:
+        declared = declared.smoked()
     declared = adjust(declared, **changes.typed("horizon", "replications", "seed", "checkpoints", "every"))
+
     if changes.environment:
         environments = _environments(changes.environment, declared.environments)
         agents = [spec for spec in declared.agents if any(map(spec.meets, environments))]
         declared = declared.replace(environments=environments, agents=agents or declared.agents)
     declared = _with_parameters(choose_agents(declared, changes.agents), changes)
+
     flags = {"pulls": changes.pulls, "learners": changes.per_learner, "trace": changes.trace}
     extras = tuple(name for name, wanted in flags.items() if wanted)
-    declared = declared.replace(extras=extras) if extras else declared
-    if late := changes.typed("delay", "batch_every", "missing", "window"):
-        late = {name: _number(value) for name, value in late.items()}
-        declared = declared.replace(environments=[env.late(**late) for env in declared.environments])
+    if extras:
+        declared = declared.replace(extras=extras)
+    if delay_options := changes.typed("delay", "batch_every", "missing", "window"):
+        delay_options = {name: _number(value) for name, value in delay_options.items()}
+        declared = declared.replace(environments=[env.late(**delay_options) for env in declared.environments])
     if changes.log == "summary":
         declared = declared.summarised()
     elif changes.log is not None:
         declared = declared.replace(block=1)
     if changes.shuffle_arms:
         declared = declared.replace(shuffle_arms=True)
+
     _check_gpu_options(declared, settings)
     return declared
 
@@ -109,17 +116,18 @@ def _changed_trials(declared: NeuralExperiment, changes: Changes, settings: Sett
     from ..neural.pipelines.pretrained import remark
     from ..neural.trials.sizes import sized
 
-    usual = Changes()
+    defaults = Changes()
     for name in (field.name for field in fields(Changes)[len(fields(TrialChanges)) :]):
-        if name != "replications" and getattr(changes, name) != getattr(usual, name):
+        if name != "replications" and getattr(changes, name) != getattr(defaults, name):
             refuse_for_neural(name.replace("_", "-"))
     need_torch(f"experiment '{declared.name}'")
+
     if changes.model is not None:
         declared = declared.with_model(changes.model)
     if changes.images is not None and changes.model is None and not declared.takes("images"):
         raise BadParameter("--images needs a pre-trained model here: add --model FOLDER")
 
-    def as_typed(experiment: NeuralExperiment) -> Any:
+    def apply_options(experiment: NeuralExperiment) -> Any:
         for name, path in changes.typed("images", "text").items():
             experiment = experiment.placed(**{name: path})
         return _with_parameters(experiment.replace(**changes.typed("replications", "seed", "keep")), changes)
@@ -130,13 +138,14 @@ def _changed_trials(declared: NeuralExperiment, changes: Changes, settings: Sett
         smoke=changes.smoke,
         full=changes.full,
         pick=lambda experiment: choose_trials(experiment, changes.agents),
-        change=as_typed,
+        change=apply_options,
     )
-    on_the_cpu = None
+
+    cpu_note = None
     if changes.model and declared.takes("weights"):
-        declared.plan()  # a model that does not suit is refused before anything is said about the run
-        on_the_cpu = remark(declared.trials, settings)
-    return declared, [line for line in (note, on_the_cpu) if line is not None]
+        declared.plan()  # reject an unsuitable model before any note is printed
+        cpu_note = remark(declared.trials, settings)
+    return declared, [line for line in (note, cpu_note) if line is not None]
 
 
 def _number(value: Any) -> Any:
@@ -157,15 +166,15 @@ def _with_parameters(declared: Any, changes: Changes) -> Any:
 
 
 def refuse_for_neural(option: str) -> NoReturn:
-    """Say that an option is only for agents on environments."""
+    """Raise `BadParameter` for an option that neural experiments do not support."""
     raise BadParameter(f"--{option} does not work with neural experiments")
 
 
 def find_experiment(name: str) -> Experiment | NeuralExperiment:
-    """A registered experiment, or the one that a file declares.
+    """Return the registered experiment of this name, or the experiment that a file declares.
 
     Raises:
-        UsageError: There is none, or the file declares several.
+        UsageError: There is no such experiment, or the file declares several.
     """
     if Path(name, "run.json").is_file():
         raise UsageError(f"{name} is a run: 'bandits resume {name}' continues it, 'bandits show {name}' prints it")
@@ -176,9 +185,14 @@ def find_experiment(name: str) -> Experiment | NeuralExperiment:
             raise UsageError(f"{name} is neither a .toml nor a .py file: declare the experiment in one of these")
         experiment: Experiment | NeuralExperiment = lookup("experiment", name).target
         return experiment
+
     module = load_plugin(name)
-    own = [entry.target for entry in registered() if entry.origin == module.__name__ and not entry.renamed_to]
-    declared = {id(v): v for v in [*vars(module).values(), *own] if isinstance(v, Experiment | NeuralExperiment)}
+    registered_here = [
+        entry.target for entry in registered() if entry.origin == module.__name__ and not entry.renamed_to
+    ]
+    declared = {
+        id(v): v for v in [*vars(module).values(), *registered_here] if isinstance(v, Experiment | NeuralExperiment)
+    }
     if len(declared) != 1:
         names = ", ".join(sorted(e.name for e in declared.values())) or "none"
         raise UsageError(
@@ -189,17 +203,18 @@ def find_experiment(name: str) -> Experiment | NeuralExperiment:
 
 
 def adjust(experiment: Experiment, **sizes: int) -> Experiment:
-    """The experiment with another horizon, seed, number of replications, or other rounds to record."""
+    """Return the experiment with another horizon, seed, number of replications, or other rounds to record."""
     if {"every", "checkpoints"} <= sizes.keys():
         raise BadParameter("use either --every or --checkpoints, not both")
     return experiment.shortened(**sizes)
 
 
 def parse_assignment(text: str) -> tuple[str, Any]:
-    """Split ``name.param=value``; the value is JSON where it can be, else a word, or a list that has some."""
+    """Split ``name.param=value``. The value is parsed as JSON, or else as a string or a list with unquoted strings."""
     target, equals, typed = text.partition("=")
     if not equals:
         raise BadParameter(f"expected NAME.PARAM=VALUE, such as ucb1.c=2.0, got '{text}'")
+
     value = _number_or_word(typed)
     if isinstance(value, str) and value[:1] == "[" and value.count("[") == 1 and value[-1] == "]" and '"' not in value:
         return target, [_number_or_word(word.strip(" '")) for word in split(value[1:-1])]
@@ -207,7 +222,7 @@ def parse_assignment(text: str) -> tuple[str, Any]:
 
 
 def parse_sweep(text: str) -> tuple[str, Any]:
-    """Like `parse_assignment`, where ``1..30`` stands for these whole numbers, with both ends."""
+    """Parse a sweep like `parse_assignment`, and read ``1..30`` as an inclusive range of integers."""
     target, values = parse_assignment(text)
     if isinstance(values, str) and (ends := re.fullmatch(r"(-?\d{1,18})\.\.(-?\d{1,18})", values.strip())):
         return target, range(int(ends[1]), int(ends[2]) + 1)

@@ -32,7 +32,7 @@ ENDINGS = {".parquet": "parquet", ".tex": "latex", ".md": "markdown"}
 SPREADSHEETS = (".xlsx", ".xls", ".ods")
 PAPER = "paper"  # the table of `Log.table`
 
-TABLES: dict[str, Callable[[Log, int | None, str | None], pd.DataFrame]] = {  # of a log, at a round, for a column
+TABLES: dict[str, Callable[[Log, int | None, str | None], pd.DataFrame]] = {  # arguments: log, round, column
     "summary": lambda log, at, column: summaries.summary(log, at, column=column),
     "compare": lambda log, at, column: pairs.compare(log, at, column=column),
     "best": lambda log, at, column: pairs.best(log, at, column),
@@ -62,7 +62,7 @@ def write_table(
     label: str | None = None,
     math: bool = False,
 ) -> str:
-    """Write a table of a run, and return the path, or without one the text itself.
+    """Write a table of a run and return the path. If ``out`` is None, return the table's text.
 
     The table is `PAPER` or one of `TABLES`, for neural runs of `NEURAL_TABLES`. The last three arguments are for
     `PAPER`: see `Log.table` and `ResultsTable.to_latex`.
@@ -81,6 +81,7 @@ def write_table(
         raise BadParameter(f"--column does not work with the table '{name}'")
     if name != PAPER and (against is not None or math):
         raise BadParameter(f"--against and --math work only with the table '{PAPER}', not with '{name}'")
+
     if name == PAPER:
         results = opened.table(against, at, column=column, label=label)
         if format_ in ("latex", "markdown"):
@@ -90,8 +91,9 @@ def write_table(
         table = table.set_axis([" ".join(head) for head in table.columns], axis="columns").reset_index()
     else:
         if isinstance(opened, Log) and (name, format_) == ("summary", "latex"):
-            column = opened.column(column)  # it prints one column, so the leading one
+            column = opened.column(column)  # the LaTeX summary shows only one column
         table = tables[name](opened, at, column)
+
     if format_ == "parquet":
         return _written(_plain(table).to_parquet(index=False), out)
     if format_ == "latex":
@@ -99,35 +101,37 @@ def write_table(
     return _written(as_csv(table) if format_ == "csv" else as_markdown(table), out)
 
 
-def describe_releases(opened: Log | NeuralLog) -> list[str]:
+def describe_releases(log: Log | NeuralLog) -> list[str]:
     """Return a line for each release that has played the runs, with the setting that gives its numbers again."""
-    releases = sorted({release for folder in opened.folders for release in list_releases(folder.facts())})
+    releases = sorted({release for folder in log.folders for release in list_releases(folder.facts())})
     return [f'To get these numbers with a later bandits, pin the study: release="{release}"' for release in releases]
 
 
-def _comment_on_releases(opened: Log | NeuralLog, format_: str) -> str:
-    return "".join(f"% {line}\n" for line in describe_releases(opened)) if format_ == "latex" else ""
+def _comment_on_releases(log: Log | NeuralLog, format_: str) -> str:
+    return "".join(f"% {line}\n" for line in describe_releases(log)) if format_ == "latex" else ""
 
 
-def choose_format(asked: str | None, out: Path | None) -> str:
-    """The format that was asked for, else that of the file's ending, else CSV."""
+def choose_format(requested: str | None, out: Path | None) -> str:
+    """Return the requested format. The default follows the file's extension, or else is CSV."""
     ending = "" if out is None else out.suffix.lower()
     if out is not None and ending in SPREADSHEETS:
         raise BadParameter(f"cannot write {out.suffix} files; spreadsheets open CSV: --out {out.with_suffix('.csv')}")
-    format_ = asked or ENDINGS.get(ending, "csv")
+    format_ = requested or ENDINGS.get(ending, "csv")
     _check_choice("format", format_, FORMATS)
     if format_ == "parquet" and out is None:
         raise BadParameter("Parquet cannot be printed: give a file with --out FILE.parquet")
     return format_
 
 
-def _check_choice(kind: str, asked: str, known: Sequence[str]) -> None:
-    if asked not in known:
-        raise BadParameter(f"there is no {kind} '{asked}'.{did_you_mean(asked, known)} Choose from: {', '.join(known)}")
+def _check_choice(kind: str, requested: str, known: Sequence[str]) -> None:
+    if requested not in known:
+        raise BadParameter(
+            f"there is no {kind} '{requested}'.{did_you_mean(requested, known)} Choose from: {', '.join(known)}"
+        )
 
 
 def _written(content: str | bytes, out: Path | None) -> str:
-    """Write a file and return its path; without one, return the text itself."""
+    """Write the content to ``out`` and return the path. If ``out`` is None, return the content."""
     if out is None:
         return str(content)
     try:
@@ -142,13 +146,13 @@ def _written(content: str | bytes, out: Path | None) -> str:
 
 
 def _plain(table: pd.DataFrame) -> pd.DataFrame:
-    """Parameters of mixed kinds (numbers, lists, words) as text, which Parquet can hold."""
+    """Convert the columns of parameters to strings, because Parquet cannot store columns of mixed types."""
     mixed = [c for c in table.columns if c.startswith(("environment.", "agent."))]
     return table.assign(**{c: [None if v is None else str(v) for v in table[c]] for c in mixed})
 
 
 def as_csv(table: pd.DataFrame) -> str:
-    """CSV whose text neither steers a terminal nor is taken for a formula by a spreadsheet."""
+    """Format a table as CSV, escaping control characters and text that a spreadsheet would read as a formula."""
     table = _lists_as_text(table)
     text = table.select_dtypes(exclude=["number", "bool"])
     table = table.assign(**{name: text[name].map(csv_cell) for name in text}).rename(columns=csv_cell)
@@ -156,13 +160,13 @@ def as_csv(table: pd.DataFrame) -> str:
 
 
 def _lists_as_text(table: pd.DataFrame) -> pd.DataFrame:
-    """Columns of arrays, such as the pulls of every arm, as JSON; NumPy would leave out all but six of a thousand."""
+    """Encode columns of arrays, such as the pulls of every arm, as JSON. NumPy would abbreviate long arrays."""
     lists = [name for name in table.columns if len(table) and isinstance(table[name].iloc[0], np.ndarray)]
     return table.assign(**{name: [json.dumps(value.tolist()) for value in table[name]] for name in lists})
 
 
 def as_latex(name: str, table: pd.DataFrame) -> str:
-    r"""A tabular for ``\usepackage{booktabs}``: the summary as papers print it, any other table column by column."""
+    r"""Format a table for ``\usepackage{booktabs}``. The summary gets a paper's layout; others keep their columns."""
     if name == "summary" and "ratio" in table.columns:
         return NEEDS_BOOKTABS + _summary_latex(table, str(table.columns[table.columns.get_loc("replications") + 1]))
     head, rows = _as_entries(table, _cell)
@@ -170,12 +174,12 @@ def as_latex(name: str, table: pd.DataFrame) -> str:
 
 
 def as_markdown(table: pd.DataFrame) -> str:
-    """Any table as Markdown, column by column."""
+    """Format a table as Markdown."""
     return markdown_table(*_as_entries(table, _markdown_cell))
 
 
 def _as_entries(table: pd.DataFrame, entry: Callable[[object], str]) -> tuple[list[str], list[list[str]]]:
-    """The heads and the formatted rows of a table for people, without the keys of cells and the sentences."""
+    """Return the headings and the formatted rows of a table, without the columns ``cell`` and ``line``."""
     table = _lists_as_text(table)
     columns = [c for c in table.columns if c not in ("cell", "line")]
     rows = []
@@ -188,10 +192,11 @@ def _as_entries(table: pd.DataFrame, entry: Callable[[object], str]) -> tuple[li
 
 
 def _summary_latex(table: pd.DataFrame, column: str) -> str:
-    bounded = bool(table["ratio"].notna().any())
+    has_bound = bool(table["ratio"].notna().any())
     head = [Entry.of("agent"), Entry.of(f"mean {column}".replace("_", " ")), Entry.whole(r"95\,\% interval", 5.7)]
-    if bounded:
+    if has_bound:
         head.append(Entry.of("ratio to bound"))
+
     groups = []
     for (environment, t), rows in table.groupby(["environment", "t"], sort=False):
         body = []
@@ -203,9 +208,10 @@ def _summary_latex(table: pd.DataFrame, column: str) -> str:
             if row.replications != n:
                 agent += f" ({row.replications} of {units})"
             entries = [Entry.of(agent), _number_entry(mean), _interval_entry(row.low, row.high)]
-            if bounded:
+            if has_bound:
                 entries.append(_number_entry(row.ratio))
             body.append(entries)
+
         title = [*Entry.of(f"{environment}, ").pieces, *Entry.of(f"$T = {t}$, {units}", math=True).pieces]
         groups.append(Group(Entry(title), body))
     return fitted_tabular(head, groups)

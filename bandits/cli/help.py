@@ -39,7 +39,7 @@ class GroupedProgram(TyperGroup):
     """The program, whose help lists the commands by `COMMAND_GROUPS`."""
 
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:
-        """Find the command. For an unknown one, typer would suggest whatever shares some letters with it."""
+        """Find the command, or suggest a close name. Typer's own suggestions are too loose."""
         if args[0] not in self.commands and not args[0].startswith("-"):
             ctx.fail(f"No such command '{args[0]}'.{did_you_mean(args[0], self.commands)}")
         return super().resolve_command(ctx, args)
@@ -48,22 +48,22 @@ class GroupedProgram(TyperGroup):
         """Write a section for each group, with the whole first sentence of each command."""
         width = max(map(len, self.commands))
         for title, names in COMMAND_GROUPS.items():
-            found = [name for name in names.split() if name in self.commands]
-            _write(formatter, title, [(n.ljust(width), self.commands[n].get_short_help_str(200)) for n in found])
+            available = [name for name in names.split() if name in self.commands]
+            _write(formatter, title, [(n.ljust(width), self.commands[n].get_short_help_str(200)) for n in available])
 
 
 class GroupedCommand(Command):
     """A command whose help lists its options by `OPTION_GROUPS`, if it has many."""
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
-        """Read the options. For an unknown one, suggest the `nearest`, and not whatever shares some letters with it."""
+        """Parse the options, and suggest the `nearest` flag for an unknown flag. Typer's suggestions are too loose."""
         try:
             return super().parse_args(ctx, args)
-        except Exception as error:  # its class has no public name
+        except Exception as error:  # typer's error for an unknown option has no public name
             if hasattr(error, "possibilities"):
-                flags = [flag for one in self.get_params(ctx) for flag in one.opts if flag.startswith("--")]
-                meant = nearest(getattr(error, "option_name", ""), flags)
-                error.possibilities = [] if meant is None else [meant]
+                flags = [flag for parameter in self.get_params(ctx) for flag in parameter.opts if flag.startswith("--")]
+                suggestion = nearest(getattr(error, "option_name", ""), flags)
+                error.possibilities = [] if suggestion is None else [suggestion]
             raise
 
     def format_options(self, ctx: Any, formatter: Any) -> None:
@@ -71,7 +71,8 @@ class GroupedCommand(Command):
         if self.name not in _GROUPED:
             super().format_options(ctx, formatter)
             return
-        rows = {one.opts[0]: row for one in self.get_params(ctx) if (row := one.get_help_record(ctx))}
+
+        rows = {parameter.opts[0]: row for parameter in self.get_params(ctx) if (row := parameter.get_help_record(ctx))}
         _write(formatter, "Arguments", [rows.pop(name) for name in list(rows) if not name.startswith("-")])
         for title, flags in OPTION_GROUPS.items():
             _write(formatter, title, [rows.pop(flag) for flag in flags.split() if flag in rows])

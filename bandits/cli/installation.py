@@ -42,6 +42,7 @@ def list_(
     if what is None and not as_json:
         print_overview({group: listed_entries(kind) for group, kind in kinds.items()})
         return
+
     what = what or "all"
     if what != "all" and what not in kinds:
         search = f"To search them: bandits list all {shlex.quote(what)}"
@@ -49,17 +50,19 @@ def list_(
     if name is not None and what != "all" and (entry := find(kinds[what], name)):
         _explain(entry, as_json)
         return
+
     list_kind = entries if as_json else listed_entries  # programs may look for a former name
     groups = {group: list_kind(kind) for group, kind in kinds.items() if what in (group, "all")}
     if name is not None:
         nearest = suggest(name, describe(entry for listed in groups.values() for entry in listed))
-        groups = {group: found for group, listed in groups.items() if (found := matching(listed, name))}
+        groups = {group: matches for group, listed in groups.items() if (matches := matching(listed, name))}
         if not groups:
-            none = "nothing" if what == "all" else f"no {kinds[what]}"
+            subject = "nothing" if what == "all" else f"no {kinds[what]}"
             raise UnknownName(
-                f"{none} has '{name}' in its name, summary or setting.{nearest} 'bandits list {what}' shows all; "
+                f"{subject} has '{name}' in its name, summary or setting.{nearest} 'bandits list {what}' shows all; "
                 "--plugin FILE adds your own."
             )
+
     if as_json:
         print_json({group: [*map(_record, listed)] for group, listed in groups.items()})
         return
@@ -71,21 +74,26 @@ def list_(
 
 
 def _explain(entry: Entry, as_json: bool) -> None:
-    """Print the docstrings of a built-in entry's module and of its class, its parameters and its versions."""
+    """Print an entry's documentation: the docstrings of module (if built in) and class, parameters and versions."""
     documented: list[object] = []
     defaults = {}
     if entry.origin.startswith("bandits."):
         documented.append(sys.modules.get(entry.origin))
     if inspect.isclass(entry.target):
         documented.append(entry.target)
-        for p in inspect.signature(entry.target).parameters.values():
-            if p.kind is p.KEYWORD_ONLY:
-                defaults[p.name] = "needed" if p.default is p.empty else repr(p.default)
-    text = "\n\n".join(inspect.getdoc(each) or "" for each in documented if each is not None).strip() or entry.summary
+        for parameter in inspect.signature(entry.target).parameters.values():
+            if parameter.kind is parameter.KEYWORD_ONLY:
+                defaults[parameter.name] = "needed" if parameter.default is parameter.empty else repr(parameter.default)
+
+    text = (
+        "\n\n".join(inspect.getdoc(source) or "" for source in documented if source is not None).strip()
+        or entry.summary
+    )
     versions = _describe_versions(entry)
     if as_json:
         print_json(_record(entry) | {"text": text, "parameters": defaults, "versions": versions})
         return
+
     for line in text.splitlines():
         say(line)
     if defaults:
@@ -144,13 +152,18 @@ def bench(
         raise BadParameter("--agents works only with --many-arms or --graphs")
     if graphs:
         _refuse_with("--graphs", {"--only": only, "--many-arms": many_arms, "--neural": neural})
+
     if neural:
         _refuse_with("--neural", {"--only": only, "--many-arms": many_arms, "--horizon": horizon is not None})
         from .benchmark.neural import measure_neural, print_neural_bench
 
         speeds = measure_neural(device=device, replications=replications, repeats=repeats)
-        print_json(speeds) if as_json else print_neural_bench(speeds)
+        if as_json:
+            print_json(speeds)
+        else:
+            print_neural_bench(speeds)
         return
+
     if device != "auto":
         raise BadParameter("--device works only with --neural")
     if graphs:
@@ -159,19 +172,30 @@ def bench(
         costs = measure_graphs(
             names_in(agents), replications=replications or 8, horizon=horizon or 100_000, repeats=repeats
         )
-        print_json(costs) if as_json else print_graphs_bench(costs)
+        if as_json:
+            print_json(costs)
+        else:
+            print_graphs_bench(costs)
         return
+
     if many_arms:
         _refuse_with("--many-arms", {"--only": only, "--replications": replications, "--horizon": horizon})
         from .benchmark.arms import measure_arms, print_arms_bench
 
-        grown = measure_arms(names_in(agents), repeats=repeats)
-        print_json(grown) if as_json else print_arms_bench(grown)
+        timings = measure_arms(names_in(agents), repeats=repeats)
+        if as_json:
+            print_json(timings)
+        else:
+            print_arms_bench(timings)
         return
+
     from .benchmark.rounds import measure, print_bench
 
     rows = measure(only, replications=replications or 1000, horizon=horizon or 10_000, repeats=repeats)
-    print_json(rows) if as_json else print_bench(rows)
+    if as_json:
+        print_json(rows)
+    else:
+        print_bench(rows)
 
 
 def doctor(as_json: AsJson = False) -> None:
@@ -183,13 +207,16 @@ def doctor(as_json: AsJson = False) -> None:
     from .neural_doctor import neural_checks
 
     checks = [*examine(), *neural_checks()]
-    print_json(checks) if as_json else print_checks(checks)
+    if as_json:
+        print_json(checks)
+    else:
+        print_checks(checks)
     if not all(check["ok"] for check in checks if check["required"]):
         raise Exit(1)
 
 
 def _refuse_with(mode: str, options: dict[str, object]) -> None:
-    """Refuse the first of these options that was given, since it does not work in this mode of ``bench``."""
+    """Raise `BadParameter` if any of these options was given: this mode of ``bench`` does not support them."""
     for option, given in options.items():
         if given:
             raise BadParameter(f"{option} does not work with {mode}")

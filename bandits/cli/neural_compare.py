@@ -18,44 +18,49 @@ if TYPE_CHECKING:
     from ..analysis.results.trial_log import NeuralLog
 
 
-def print_search(opened: NeuralLog, most: int | None = None) -> None:
-    """The winner of a search, and a table of its ``most`` best trials; by default of all."""
-    if opened.objectives:
-        _print_front(opened, most)
+def print_search(log: NeuralLog, most: int | None = None) -> None:
+    """Print the winner of a search and a table of the ``most`` best trials, by default of all trials."""
+    if log.objectives:
+        _print_front(log, most)
         return
-    trials = ranking(opened)
-    for line in winner_lines(opened, trials):
+
+    trials = ranking(log)
+    for line in winner_lines(log, trials):
         say(line)
     if trials[:most]:
-        heads, rows = ranking_table(opened, trials[:most])
-        print_table("", heads, rows, right=range(len(heads) - 1))
+        headings, rows = ranking_table(log, trials[:most])
+        print_table("", headings, rows, right=range(len(headings) - 1))
         if len(rows) < len(trials):
             say(f"'bandits show' lists all {len(trials):,} trials.")
         if trials[0].is_best:
-            say(opened.search.get("note") or selection_note(trials[0]))
+            say(log.search.get("note") or selection_note(trials[0]))
 
 
-def _print_front(opened: NeuralLog, most: int | None) -> None:
-    """The whole Pareto front of a search, unless ``most`` is 0, and without ``most`` also the other trials."""
-    trials = scored_trials(opened)
+def _print_front(log: NeuralLog, most: int | None) -> None:
+    """Print the Pareto front of a search. ``most=0`` omits the table; ``most=None`` adds the dominated trials."""
+    trials = scored_trials(log)
     front = [trial for trial in trials if trial.front]
-    for line in front_lines(opened, trials):
+    for line in front_lines(log, trials):
         say(line)
     if most == 0:
         return
-    if shown := trials if most is None else front:
-        heads, rows = front_table(opened, shown)
-        print_table("", heads, rows, right=range(len(heads) - 1))
+
+    shown = trials if most is None else front
+    if shown:
+        headings, rows = front_table(log, shown)
+        print_table("", headings, rows, right=range(len(headings) - 1))
     if len(shown) < len(trials):
         say(f"'bandits show' lists all {len(trials):,} trials.")
     if front:
-        say(opened.search.get("note") or front_note(front))
+        say(log.search.get("note") or front_note(front))
 
 
-def note_on_stopped(opened: NeuralLog, at: int | None) -> str:
-    """A line on the trials that tables leave out, because a search has stopped them; empty if there are none."""
-    if not (left_out := len(opened.trials) - sum(len(variant.trials) for variant in opened.variants(at))):
+def note_on_stopped(log: NeuralLog, at: int | None) -> str:
+    """Return a note on the stopped trials that tables leave out, or an empty string if there are none."""
+    left_out = len(log.trials) - sum(len(variant.trials) for variant in log.variants(at))
+    if not left_out:
         return ""
+
     remedy = "--at STEP includes those that reached that step"
     if at is not None:
         remedy = f"they ended before step {at:,}"
@@ -71,28 +76,30 @@ def print_claim(opened: NeuralLog, comparisons: Sequence[Comparison]) -> None:
 
 
 def print_separated(comparisons: Sequence[Comparison]) -> None:
-    """Print the significant pairs for the headline metric of each task, and count those of other metrics.
+    """Print the significant pairs for the headline metric of each task, and count the pairs of other metrics.
 
     Args:
-        comparisons: Comparisons, those of the most telling metric first.
+        comparisons: Comparisons, ordered by the importance of their metric.
     """
     groups: dict[str, dict[str, list[Comparison]]] = {}
     for pair in comparisons:
         groups.setdefault(pair.task, {}).setdefault(pair.column, []).append(pair)
+
     others: dict[str, list[Comparison]] = {}
     for task, by_metric in groups.items():
-        (metric, pairs), *more = by_metric.items()
+        (metric, pairs), *other_metrics = by_metric.items()
         title = f"{task}, {metric}" if task else metric
         say(f"{title}: {_separated(pairs)}")
         for line in _winners(pairs):
             say(f"  {line}")
-        for name, its_pairs in more:
-            if any(pair.gain for pair in its_pairs):  # else it says the same of every variant
-                others.setdefault(name, []).extend(its_pairs)
+        for name, metric_pairs in other_metrics:
+            if any(pair.gain for pair in metric_pairs):  # skip a metric that is equal for all variants
+                others.setdefault(name, []).extend(metric_pairs)
+
     if others:
         say("Other metrics (--column NAME shows their pairs):")
-        for name, its_pairs in others.items():
-            say(f"  {name}: {_separated(its_pairs)}")
+        for name, metric_pairs in others.items():
+            say(f"  {name}: {_separated(metric_pairs)}")
     say(
         f"t tests at alpha = {comparisons[0].alpha:g}, with Holm's correction for the pairs of each metric and task. "
         "Intervals are not corrected. --all prints every pair with its p-value."
@@ -105,12 +112,13 @@ def _separated(pairs: Sequence[Comparison]) -> str:
 
 def _winners(pairs: Sequence[Comparison]) -> list[str]:
     """Describe the significant differences: a line for each pair with a reference, else for each winner."""
-    way = "better" if pairs[0].judged else "lower"
+    relation = "better" if pairs[0].judged else "lower"
     beaten: dict[str, list[str]] = {}
     for pair in pairs:
         if pair.separated:
             gain, low, high = with_error(pair.gain, pair.low, pair.high)
             beaten.setdefault(pair.agent, []).append(f"{pair.other} by {gain} [{low}, {high}]")
+
     if reference_of(pairs) is None:
-        return [f"{agent} is {way} than {'; '.join(others)}" for agent, others in beaten.items()]
-    return [f"{agent} is {way} than {other}" for agent, others in beaten.items() for other in others]
+        return [f"{agent} is {relation} than {'; '.join(others)}" for agent, others in beaten.items()]
+    return [f"{agent} is {relation} than {other}" for agent, others in beaten.items() for other in others]

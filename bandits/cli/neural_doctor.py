@@ -16,16 +16,16 @@ _GIB = 2**30
 
 
 def neural_checks() -> list[dict[str, Any]]:
-    """Records as `bandits.cli.doctor.examine` returns them; none is required."""
+    """Run the checks for neural experiments, all optional, and return a record for each."""
     remedy = f"for neural trials: {install_command('neural')}"
     return [*(package(name, remedy, required=False) for name in _PACKAGES), *_gpus(), _memory(), _weights()]
 
 
 def room(free: float) -> str:
-    """Describe the largest models that fit into so many bytes.
+    """Describe the largest models that fit into ``free`` bytes.
 
-    A model in float32 takes 4 bytes a parameter; a gradient through it, as guided sampling takes, about twice that
-    again for activations, which is a rule of thumb.
+    A float32 model takes 4 bytes per parameter. As a rule of thumb, backpropagation through the model, as in guided
+    sampling, takes another 8 bytes per parameter for activations.
     """
     return (
         f"fits float32 models of {free / 4 / 1e9:.2g} billion parameters, of about {free / 12 / 1e9:.2g} billion with "
@@ -44,20 +44,22 @@ def _gpus() -> list[dict[str, Any]]:
             name = f"{torch.cuda.get_device_name(i)}, {free / _GIB:.1f} of {total / _GIB:.1f} GiB free"
             checks.append(check(f"GPU {i}", f"{name}; {room(free)}", True, required=False))
         return checks
-    seen = _seen_by_driver()
-    if seen and has_torch():
+
+    driver_gpus = _seen_by_driver()
+    if driver_gpus and has_torch():
         remedy = "torch does not see it: install a torch built for CUDA, and check CUDA_VISIBLE_DEVICES"
-        return [check("GPUs", seen, False, remedy, required=False)]
+        return [check("GPUs", driver_gpus, False, remedy, required=False)]
     remedy = "not needed: neural trials run on the CPU"
-    if seen:
+    if driver_gpus:
         remedy = f"for neural trials: {install_command('neural')}"
-    return [check("GPUs", seen or "none", False, remedy, required=False)]
+    return [check("GPUs", driver_gpus or "none", False, remedy, required=False)]
 
 
 def _seen_by_driver() -> str:
     tool = shutil.which("nvidia-smi")
     if tool is None:
         return ""
+
     query = [tool, "--query-gpu=name,memory.total", "--format=csv,noheader"]
     try:
         printed = subprocess.run(query, capture_output=True, text=True, timeout=20, check=False).stdout
@@ -77,10 +79,10 @@ def _memory() -> dict[str, Any]:
 def _weights() -> dict[str, Any]:
     from ..io.store.cache import cache_folder
 
-    lengths = [
+    sizes = [
         path.stat().st_size
         for path in (cache_folder() / "weights").glob("*.safetensors")
         if path.with_suffix(".json").is_file()  # else it is a checkpoint, or a tensor
     ]
-    stored = f"{len(lengths)} stored in {cache_folder()}, {sum(lengths) / 2**20:.1f} MiB"
+    stored = f"{len(sizes)} stored in {cache_folder()}, {sum(sizes) / 2**20:.1f} MiB"
     return check("trained models", stored, True, required=False)

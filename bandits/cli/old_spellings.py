@@ -6,7 +6,7 @@ from typing import Any
 
 from typer.core import TyperCommand
 
-OLD_FLAGS = {  # command and flag: the flag that the help shows, and what stands before its value
+OLD_FLAGS = {  # (command, old flag) -> (current flag, prefix for the value)
     ("run", "--only"): ("--agents", ""),
     ("run", "--agent"): ("--agents", "+"),
     ("tune", "--only"): ("--agents", ""),

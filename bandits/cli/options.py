@@ -1,6 +1,6 @@
 """Options and arguments that several commands share: one name, one meaning, one help text.
 
-A command takes those that belong together as one dataclass, which `signatures.for_typer` spells out.
+A command takes related options as one dataclass, which the module `signatures` expands into separate options.
 """
 
 from __future__ import annotations
@@ -22,19 +22,19 @@ if TYPE_CHECKING:
 
 
 def path(text: str) -> str:
-    """A path or URI as typed; ~ is the home folder, also where the shell has left it, as in ``--out=~/run``."""
+    """Parse a path or URI. Expand ~ even where the shell does not, as in ``--out=~/run``."""
     if not text:
         raise UsageError("the name is empty: give a path or a name. Is a shell variable not set?")
     return os.path.expanduser(text)  # noqa: PTH111 - Path would break URIs, and raises where there is no such user
 
 
 def file(text: str) -> Path:
-    """The path of a local file, with ~ read as `path` reads it."""
+    """Parse the path of a local file, and expand ~."""
     return Path(os.path.expanduser(text))  # noqa: PTH111 - as above
 
 
 def tuning_data(text: str) -> str:
-    """The value of --tune. It is checked as it is read: without one, the option would take the next flag for it."""
+    """Check the value of --tune while parsing, so that the next flag is not mistaken for a missing value."""
     names_instances = "=" in text and not text.startswith("-")
     if names_instances or text[:1].isdecimal():
         return text
@@ -52,7 +52,7 @@ def _load_plugins(files: list[Path]) -> list[Path]:
     return files
 
 
-Plugins = Annotated[  # they are loaded as the option is read, so a command need only name it
+Plugins = Annotated[  # the callback loads the files, so a command only has to declare the option
     list[Path],
     Option(
         "--plugin",
@@ -182,7 +182,7 @@ class Changes(TrialChanges):
     ] = None
 
     def typed(self, *names: str) -> dict[str, Any]:
-        """Return the values of the named options, as far as the user gave them."""
+        """Return the values of the named options, without the options that the user did not give."""
         return {name: value for name in names if (value := getattr(self, name)) is not None}
 
 
@@ -228,7 +228,7 @@ class Display:
     as_json: AsJson = False
 
     def progress(self, declared: Declaration) -> Progress:
-        """A new display of progress on stderr."""
+        """Create a progress display on stderr."""
         from ..scheduler.progress import make_progress
 
         return make_progress(declared.horizon, quiet=self.quiet)

@@ -60,59 +60,67 @@ def show(
     from .neural_compare import print_search
     from .tables import print_judged, print_pivot, print_summary
 
-    whole = selection.load(runs)
-    keeps_instances = as_json or (isinstance(whole, Log) and is_instance_axis(whole.cells, against))
-    opened = selection.of(whole, "none" if keeps_instances else "auto", exact=as_json)
+    full_log = selection.load(runs)
+    keeps_instances = as_json or (isinstance(full_log, Log) and is_instance_axis(full_log.cells, against))
+    log = selection.of(full_log, "none" if keeps_instances else "auto", exact=as_json)
+
     if against is not None:
-        shown = opened if isinstance(opened, Log) else MetricLog(opened, choose_metrics(opened, column), at)
-        column = shown.column(column if shown is opened else None)
+        shown = log if isinstance(log, Log) else MetricLog(log, choose_metrics(log, column), at)
+        column = shown.column(column if shown is log else None)
         pivot = families.pivot(shown, against, at, column=column)
-        _note_stopped(opened, at)
-        _name_damaged(opened)
+        _note_stopped(log, at)
+        _name_damaged(log)
         if as_json:
             print_json(pivot.reset_index().to_dict("records"))
         else:
             print_pivot(pivot, column, at)
-        _print_run_notes(opened, remark if as_json else say)
+        _print_run_notes(log, remark if as_json else say)
         return
+
     if judge is not None:
-        if isinstance(opened, Log):
+        if isinstance(log, Log):
             raise BadParameter("--judge works only with neural runs that kept images (run --keep)")
         from ..neural.picture_metrics import judge_pictures
 
-        scores = judge_pictures(opened, judge)
-        _name_damaged(opened)
-        print_json(scores.to_dict("records")) if as_json else print_judged(scores)
+        scores = judge_pictures(log, judge)
+        _name_damaged(log)
+        if as_json:
+            print_json(scores.to_dict("records"))
+        else:
+            print_judged(scores)
         return
+
     if best is None and by is not None:
         raise BadParameter("--for-each works only with --best METRIC")
-    if best is not None and isinstance(opened, Log):
+    if best is not None and isinstance(log, Log):
         raise BadParameter("--best works only with neural runs; 'bandits compare' shows the best agent")
     if best is not None and column is not None:
         raise BadParameter("--column does not work with --best METRIC, which shows that metric")
-    if isinstance(opened, Log):
-        summary = rows = summary_rows(opened, at, column=column)
+
+    if isinstance(log, Log):
+        summary = rows = summary_rows(log, at, column=column)
     elif best is None:
-        summary = opened.summary(at, metric=column)
+        summary = log.summary(at, metric=column)
         rows = summary.to_dict("records")
     else:
         for_each = names_in([by]) if by else ()
-        summary = opened.best(best, for_each, at)
+        summary = log.best(best, for_each, at)
         rows = summary.to_dict("records")
-    _name_damaged(opened)
-    _note_stopped(opened, at)
+
+    _name_damaged(log)
+    _note_stopped(log, at)
     if as_json:
-        _note_missing_intervals(opened)
+        _note_missing_intervals(log)
         print_json(rows)
     else:
-        if not isinstance(opened, Log) and opened.search and (at, column, best) == (None, None, None):
-            print_search(opened)
+        if not isinstance(log, Log) and log.search and (at, column, best) == (None, None, None):
+            print_search(log)
             if not rows:
                 return
-        print_summary(opened, summary, column, at, over="none")
+        print_summary(log, summary, column, at, over="none")
         if not any(row["replications"] for row in rows):
-            remark(f"note: {opened.why_empty()}")
-    _print_run_notes(opened, remark if as_json else say)
+            remark(f"note: {log.why_empty()}")
+    _print_run_notes(log, remark if as_json else say)
 
 
 def compare(
@@ -145,20 +153,22 @@ def compare(
     from .neural_compare import print_claim, print_search, print_separated
     from .tables import print_comparisons, print_verdicts
 
-    opened = selection.load(runs)
-    chosen = selection.of(opened, "none" if as_json else "auto", exact=as_json or reference is not None)
+    log = selection.load(runs)
+    chosen = selection.of(log, "none" if as_json else "auto", exact=as_json or reference is not None)
+
     if not isinstance(chosen, Log):
         if chosen.search and not as_json and at is None:
             print_search(chosen, most=0)
         _note_stopped(chosen, at)
-        if "space" in chosen.search and not as_json and all(facts.replications == 1 for facts in chosen.trials):
+        if "space" in chosen.search and not as_json and all(info.replications == 1 for info in chosen.trials):
             remedy = "Run the best ones again, or use --by 'asha(replications=4)'."
             if chosen.objectives:
                 remedy = "'bandits show' has the options that run the front again."
             say(f"No test: each trial has one replication. {remedy}")
             return
+
         pairs = chosen.comparisons(column, at, against=reference, alpha=alpha)
-        _name_damaged(opened)
+        _name_damaged(log)
         if as_json:
             print_json({"pairs": [pair.as_row() for pair in pairs]})
         elif all_pairs:
@@ -168,24 +178,27 @@ def compare(
                 print_claim(chosen, pairs)
             print_separated(pairs)
         return
+
     if reference is not None:
         raise BadParameter("--reference works only with neural runs; for agents, use --agents")
-    only_answers = len(answering(chosen)) == len(chosen.cells)  # their regret says little: they look for an arm
-    if column is None and only_answers:
+    is_pure_exploration = len(answering(chosen)) == len(chosen.cells)  # then regret says little
+    if column is None and is_pure_exploration:
         column = "samples"
     column = chosen.column(column)
-    most = None if all_pairs or as_json else MANY_PAIRS
-    pairs = chosen.comparisons(at, column=column, alpha=alpha, most=most)
-    paired = len({facts.noise for facts in chosen.cells}) == 1
+
+    max_pairs = None if all_pairs or as_json else MANY_PAIRS
+    pairs = chosen.comparisons(at, column=column, alpha=alpha, most=max_pairs)
+    paired = len({info.noise for info in chosen.cells}) == 1
     best = chosen.best(at, column) if paired else None
     try:
-        verdicts = opened.verdicts()
+        verdicts = log.verdicts()
     except NotLogged as error:  # a damaged part was skipped
         verdicts = None
         remark(f"no sequential test: {error}")
+
     _note_missing_intervals(chosen)
-    _print_run_notes(opened, remark)
-    _name_damaged(opened)
+    _print_run_notes(log, remark)
+    _name_damaged(log)
     if as_json:
         tables = {"best": best, "sequential": verdicts}
         records = {key: None if table is None else table.to_dict("records") for key, table in tables.items()}
@@ -234,22 +247,28 @@ def export(
 
     out = None if str(out) == "-" else out
     table = table or ("summary" if against is None else PAPER)
-    of_parameter = [text for text in label if against is not None and text.startswith(f"{against}=")]
-    heading = of_parameter[-1].partition("=")[2] if of_parameter else None
+    parameter_labels = [text for text in label if against is not None and text.startswith(f"{against}=")]
+    heading = parameter_labels[-1].partition("=")[2] if parameter_labels else None
+
     exact = table != PAPER and choose_format(format_, out) in ("csv", "parquet")
-    opened = selection.of(
-        selection.load(runs), labels=[text for text in label if text not in of_parameter], exact=exact
+    log = selection.of(
+        selection.load(runs), labels=[text for text in label if text not in parameter_labels], exact=exact
     )
-    written = write_table(opened, table, format_, out, at, column, against=against, label=heading, math=math)
+    written = write_table(log, table, format_, out, at, column, against=against, label=heading, math=math)
+
     if table in (PAPER, "summary", "compare", "best"):
-        _note_missing_intervals(opened)
+        _note_missing_intervals(log)
     if table != "log":
-        _note_stopped(opened, at)
-    _name_damaged(opened)
-    _print_run_notes(opened, remark)
-    for line in describe_releases(opened) if out else ():
-        remark(line)
-    hand_over(written) if out is None else say(written)
+        _note_stopped(log, at)
+    _name_damaged(log)
+    _print_run_notes(log, remark)
+    if out:
+        for line in describe_releases(log):
+            remark(line)
+    if out is None:
+        hand_over(written)
+    else:
+        say(written)
 
 
 def plot(
@@ -310,25 +329,28 @@ def plot(
     choices |= {"math": math or None, "bound": False if no_bound else None, "over": selection.over}
     choices |= {"xlabel": xlabel, "ylabel": ylabel, "share": share}
     choices |= {"xlim": parse_limits("--xlim", xlim), "ylim": parse_limits("--ylim", ylim)}
-    if kind in (["overview"], ["pictures"], ["answer"]):  # one figure; its file is named as it was asked for
+
+    if kind in (["overview"], ["pictures"], ["answer"]):  # a single figure, whose file is named after the kind
         options = (*choices.values(), width)
         if any(value not in (None, "auto") for value in options):
             raise BadParameter(f"--kind {kind[0]} takes no option but --out, --agents, --label and --style")
-        opened = selection.of(selection.load([run]), labels=label)
-        say(save_overview(opened, run, out, name=kind[0], style=style))
-        _name_damaged(opened)
+        log = selection.of(selection.load([run]), labels=label)
+        say(save_overview(log, run, out, name=kind[0], style=style))
+        _name_damaged(log)
         return
-    opened = load_quietly(run, selection.skip_damaged)
-    if selection.over and not isinstance(opened, Log):
+
+    log = load_quietly(run, selection.skip_damaged)
+    if selection.over and not isinstance(log, Log):
         raise BadParameter("--over does not work with neural runs")
-    _note_stopped(opened, at)
+    _note_stopped(log, at)
     choices |= {
-        "agents": selection.names(opened if isinstance(opened, Log) else None),
-        "labels": parse_labels(label, opened, selection.over or "auto") or None,
+        "agents": selection.names(log if isinstance(log, Log) else None),
+        "labels": parse_labels(label, log, selection.over or "auto") or None,
     }
-    drawn, left_out = save_kinds(opened, run, kind, out, style=style, width=width, **choices)
-    _name_damaged(opened)
-    _print_run_notes(opened, remark)
+
+    drawn, left_out = save_kinds(log, run, kind, out, style=style, width=width, **choices)
+    _name_damaged(log)
+    _print_run_notes(log, remark)
     for figure in drawn:
         say(figure.path)
         if style != "default":
@@ -347,10 +369,10 @@ def report(runs: RunPaths, skip_damaged: SkipDamaged = False, over: Over = None)
     from ..analysis.report.write import write_report_of
     from ..analysis.results.log import load
 
-    opened = load(runs, skip_damaged=skip_damaged)
-    written = write_report_of(opened, " ".join(runs), over=over or "auto")
-    _name_damaged(opened)
-    _print_run_notes(opened, remark)
+    log = load(runs, skip_damaged=skip_damaged)
+    written = write_report_of(log, " ".join(runs), over=over or "auto")
+    _name_damaged(log)
+    _print_run_notes(log, remark)
     say(written)
 
 
@@ -398,6 +420,6 @@ def _print_run_notes(log: Log | NeuralLog, write: Callable[[str], None]) -> None
 
 
 def _name_damaged(log: Log | NeuralLog) -> None:
-    """Say on stderr which files were skipped; a log knows once it has been read."""
+    """List the skipped files on stderr. Call this after reading the log, which is when damage is detected."""
     for name in log.damaged:
         remark(f"skipped, damaged: {name}")

@@ -22,7 +22,7 @@ from .options import Display
 
 
 def say_left_out(finished: Run) -> None:
-    """Say why agents are missing in the table, for a user who named them and saw no progress."""
+    """Explain why requested agents are missing from the table. Call this if no progress display has done so."""
     for line in left_out_lines([LeftOut(**pair) for pair in RunFolder.open(finished.place).facts()["left_out"]]):
         remark(line)
 
@@ -34,23 +34,24 @@ def conclude(
     more: Mapping[str, Any] | None = None,
     figures: Callable[[Any], Iterable[tuple[str, Any]]] | None = None,
 ) -> None:
-    """Print what came out and where it lies; exit 1 if a cell failed or the cluster was lost, 130 after Ctrl-C.
+    """Print the results and their paths. Exit with 1 if a cell failed or the cluster was lost, with 130 after Ctrl-C.
 
     Args:
-        finished: The run.
+        finished: The run that has ended.
         display: Whether to write a report, and whether to print JSON.
-        remedy: The command that continues a run that has not ended well; by default, `bandits resume`.
+        remedy: The command that continues a failed or interrupted run; by default, `bandits resume`.
         more: Further keys of the JSON.
         figures: The figures that the experiment declares: see `Experiment`.
     """
-    facts = RunFolder.open(finished.place).facts()
-    is_search = "tuned" in facts
-    looks = " --until-separated" if "sequential" in facts else ""
+    metadata = RunFolder.open(finished.place).facts()
+    is_search = "tuned" in metadata
+    sequential_flag = " --until-separated" if "sequential" in metadata else ""
     if finished.tunes is not None:
         remedy = f"the same command, with --out {shlex.quote(finished.tunes)}"
         remark("no setting is chosen yet: the tuning has not ended well")
         display = replace(display, report=False)
-    remedy = remedy or f"bandits resume {shlex.quote(finished.place)}{looks}"
+    remedy = remedy or f"bandits resume {shlex.quote(finished.place)}{sequential_flag}"
+
     if finished.lost is not None:
         remark(f"error: {finished.lost}; finished parts are kept. Continue with: {remedy}")
     elif finished.interrupted:
@@ -60,28 +61,31 @@ def conclude(
     elif not finished.interrupted:
         for line in run_notes(RunFolder(finished.place)):
             remark(line)
+
     report = None
     if display.report and not finished.interrupted:
         from ..analysis.report import write_report
 
         report = write_report(finished.place)
-    drawn = []
+    figure_files = []
     if figures is not None and not finished.interrupted and not finished.failures:
         from ..analysis.plots.files import save_declared
 
-        drawn = save_declared(finished.place, figures)
+        figure_files = save_declared(finished.place, figures)
+
     if display.as_json:
         summary = _facts(finished)
-        if "tuning" in facts:
-            summary["tuning"] = facts["tuning"]
-        if drawn:
-            summary["figures"] = drawn
+        if "tuning" in metadata:
+            summary["tuning"] = metadata["tuning"]
+        if figure_files:
+            summary["figures"] = figure_files
         print_json(summary | dict(more or {}))
     else:
-        for file in drawn:
+        for file in figure_files:
             say(f"figure  {file}")
         if report is not None:
             say(f"report  {report}")
+
     if not finished.interrupted:
         _name_outdated_figures(finished.place)
     if finished.failures:
@@ -92,76 +96,78 @@ def conclude(
         raise typer.Exit(1)
 
 
-def _print_results(finished: Run, *, is_search: bool) -> None:
+def _print_results(run: Run, *, is_search: bool) -> None:
     """Print the tables of a run or a search, and its path."""
     if is_search:
-        _print_search(finished.place)
+        _print_search(run.place)
     else:
-        _print_tables(finished.place)
-    for line in run_notes(RunFolder(finished.place)):
+        _print_tables(run.place)
+    for line in run_notes(RunFolder(run.place)):
         say(line)
-    say(f"run     {finished.place}  ({finished.wall_s:.1f} s)")
+    say(f"run     {run.place}  ({run.wall_s:.1f} s)")
     if not is_search:
-        say(f"log     {finished.place}/log/  (Parquet)")
+        say(f"log     {run.place}/log/  (Parquet)")
 
 
-def _name_outdated_figures(place: str) -> None:
+def _name_outdated_figures(run_path: str) -> None:
     """Say which of the run's report and figures are older than its results."""
-    folder = Path(place)
-    drawn = [file for file in (folder / "report.html", *sorted(folder.glob("figures/*"))) if file.is_file()]
-    if not drawn:
+    folder = Path(run_path)
+    figure_files = [file for file in (folder / "report.html", *sorted(folder.glob("figures/*"))) if file.is_file()]
+    if not figure_files:
         return
-    changed = max((path.stat().st_mtime for path in (folder / "log", *folder.glob("log/*"))), default=0.0)
-    if old := [str(file) for file in drawn if file.stat().st_mtime < changed]:
+
+    log_mtime = max((path.stat().st_mtime for path in (folder / "log", *folder.glob("log/*"))), default=0.0)
+    if old := [str(file) for file in figure_files if file.stat().st_mtime < log_mtime]:
         remark(f"older than these results: {some(old, 'and')}. 'bandits report' and 'bandits plot' draw them again")
 
 
 def _print_tables(path: str) -> None:
-    """Print the summary of a run, with the claim of a neural one and the verdicts of sequential stopping."""
+    """Print the summary of a run, with the claim of a neural run and the verdicts of sequential stopping."""
     from ..analysis.results.log import Log, load
     from .neural_compare import print_claim
     from .tables import print_summary, print_verdicts
 
-    opened = load(path)
-    if not isinstance(opened, Log):
+    log = load(path)
+    if not isinstance(log, Log):
         with suppress(NotLogged):  # there is nothing to compare
-            print_claim(opened, opened.comparisons())
-    print_summary(opened, opened.summary())
-    if (verdicts := opened.verdicts()) is not None:
+            print_claim(log, log.comparisons())
+    print_summary(log, log.summary())
+    if (verdicts := log.verdicts()) is not None:
         print_verdicts(verdicts)
 
 
-def _print_failures(finished: Run, remedy: str, *, is_search: bool) -> None:
-    """Count the cells that ended well, give the command that continues the run, and list the failures."""
-    undone = {failure.cell for failure in finished.failures} | {*finished.waiting}
-    cells = undone | {cell.key for cell in finished.cells}
+def _print_failures(run: Run, remedy: str, *, is_search: bool) -> None:
+    """Count the successful cells, give the command that continues the run, and list the failures."""
+    incomplete = {failure.cell for failure in run.failures} | {*run.waiting}
+    cells = incomplete | {cell.key for cell in run.cells}
     state = "had no error" if is_search else "are complete"  # a search stops some trials early
-    tally = f"{len(cells - undone)} of {len(cells)} cells {state}"
-    if finished.waiting:
-        tally += f", {len(finished.waiting)} wait for what failed"
-    remark(f"{len(finished.failures)} task(s) failed; {tally}. Fix the cause, then run: {remedy}")
-    for failure in finished.failures:
+    tally = f"{len(cells - incomplete)} of {len(cells)} cells {state}"
+    if run.waiting:
+        tally += f", {len(run.waiting)} wait for what failed"
+
+    remark(f"{len(run.failures)} task(s) failed; {tally}. Fix the cause, then run: {remedy}")
+    for failure in run.failures:
         remark(f"  {failure}")
 
 
 def _print_search(path: str) -> None:
-    """The winner of a search, the best of the others, and where the winner's files are."""
+    """Print the winner of a search, the next best trials, and the folder of the winner's files."""
     from ..analysis.results.trial_log import open_log
     from .neural_compare import print_search
 
-    opened = open_log([RunFolder.open(path)])
-    print_search(opened, most=10)
-    if (best := opened.search.get("best")) and opened.files(best):
+    log = open_log([RunFolder.open(path)])
+    print_search(log, most=10)
+    if (best := log.search.get("best")) and log.files(best):
         say(f"files   {path}/best/")
-    if any(opened.files(cell) for cell in opened.search.get("front", ())):
+    if any(log.files(cell) for cell in log.search.get("front", ())):
         say(f"files   {path}/front/  (a folder for each number)")
 
 
-def _facts(finished: Run) -> dict[str, Any]:
-    """The one object that ``bandits run --json`` ends with."""
-    cells = [{"cell": cell.key, **cell.names} for cell in finished.cells]
-    failures = [asdict(failure) | {"message": str(failure)} for failure in finished.failures]
-    found = {"run": finished.place, "cells": cells, "failures": failures, "wall_s": round(finished.wall_s, 3)}
-    if finished.kept:
-        found["kept"] = list(finished.kept)
-    return found
+def _facts(run: Run) -> dict[str, Any]:
+    """Return the object that ``bandits run --json`` prints at the end."""
+    cells = [{"cell": cell.key, **cell.names} for cell in run.cells]
+    failures = [asdict(failure) | {"message": str(failure)} for failure in run.failures]
+    summary = {"run": run.place, "cells": cells, "failures": failures, "wall_s": round(run.wall_s, 3)}
+    if run.kept:
+        summary["kept"] = list(run.kept)
+    return summary

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class Stopping:
-    """Whether to go on until every pair of agents is settled, and how."""
+    """Options of sequential testing, which adds replications until every pair of agents has a verdict."""
 
     until_separated: Annotated[
         bool,
@@ -47,7 +47,7 @@ class Stopping:
     ] = None
 
     def check(self, declared: Declaration) -> None:
-        """Refuse --until-separated for a neural experiment, and its options without it."""
+        """Refuse --until-separated for a neural experiment, and the other options without --until-separated."""
         from .experiments import refuse_for_neural
 
         if self.until_separated and declared.horizon is None:
@@ -72,7 +72,7 @@ class Moved:
     )
 
     def paths(self) -> dict[str, str]:
-        """The paths that were typed, by name."""
+        """Return the paths that the user gave, by option name."""
         return {name: value for name, value in vars(self).items() if value is not None}
 
 
@@ -141,12 +141,13 @@ def run(
     settings = replace(execution.settings(), debug=pdb)
     with post_mortem(pdb):
         if experiment is not None:
-            found, left = find_experiment(experiment), changes
+            original, pending_changes = find_experiment(experiment), changes
         else:
-            found, left = from_options(changes)
-        declared, remarks = with_changes(found, left, settings)
+            original, pending_changes = from_options(changes)
+        declared, remarks = with_changes(original, pending_changes, settings)
         for line in remarks:
             remark(line)
+
         stopping.check(declared)
         _check_together(declared, stopping, part=part, tune=tune, dry_run=dry_run)
         if part is not None:
@@ -156,6 +157,7 @@ def run(
         if dry_run:
             _say_costs(declared, out, request, display)
             return
+
         if stopping.until_separated:
             from ..runs.until_separated import StoppingRule, start_until_separated
 
@@ -165,6 +167,7 @@ def run(
             finished = tune_and_run(declared, read_tuning(tune), out, request)
         else:
             finished = update(declared, out, request)
+
     if display.quiet and changes.agents:
         say_left_out(finished)
     conclude(finished, display, figures=getattr(declared, "figures", None))
@@ -173,7 +176,7 @@ def run(
 def _check_together(
     declared: Declaration, stopping: Stopping, *, part: str | None, tune: str | None, dry_run: bool
 ) -> None:
-    """Refuse options of ``run`` that exclude each other, or a neural experiment."""
+    """Refuse options of ``run`` that exclude each other, or that a neural experiment does not support."""
     from .experiments import refuse_for_neural
 
     if part is not None:
@@ -211,7 +214,7 @@ def _say_costs(declared: Declaration, out: str | None, request: Request, display
     if out is not None and not request.settings.part and RunFolder(out).is_run():
         missing = preview_update(declared, RunFolder(out), request if display.as_json else replace(request, say=say))
         kept = {"kept": [key for key, replications in missing.items() if not replications]}
-        if declared.horizon is None or not any(missing.values()):  # to time a trial is to train it
+        if declared.horizon is None or not any(missing.values()):  # timing a neural trial would mean training it
             if display.as_json:
                 print_json(kept | {"replications": sum(missing.values())})
             return
@@ -220,6 +223,7 @@ def _say_costs(declared: Declaration, out: str | None, request: Request, display
     if display.as_json:
         print_json(asdict(costs) | kept)
         return
+
     extent = f"{count(costs.cells, 'cell')}, {count(costs.replications, 'replication')} in all"
     if declared.horizon is not None:
         extent += f", {count(declared.horizon, 'round')} each"
@@ -251,11 +255,12 @@ def resume(
     from ..runs import resume as resume_run
     from .run_end import conclude
 
-    _, facts, declared = reopen(folder)
+    _, metadata, declared = reopen(folder)
     settings = replace(execution.settings(), debug=pdb)
     progress = _progress(display, declared, settings)
     stopping.check(declared)
-    if "space" in facts.get("tuned", {}):
+
+    if "space" in metadata.get("tuned", {}):
         from .tune_trials import resume_search
 
         if replications is not None or moved.paths():
@@ -263,13 +268,14 @@ def resume(
                 f"{folder} holds a search, whose replications and paths are fixed: for more trials, repeat its "
                 "command with a larger --budget"
             )
-        resume_search(folder, facts["tuned"], settings, display, batch)
+        resume_search(folder, metadata["tuned"], settings, display, batch)
         return
+
     if stopping.until_separated:
         from ..runs.until_separated import continue_until_separated
 
         if paths := moved.paths():
-            declared.moved(**paths)  # refuses them
+            declared.moved(**paths)  # raises: only neural runs have such paths
         if replications is not None:
             raise BadParameter(
                 "use either --replications or --until-separated, not both; --max-replications sets the limit"
@@ -281,6 +287,7 @@ def resume(
     else:
         with post_mortem(pdb):
             finished = resume_run(folder, settings, progress(), batch, replications, **moved.paths())
+
     entry = find("experiment", declared.name)  # a run does not store the code of its figures
     conclude(finished, display, figures=getattr(entry and entry.target, "figures", None))
 
@@ -309,6 +316,7 @@ def merge(
     merged = merge_runs(runs, Path(out) if "://" not in out else out, skipped.append)
     for line in skipped:
         remark(line)
+
     parts = count(len(runs) - len(skipped), "part")
     extent = f"{parts}, {merged.replications:,} replications of {len(merged.cells)} cells"
     say(f"run     {merged.place}  ({extent})")

@@ -14,7 +14,11 @@ _BETWEEN = re.compile(r"\s*[\[,]\s*")
 
 
 def search_space(sweeps: Iterable[str]) -> tuple[dict[str, Any], dict[str, list[str]]]:
-    """``rank=1..64:log`` and ``v=[3.9,3.10]`` as `search` takes them; and each list's values as typed."""
+    """Parse sweeps such as ``rank=1..64:log`` and ``v=[3.9,3.10]``.
+
+    Returns:
+        The search space for `search`, and the original text of each list's values, in which 3.10 is not 3.1.
+    """
     space: dict[str, Any] = {}
     typed: dict[str, list[str]] = {}
     for sweep in sweeps:
@@ -32,14 +36,15 @@ def search_space(sweeps: Iterable[str]) -> tuple[dict[str, Any], dict[str, list[
 
 
 def _as_typed(text: str, n: int) -> list[str]:
-    """The n items of a list, of JSON or of words, without their quotation marks."""
+    """Return the original text of the n items of a list, without quotation marks. The list need not be JSON."""
     try:
         json.loads(text)
     except (ValueError, RecursionError):
         return [word.strip(" '") for word in text[1:-1].split(",")]
+
     items: list[str] = []
     end = 0
-    while len(items) < n and (between := _BETWEEN.match(text, end)):
-        value, end = json.JSONDecoder().raw_decode(text, between.end())
-        items.append(value if isinstance(value, str) else text[between.end() : end])
+    while len(items) < n and (separator := _BETWEEN.match(text, end)):
+        value, end = json.JSONDecoder().raw_decode(text, separator.end())
+        items.append(value if isinstance(value, str) else text[separator.end() : end])
     return items

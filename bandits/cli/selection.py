@@ -59,14 +59,14 @@ class Selection:
     over: Over = None
 
     def load(self, runs: list[str]) -> Any:
-        """The whole log of one run, or of several as one."""
+        """Load the full log of a run, or the combined log of several runs."""
         from ..analysis.results.log import load
 
         return load(runs, skip_damaged=self.skip_damaged)
 
     def names(self, log: Log | None = None) -> list[str] | None:
-        """Names of the agents of a log, or of trials; None for all."""
-        titles = () if log is None else {facts.agent for facts in log.cells}
+        """Return the names of the selected agents or trials, or None if all are selected."""
+        titles = () if log is None else {info.agent for info in log.cells}
         return names_in([text for text in self.agents if text], titles) or None
 
     def of(
@@ -79,6 +79,7 @@ class Selection:
             over = self.over or default_over
             shown = log._view(over, self.environment or None, parse_labels(labels, log, over) or None, exact=exact)
             return shown.select(self.names(log))
+
         for flag, value in (("--environment", self.environment), ("--over", self.over)):
             if value:
                 raise BadParameter(f"{flag} does not work with neural runs")
@@ -104,9 +105,11 @@ def parse_labels(typed: Sequence[str], log: Log | NeuralLog, over: str) -> dict[
 
     if not typed:
         return {}
+
     view = log if isinstance(log, Log) else log._view_all()
     cells = (*view._round_labels().cells, *view._view(over, None).cells)
-    known = {name for facts in cells for kind in ("agent", "environment") for name in facts.list_names(kind)}
+    known = {name for info in cells for kind in ("agent", "environment") for name in info.list_names(kind)}
+
     labels = {}
     for text in typed:
         if "=" not in text:

@@ -18,7 +18,8 @@ def for_typer(command: Callable[..., None]) -> Callable[..., None]:
     groups: dict[str, Any] = {}
     options: list[Parameter] = []
     for name, parameter in signature(command, eval_str=True).parameters.items():
-        if is_dataclass(group := parameter.annotation):
+        group = parameter.annotation
+        if is_dataclass(group):
             groups[name] = group
             types = get_type_hints(group, include_extras=True)
             options += [_option(field, types[field], default) for field, default in vars(groups[name]()).items()]
@@ -37,7 +38,7 @@ def for_typer(command: Callable[..., None]) -> Callable[..., None]:
 
 
 def _option(name: str, annotation: Any, default: Any) -> Parameter:
-    """A parameter of the form ``name: Annotated[kind, typer.Option(...)]``; `whole_number` reads it if it is an int."""
+    """Build the parameter ``name: Annotated[kind, typer.Option(...)]``. Integers are parsed by `whole_number`."""
     kind, option = get_args(annotation)
     if int in (kind, *get_args(kind)) and isinstance(option, OptionInfo):
         flag = "--" + name.strip("_").replace("_", "-")

@@ -1,6 +1,6 @@
 """Commands of the applications: ``abtest``, ``choose``, ``clicks``, ``bound``, ``failures``, ``predict``.
 
-The studies lie below `cli`. Each gives its result as plain data for ``--json``, and as lines and tables for people.
+The layers below compute the results, as plain data for ``--json`` and as lines and tables for the terminal.
 """
 
 from __future__ import annotations
@@ -53,13 +53,13 @@ class Playing:
     as_json: AsJson = False
 
     def specs(self) -> list[Spec] | None:
-        """The agents that were named, or None."""
+        """Return the agents of --agents, or None if there are none."""
         from .agent_names import read_agents
 
         return read_agents([text for text in self.agents if text]) or None
 
     def play(self, experiment: Experiment) -> tuple[str, Log]:
-        """The path of the run, and its log. If something fails, the command ends as `bandits run` does."""
+        """Run an experiment and return the run's path and log. On failure, exit as `bandits run` does."""
         from ..analysis.results.log import load_regret
         from ..runs import start
         from .run_end import conclude, say_left_out
@@ -76,19 +76,25 @@ class Playing:
 
 
 def _print(data: dict[str, Any], parts: Parts, as_json: bool) -> None:
-    """Not by `print_json`: scripts read Infinity where no number of replications would separate two agents."""
-    hand_over(json.dumps(data)) if as_json else print_parts(parts)
+    """Print a result as JSON or as text.
+
+    Unlike `print_json`, this keeps Infinity, which tells scripts that no number of replications separates two agents.
+    """
+    if as_json:
+        hand_over(json.dumps(data))
+    else:
+        print_parts(parts)
 
 
 def _columns(text: str | None) -> list[str] | None:
-    """Names of columns, which commas separate."""
+    """Split a comma-separated list of column names."""
     if text is None:
         return None
     return [name.strip() for name in text.split(",")]
 
 
 def _roles(text: str | None) -> dict[str, str]:
-    """Names of columns by their role, from ``variant=page,conversions=bought``."""
+    """Parse a text such as ``variant=page,conversions=bought`` into column names by role."""
     pairs = [pair.partition("=") for pair in text.split(",")] if text else []
     if not all(name.strip() for _, _, name in pairs):
         raise BadParameter(f"--columns is ROLE=COLUMN, such as variant=page,conversions=bought; got '{text}'")
@@ -172,6 +178,7 @@ def abtest(
         )
         _print(verdict.as_dict(), verdict.parts(), as_json)
         return
+
     if rates is None or daily_visitors is None or days is None:
         raise BadParameter(
             "name a file with the results of a test, or plan one with --rates, --daily-visitors and --days"
@@ -262,12 +269,14 @@ def clicks(
         seed=playing.seed,
         reading=Reading(_roles(columns), goal),
     )
-    if not playing.as_json:  # how the arms did needs no policy, so nobody waits for it
+
+    if not playing.as_json:  # the arms' results need no simulation, so print them first
         design = [study.about["design"]["words"]] if "design" in study.about else []
         print_parts([*design, *study.result(None).arm_parts()])
     run = log = None
     if study.experiment is not None:
         run, log = playing.play(study.experiment)
+
     result = study.result(log)
     parts = [*result.policy_parts()]
     if run:
@@ -312,11 +321,13 @@ def bound(
     """
     from ..theory.instance_bound import InstanceBound
 
-    reading = {"directed": directed or None, "weights": weights, "self_loops": self_loops}
-    given = {name: value for name, value in reading.items() if value is not None}
+    graph_options = {"directed": directed or None, "weights": weights, "self_loops": self_loops}
+    given = {name: value for name, value in graph_options.items() if value is not None}
     if graph is not None:
-        world = _on_graph(graph, means, sigma, given)
-        result = InstanceBound(world.means.tolist(), world.graphs[0], program, horizon, world.problem.arm_names)
+        environment = _on_graph(graph, means, sigma, given)
+        result = InstanceBound(
+            environment.means.tolist(), environment.graphs[0], program, horizon, environment.problem.arm_names
+        )
     elif given:
         raise BadParameter(f"--{next(iter(given)).replace('_', '-')} works only with --graph")
     else:
@@ -325,8 +336,8 @@ def bound(
     _print(for_json(result.as_json()), result.parts(), as_json)
 
 
-def _on_graph(graph: str, means: str, sigma: str, reading: dict[str, Any]) -> Any:
-    """Build the environment whose bound is asked for; ``reading`` has its parameters that say how to read the graph."""
+def _on_graph(graph: str, means: str, sigma: str, graph_options: dict[str, Any]) -> Any:
+    """Build the environment for ``bound --graph``. ``graph_options`` say how to read the graph."""
     from ..io.tables.matrices import names_file
     from ..numerics.streams import Streams
     from ..simulation.specs import environment
@@ -336,7 +347,9 @@ def _on_graph(graph: str, means: str, sigma: str, reading: dict[str, Any]) -> An
     except ValueError:
         raise BadParameter(f"--sigma must be one number beside --graph, got '{sigma:.80}'") from None
     values = means if names_file(means) else read_means(means)
-    return environment("gaussian_side_observations", graph=graph, means=values, sigma=level, **reading).build(Streams())
+    return environment("gaussian_side_observations", graph=graph, means=values, sigma=level, **graph_options).build(
+        Streams()
+    )
 
 
 def failures(
@@ -395,6 +408,7 @@ def predict(
             out.write_text(as_csv(result.frame), encoding="utf-8")
         except OSError as error:
             raise RunFolderError(f"cannot write {out}: {error.strerror}. Choose another --out.") from error
+
     _print(result.as_json(), result.lines, as_json)
     if out is not None and not as_json:
         if result.predicted is None:

@@ -26,30 +26,31 @@ if TYPE_CHECKING:
     from ..analysis.results.trial_log import NeuralLog
     from ..runs import Finding
 
-WIDTH = 110  # letters in a line of a table of trials
-MOST_ROWS = 20  # printed of an environment with many agents
-MOST_PAIRS = 10  # an environment with more has only the pairs of its best agent printed
-MOST_METRICS = 8  # a run with more, over all its tasks, has only the most telling printed
+WIDTH = 110  # characters per line in a table of trials
+MOST_ROWS = 20  # rows printed per environment
+MOST_PAIRS = 10  # with more pairs in an environment, only the best agent's pairs are printed
+MOST_METRICS = 8  # with more metrics over all tasks, only the most important metrics are printed
 
 
 def print_summary(
     opened: Log | NeuralLog, summary: Any, column: str | None = None, at: int | None = None, *, over: str = "auto"
 ) -> None:
-    """Print a column, or its own metric: a table for each environment, the best agent first. Of a neural run: metrics.
+    """Print a table for each environment, with the best agent first. For a neural run, print the metrics.
 
-    Instances are first averaged as `Log.over` does.
+    ``column`` defaults to the environment's own metric. Instances are first averaged as `Log.over` does.
     """
     if isinstance(opened, Log):
-        if (families := opened._view(over, None)) is not opened:
+        families = opened._view(over, None)
+        if families is not opened:
             opened = families
             summary = summary_rows(opened, at, column=column)
-        if column is None and any(facts.metric for facts in opened.cells):
+        if column is None and any(info.metric for info in opened.cells):
             tables, notes = leading_tables(opened, at)
         else:
             tables, notes = tables_and_notes(opened, summary, opened.column(column))
         if column is None:
             notes += quantity_notes(opened)
-        if any(facts.instances for facts in opened.cells):
+        if any(info.instances for info in opened.cells):
             notes.append("'bandits show RUN --over none' prints each instance.")
         print_parts([*tables, *notes])
     else:
@@ -59,7 +60,7 @@ def print_summary(
 
 
 def print_pivot(pivot: pd.DataFrame, column: str, at: int | None) -> None:
-    """Means by the value of a parameter: a table for each environment."""
+    """Print the means for each value of a parameter, in one table per environment."""
     when = "at the horizon" if at is None else f"at t = {at:,}"
     if "trial" in pivot.index.names:
         when = "at the last step" if at is None else f"at step {at:,}"
@@ -72,52 +73,57 @@ def print_metrics(summary: pd.DataFrame, order: Sequence[str] = (), headline: Se
 
     Args:
         summary: Rows of `NeuralLog.summary`.
-        order: Metrics, the most telling first.
-        headline: Those that are always printed. Where there are many, only they are, and the most telling of each task.
+        order: Metrics, the most important first.
+        headline: Metrics that are always printed. A run with many metrics prints only these and each task's first.
     """
     logged = list(summary["metric"].unique())
     order = [*(name for name in order if name in logged), *(name for name in logged if name not in order)]
     summary = summary.assign(rank=summary["metric"].map(order.index)).sort_values("rank", kind="stable")
     if summary.groupby(["task", "metric"]).ngroups > MOST_METRICS:
-        first = summary["rank"] == summary.groupby("task")["rank"].transform("min")
-        summary = summary[first | summary["metric"].isin(headline)]
-    others = [name for name in order if name not in set(summary["metric"])]
-    short = _shortened(list(summary["trial"].unique()))
-    several = bool((summary["networks"] > 1).any())
-    chosen = "candidates" in summary.columns
+        is_leading = summary["rank"] == summary.groupby("task")["rank"].transform("min")
+        summary = summary[is_leading | summary["metric"].isin(headline)]
+    omitted = [name for name in order if name not in set(summary["metric"])]
+
+    short_labels = _shortened(list(summary["trial"].unique()))
+    has_several_networks = bool((summary["networks"] > 1).any())
+    has_candidates = "candidates" in summary.columns
     for (metric, task), rows in summary[~summary["count"].astype(bool)].groupby(["metric", "task"], sort=False):
         trials = list(rows.itertuples())
         columns = {
-            "trial": [short[row.trial] for row in trials],
+            "trial": [short_labels[row.trial] for row in trials],
             "mean": [number(row.mean) for row in trials],
             "95 % interval": [interval(row.low, row.high) for row in trials],
             "median": [number(row.median) for row in trials],
             "step": [f"{row.step:,}" for row in trials],
             "replications": [f"{row.replications:,}" for row in trials],
         }
-        if several:
+        if has_several_networks:
             columns["networks"] = [str(row.networks) for row in trials]
         columns["s per replication"] = [number(row.seconds, 3) for row in trials]
-        if chosen:
+        if has_candidates:
             columns["chosen as"] = [f"the best of {row.candidates}" for row in trials]
         title = f"{metric}, {task}" if task else str(metric)
         _print_trials(title, list(columns), list(zip(*columns.values(), strict=True)))
+
     for task, rows in summary[summary["count"].astype(bool)].groupby("task", sort=False):
         counts = rows.pivot_table(index="trial", columns="metric", values="mean", sort=False)
-        body = [[short[str(row.Index)], *(count_text(count) for count in row[1:])] for row in counts.itertuples()]
+        body = [
+            [short_labels[str(row.Index)], *(count_text(count) for count in row[1:])] for row in counts.itertuples()
+        ]
         title = f"counts, {task}" if task else "counts"
         _print_trials(title, ["trial", *counts.columns], body)
-    if others:
-        say(f"Other metrics ('bandits show RUN --column NAME' shows them): {', '.join(others)}")
+
+    if omitted:
+        say(f"Other metrics ('bandits show RUN --column NAME' shows them): {', '.join(omitted)}")
     say(interval_note(summary))
 
 
 def print_judged(scores: pd.DataFrame) -> None:
-    """KID or LPIPS of the pictures of each trial, the best first."""
+    """Print the KID or LPIPS of each trial's images, the best trial first."""
     scores = scores.sort_values("mean", kind="stable")
-    short = _shortened(list(scores["trial"]))
+    short_labels = _shortened(list(scores["trial"]))
     body = [
-        [short[row.trial], number(row.mean), interval(row.low, row.high), str(row.pictures)]
+        [short_labels[row.trial], number(row.mean), interval(row.low, row.high), str(row.pictures)]
         for row in scores.itertuples()
     ]
     _print_trials(str(scores["metric"].iloc[0]), ["trial", "mean", "95 % interval", "pictures"], body)
@@ -129,20 +135,22 @@ def print_comparisons(
     """Print each agent's probability of being the best, and a sentence for each pair, grouped by environment.
 
     Args:
-        comparisons: The pairs, those of the best agent first.
+        comparisons: The pairs, beginning with the best agent's pairs.
         best: Rows of `Log.best`, printed by their means.
-        every: Print every pair; else, where they are many, those of the best agent alone.
+        every: Print every pair. If False, a long list is cut to the best agent's pairs.
     """
     by_environment: dict[str, list[Comparison]] = {}
     for pair in comparisons:
         by_environment.setdefault(pair.environment, []).append(pair)
+
     for environment, pairs in by_environment.items():
         separated = sum(pair.separated for pair in pairs)
         hidden = pairs[0].family - len(pairs)
-        of = count(len(pairs), "pair")
+        pairs_text = count(len(pairs), "pair")
         if hidden:
-            of = f"the {of} of {pairs[0].agent}"
-        say(f"{environment}   {separated} of {of} separated at alpha = {pairs[0].alpha:g}")
+            pairs_text = f"the {pairs_text} of {pairs[0].agent}"
+        say(f"{environment}   {separated} of {pairs_text} separated at alpha = {pairs[0].alpha:g}")
+
         if best is not None:
             rows = best[best["environment"] == environment]
             rows = rows.sort_values("mean", ascending=pairs[0].column not in LARGER_IS_BETTER)
@@ -159,14 +167,17 @@ def print_comparisons(
                 "chance of the best mean in %",
             ]
             print_table("", columns, body)
+
         shown = pairs
         if not every and len(pairs) > MOST_PAIRS:
             shown = [pair for pair in pairs if pairs[0].agent in (pair.agent, pair.other)][:MOST_ROWS]
         for pair in shown:
             say(f"  {pair.line}")
-        if hidden := hidden + len(pairs) - len(shown):
+        hidden += len(pairs) - len(shown)
+        if hidden:
             which = "" if len(shown) == MOST_ROWS else f" without {pairs[0].agent}"
             say(f"  {hidden:,} pairs{which} are not shown: --all prints them")
+
     if len(by_environment) == 1:
         family = count(comparisons[0].family, "pair")
     elif comparisons[0].when:
@@ -179,8 +190,9 @@ def print_comparisons(
     say(note)
     if any(pair.pairs and pair.when for pair in comparisons):
         say(CROSSED_NOTE)
-    close = [pair for pair in comparisons if pair.separated and pair.p_holm > pair.alpha / 100]
-    if skewed := [pair for pair in close if pair.replications < pair.enough]:
+
+    borderline = [pair for pair in comparisons if pair.separated and pair.p_holm > pair.alpha / 100]
+    if skewed := [pair for pair in borderline if pair.replications < pair.enough]:
         first = skewed[0]
         enough = math.ceil(max(pair.enough for pair in skewed))
         more = f" and {count(len(skewed) - 1, 'other pair')}" if len(skewed) > 1 else ""
@@ -206,15 +218,16 @@ def print_verdicts(verdicts: pd.DataFrame) -> None:
 
 def print_finding(finding: Finding) -> None:
     """Print the result of verifying one cell."""
-    lacks = ""
+    gaps_note = ""
     if finding.missing:
-        lacks = f"; {count(finding.missing, 'replication')} not run yet"
+        gaps_note = f"; {count(finding.missing, 'replication')} not run yet"
     for line in finding.damage:
         say(f"DAMAGED  {finding.label}: {line}")
+
     if not finding.replications:
-        say(f"EMPTY    {finding.label}: {finding.why or 'nothing to compare'}{lacks}")
+        say(f"EMPTY    {finding.label}: {finding.why or 'nothing to compare'}{gaps_note}")
     elif finding.differing:
-        say(f"DIFFERS  {finding.label}: replications {finding.differing} do not match their log{lacks}")
+        say(f"DIFFERS  {finding.label}: replications {finding.differing} do not match their log{gaps_note}")
         if finding.why:
             say(f"         {finding.why}")
     else:
@@ -222,29 +235,30 @@ def print_finding(finding: Finding) -> None:
         how = near if finding.tolerance else "every bit"
         sample = f"{len(finding.replications) * finding.block:,} of {count(finding.finished, 'replication')}"
         if unsampled := finding.files - finding.sampled_files:
-            lacks += f"; none from {unsampled:,} of {finding.files:,} files (raise --sample)"
-        say(f"same     {finding.label}: {sample}, {how}{lacks}")
+            gaps_note += f"; none from {unsampled:,} of {finding.files:,} files (raise --sample)"
+        say(f"same     {finding.label}: {sample}, {how}{gaps_note}")
 
 
 def _shortened(labels: Sequence[str]) -> dict[str, str]:
-    """Print the parameters that all trials share, and return their labels without these."""
+    """Print the parameters that all trials share, and return the labels without these parameters."""
     rounded = round_labels(labels)
-    short, shared = tell_apart([rounded[label] for label in labels])
+    short_labels, shared = tell_apart([rounded[label] for label in labels])
     for line in shared:
         say(line)
-    return dict(zip(labels, short, strict=True))
+    return dict(zip(labels, short_labels, strict=True))
 
 
 def _print_trials(title: str, columns: Sequence[str], rows: Sequence[Sequence[str]]) -> None:
     """Print a table of trials within `WIDTH` columns; counts that are equal in all rows move into its title."""
     by_column = dict(zip(columns, zip(*rows, strict=True), strict=True))
-    alike = [name for name in ("step", "replications", "networks") if len(set(by_column.get(name, ()))) == 1]
-    facts = "".join(f"   {name} {by_column[name][0]}" for name in alike)
-    first, *others = (name for name in columns if name not in alike)
+    constant_columns = [name for name in ("step", "replications", "networks") if len(set(by_column.get(name, ()))) == 1]
+    title_suffix = "".join(f"   {name} {by_column[name][0]}" for name in constant_columns)
+
+    first, *others = (name for name in columns if name not in constant_columns)
     heads = [one_line(name).replace(" per ", " per\n") for name in others]
-    taken = sum(
+    used_width = sum(
         3 + max(map(len, [*head.split("\n"), *by_column[name]])) for head, name in zip(heads, others, strict=True)
     )
-    labels = [Text(wrapped(one_line(label), max(30, WIDTH - taken))) for label in by_column[first]]
+    labels = [Text(wrapped(one_line(label), max(30, WIDTH - used_width))) for label in by_column[first]]
     body = list(zip(labels, *(by_column[name] for name in others), strict=True))
-    print_table(title + facts, [first, *heads], body)
+    print_table(title + title_suffix, [first, *heads], body)

@@ -12,7 +12,7 @@ from ..text.numbers import number
 
 COLOURS = ["bright_blue", "bright_red", "green", "magenta", "yellow", "cyan", "white", "bright_magenta", "bright_green"]
 _DOTS = np.array([[0x01, 0x08], [0x02, 0x10], [0x04, 0x20], [0x40, 0x80]])  # Unicode's Braille patterns, row by column
-_LABEL = 9  # letters left of the axis
+_LABEL = 9  # characters left of the axis
 
 
 def plot(
@@ -27,10 +27,10 @@ def plot(
     """Draw curves over time from 0 to ``top``; what lies above is cut off.
 
     Args:
-        curves: Rounds and values by name; the later ones are drawn over the earlier.
+        curves: Rounds and values by name; later curves are drawn on top.
         colours: A colour of rich for each name.
         top: Upper end of the axis.
-        width: Letters in a line, axis included.
+        width: Characters per line, axis included.
         height: Lines of curves; two more hold the axis of time.
         log_t: Whether that axis is logarithmic.
     """
@@ -39,6 +39,7 @@ def plot(
     colour = np.full((height, columns), "", dtype=object)
     first = min(t[0] for t, _ in curves.values())
     last = max(t[-1] for t, _ in curves.values())
+
     for name, (t, values) in curves.items():
         x, y = _path(t, values, first, last, columns, log_t)
         level = np.round((1 - y / top) * (4 * height - 1)).astype(np.int64)
@@ -48,14 +49,16 @@ def plot(
                 if 0 <= j < 4 * height:
                     dots[j // 4, i // 2] |= _DOTS[j % 4, i % 2]
                     colour[j // 4, i // 2] = colours[name]
+
     text = Text(no_wrap=True)
     labels = {height - 1: "0", 0: number(top, 3)}
     for row in range(height):
         label = labels.get(row, "")
         text.append(f"{label:>{_LABEL}}│", style="dim")
-        for letter, style in zip(dots[row], colour[row], strict=True):
-            text.append(chr(0x2800 + letter) if letter else " ", style=style)
+        for pattern, style in zip(dots[row], colour[row], strict=True):
+            text.append(chr(0x2800 + pattern) if pattern else " ", style=style)
         text.append("\n")
+
     text.append(" " * _LABEL + "└" + "─" * columns + "\n", style="dim")
     unit = "rounds, log" if log_t else "rounds"
     ends = f"{first:,}", f"{last:,} {unit}"
@@ -66,10 +69,10 @@ def plot(
 def _path(
     t: IntArray, values: FloatArray, first: int, last: int, columns: int, log_t: bool
 ) -> tuple[IntArray, FloatArray]:
-    """Columns of dots that a curve crosses, and its value at each, on straight lines between its points."""
-    at = np.log(t) if log_t else t.astype(np.float64)
+    """Return the dot columns that a curve crosses, and the linearly interpolated value in each column."""
+    point_times = np.log(t) if log_t else t.astype(np.float64)
     low, high = (np.log(first), np.log(last)) if log_t else (float(first), float(last))
     x = np.arange(2 * columns)
-    where = low + (high - low) * x / max(1, x[-1])
-    inside = (where >= at[0] - 1e-9) & (where <= at[-1] + 1e-9)
-    return x[inside], np.interp(where[inside], at, values)
+    dot_times = low + (high - low) * x / max(1, x[-1])
+    inside = (dot_times >= point_times[0] - 1e-9) & (dot_times <= point_times[-1] + 1e-9)
+    return x[inside], np.interp(dot_times[inside], point_times, values)

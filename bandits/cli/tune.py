@@ -99,6 +99,7 @@ def tune(
     metrics = names_in(metric or [])
     goals = _read_goals(goal or [], metrics)
     player = _agent(by) if by else None
+
     if "{" in target or ".py:" in target:  # a command, or a function in a file
         flags = {
             "device": execution.device != "auto",
@@ -112,6 +113,7 @@ def tune(
                 remark(f"warning: --{flag} is ignored: it works only with experiments")
         _search(target, metrics, goals, _required(budget), player, changes, execution, out, display, items)
         return
+
     if items is not None:
         raise BadParameter("--items works only with a command that has {item}, or a function that takes item")
     from ..simulation.experiment import Experiment
@@ -119,18 +121,19 @@ def tune(
     from .tune_agents import tune_agents
     from .tune_trials import tune_experiment
 
-    found = find_experiment(target)
-    if isinstance(found, Experiment):
+    experiment = find_experiment(target)
+    if isinstance(experiment, Experiment):
         if by or goals:
             raise BadParameter("agents are tuned on a grid, by a metric of known direction: leave out --by and --goal")
         if len(metrics) > 1:
             raise BadParameter(f"agents are tuned by one metric, got {len(metrics)}: give --metric one of them")
-        tune_agents(found, target, next(iter(metrics), None), budget, changes, execution, display, out, batch)
+        tune_agents(experiment, target, next(iter(metrics), None), budget, changes, execution, display, out, batch)
         return
+
     if not metrics or len(goals) == 1:
         raise BadParameter("tuning an experiment needs --metric and takes no --goal: its trials declare the direction")
     objectives = dict(zip(metrics, goals, strict=True)) if goals else metrics
-    tune_experiment(found, objectives, _required(budget), player, changes, execution, display, out, batch)
+    tune_experiment(experiment, objectives, _required(budget), player, changes, execution, display, out, batch)
 
 
 def _read_goals(typed: list[str], metrics: list[str]) -> list[Goal]:
@@ -170,7 +173,7 @@ def _search(
     display: Display,
     items: str | None,
 ) -> None:
-    """Search the settings of a command or a function, and print what came out."""
+    """Tune the hyperparameters of a command or a function, and print the result."""
     from ..applications.tuning.command import Command
     from ..applications.tuning.former_folder import is_of_first_format
     from ..applications.tuning.items import lines_in
@@ -182,39 +185,52 @@ def _search(
     from .search_space import search_space
 
     settings = execution.settings()
-    several = metrics if len(metrics) > 1 else []
+    pareto_metrics = metrics if len(metrics) > 1 else []
     metric = next(iter(metrics), None)
     function: Callable[..., Any]
-    function = Command(target, several or metric, settings.task_timeout) if "{" in target else _function(target)
+    if "{" in target:
+        function = Command(target, pareto_metrics or metric, settings.task_timeout)
+    else:
+        function = _function(target)
     for name in ("set_", "agents", "smoke", "full", "model", "images", "text"):
         if getattr(changes, name):
             raise BadParameter(
                 f"--{name.rstrip('_')} works only with experiments. Put a command's fixed arguments into its text"
             )
+
     space, typed = search_space(changes.sweep)
-    parsed: dict[str, dict[str, Any]] = {}  # what JSON makes of the values that a command gets as text
+    parsed: dict[str, dict[str, Any]] = {}  # the parsed values of the texts that a command receives
     if isinstance(function, Command):
         function.check(space, has_items=items is not None)
         if not is_of_first_format(out):
             parsed = {name: dict(zip(texts, space[name], strict=True)) for name, texts in typed.items()}
             space |= typed
-        elif kept := [f"{t} as {v}" for n in typed for t, v in zip(typed[n], space[n], strict=True) if t != str(v)]:
-            remark(f"warning: version 0.2.0 began this search, so the command still gets {kept[0]}")
+        else:
+            reformatted = [
+                f"{text} as {value}"
+                for name in typed
+                for text, value in zip(typed[name], space[name], strict=True)
+                if text != str(value)
+            ]
+            if reformatted:
+                remark(f"warning: version 0.2.0 began this search, so the command still gets {reformatted[0]}")
+
     goal: Any  # one direction, or one for each metric; the result's type follows it
-    if several:
-        goal = dict(zip(several, goals or map(_known_goal, several), strict=True))
+    if pareto_metrics:
+        goal = dict(zip(pareto_metrics, goals or map(_known_goal, pareto_metrics), strict=True))
     else:
         goal = goals[0] if goals else goal_of(metric)
+
     seed = changes.seed or 0
     lines = None if items is None else lines_in(items)
     out = out or time.strftime("results/tune-%Y%m%dT%H%M%SZ", time.gmtime())
     at_once = settings.workers or _choose_width(settings, by, out)
 
-    is_placed = settings.backend in ("pool", "ray") or settings.ray_address or settings.gpus_per_job
-    if isinstance(function, Command):  # it has a process and a time limit of its own
-        scheduled = replace(settings, task_timeout=None) if is_placed else None
+    needs_scheduler = settings.backend in ("pool", "ray") or settings.ray_address or settings.gpus_per_job
+    if isinstance(function, Command):  # a command has a process and a time limit of its own
+        scheduled = replace(settings, task_timeout=None) if needs_scheduler else None
     else:
-        scheduled = settings if is_placed or settings.task_timeout or at_once > 1 else None
+        scheduled = settings if needs_scheduler or settings.task_timeout or at_once > 1 else None
 
     def tell(number: int, attempt: Try | Evaluation) -> None:
         outcome = attempt.outcome if isinstance(attempt, Evaluation) else attempt.error or f"{attempt.value:.6g}"
@@ -258,7 +274,7 @@ def _search(
 
 
 def _choose_width(settings: Settings, by: Spec | None, out: str) -> int:
-    """Return the number of parallel tries without --workers: as the search began, or one for each share of a GPU."""
+    """Return the default number of parallel tries: the stored number of a resumed search, or one per GPU slot."""
     from ..applications.tuning.folder import read_stored_width
     from ..applications.tuning.trial_search import WIDTH
     from ..registry import lookup
@@ -282,7 +298,7 @@ def _known_goal(metric: str) -> Goal:
     return goal
 
 
-def _as_json(attempt: Try | Evaluation, function: Any, parsed: dict[str, dict[str, Any]]) -> dict[str, Any]:
+def _as_json(attempt: Try | Evaluation, function: object, parsed: dict[str, dict[str, Any]]) -> dict[str, Any]:
     """Return a try as plain data. ``parsed`` has, by hyperparameter, the values of the texts that a command got."""
     from ..applications.tuning.command import Command
     from ..applications.tuning.process import as_typed
@@ -294,18 +310,18 @@ def _as_json(attempt: Try | Evaluation, function: Any, parsed: dict[str, dict[st
     return row
 
 
-def _print_json(result: SearchResult, out: str, function: Any, parsed: dict[str, dict[str, Any]]) -> None:
+def _print_json(result: SearchResult, out: str, function: object, parsed: dict[str, dict[str, Any]]) -> None:
     best = None if result.best is None else _as_json(result.best, function, parsed)
-    second = {}
+    runner_up = {}
     if result.runner_up is not None:
         row = asdict(result.runner_up)
         row["settings"] |= {name: values[row["settings"][name]] for name, values in parsed.items()}
-        second = {"runner_up": row}
+        runner_up = {"runner_up": row}
     counts = {"failed_again": result.failed_again, "tries": len(result.tries)}
-    print_json({"best": best, "again": result.again, **counts, **second, "run": out})
+    print_json({"best": best, "again": result.again, **counts, **runner_up, "run": out})
 
 
-def _print_front_json(result: ParetoResult, out: str, function: Any, parsed: dict[str, dict[str, Any]]) -> None:
+def _print_front_json(result: ParetoResult, out: str, function: object, parsed: dict[str, dict[str, Any]]) -> None:
     front = [_as_json(member, function, parsed) | {"again": []} for member in result.front]
     for row, again in zip(front, result.again, strict=False):
         row["again"] = [attempt.values for attempt in again]
@@ -313,12 +329,13 @@ def _print_front_json(result: ParetoResult, out: str, function: Any, parsed: dic
 
 
 def _function(target: str) -> Any:
-    """The function that ``train.py:loss`` names."""
+    """Load the function that a target such as ``train.py:loss`` names."""
     from ..io.plugins.files import load_plugin
 
     file, _, name = target.rpartition(":")
     module = load_plugin(file)
-    if not callable(function := getattr(module, name, None)):
+    function = getattr(module, name, None)
+    if not callable(function):
         raise BadParameter(f"{file} has no function '{name}'.{did_you_mean(name, vars(module))}")
     return function
 
@@ -331,11 +348,12 @@ def _print(result: SearchResult, folder: str) -> None:
         say(line)
     if result.best is None:
         raise BanditsError("no try has worked")
+
     say("")
     top = result.ranking[:TOP]
-    table = pd.DataFrame([one.settings | {"value": one.value} for one in top])
-    if any(one.n > 1 for one in top):
-        table.insert(len(table.columns), "tries", [one.n for one in top], allow_duplicates=True)
+    table = pd.DataFrame([candidate.settings | {"value": candidate.value} for candidate in top])
+    if any(candidate.n > 1 for candidate in top):
+        table.insert(len(table.columns), "tries", [candidate.n for candidate in top], allow_duplicates=True)
     for line in table.to_string(index=False).splitlines():
         say(line)
     _print_folder(result.tries, folder)

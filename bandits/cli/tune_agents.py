@@ -16,7 +16,7 @@ from .run_end import conclude
 
 
 def tune_agents(
-    found: Experiment,
+    experiment: Experiment,
     target: str,
     metric: str | None,
     budget: int | None,
@@ -28,7 +28,7 @@ def tune_agents(
 ) -> None:
     """Choose each agent's best setting, play these on fresh replications, and print the result."""
     settings = execution.settings()
-    study, _ = with_changes(found, Changes(**vars(changes)), settings)
+    study, _ = with_changes(experiment, Changes(**vars(changes)), settings)
     tuning = Tuning(metric=metric)
     if budget is not None:
         tuning = replace(tuning, replications=_equal_share(budget, tuning.experiment_for(study)))
@@ -36,9 +36,13 @@ def tune_agents(
     conclude(tune_and_run(study, tuning, out, request), display, figures=study.figures)
 
 
-def _equal_share(budget: int, trial: Experiment) -> int:
+def _equal_share(budget: int, experiment: Experiment) -> int:
     """Return the replications that a budget gives each setting on each environment."""
-    pairs = sum(in_step(trial.tied, environment, agent) for environment in trial.environments for agent in trial.agents)
+    pairs = sum(
+        in_step(experiment.tied, environment, agent)
+        for environment in experiment.environments
+        for agent in experiment.agents
+    )
     if budget < pairs:
         raise BadParameter(f"--budget {budget} is less than the {pairs} pairs of setting and environment: raise it")
     return budget // max(1, pairs)

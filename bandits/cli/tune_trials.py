@@ -28,7 +28,7 @@ from .search_space import search_space
 
 
 def tune_experiment(
-    found: NeuralExperiment,
+    experiment: NeuralExperiment,
     metrics: Sequence[str] | Goals,
     budget: int,
     player: Spec | None,
@@ -44,7 +44,7 @@ def tune_experiment(
     intervals = [name for name, values in space.items() if isinstance(values, tuple)]
     player = player or agent("tpe" if intervals or len(metrics) > 1 else "sequential_halving")
     if proposes_trials(player) or len(metrics) > 1:  # `tune` refuses several metrics for any other player
-        found = found.replace(replications=1)
+        experiment = experiment.replace(replications=1)
         changes = replace(changes, sweep=[])
     elif intervals:
         raise BadParameter(
@@ -53,42 +53,44 @@ def tune_experiment(
         )
     else:
         space = {}
-    declared, remarks = with_changes(found, Changes(**vars(changes)), settings)
+
+    declared, remarks = with_changes(experiment, Changes(**vars(changes)), settings)
     for line in remarks:
         remark(line)
     progress = partial(display.progress, declared)
     _conclude(tune(declared, metrics, budget, player, out, settings, progress, batch, space=space), display)
 
 
-def resume_search(out: str, asked: Mapping[str, Any], settings: Settings, display: Display, batch: int | None) -> None:
-    """Go on with the search that the entry ``tuned`` of a run describes."""
-    declared = NeuralExperiment.from_json(asked["declared"])
-    player = Spec.from_json("agent", asked["player"])
+def resume_search(out: str, record: Mapping[str, Any], settings: Settings, display: Display, batch: int | None) -> None:
+    """Resume a search from ``record``, the entry ``tuned`` of the run's metadata."""
+    declared = NeuralExperiment.from_json(record["declared"])
+    player = Spec.from_json("agent", record["player"])
     progress = partial(display.progress, declared)
-    space = from_stored(asked["space"])
-    metric = dict(asked.get("objectives", ())) or asked["metric"]
-    tuned = tune(declared, metric, asked["budget"], player, out, settings, progress, batch, space=space)
+    space = from_stored(record["space"])
+    metric = dict(record.get("objectives", ())) or record["metric"]
+    tuned = tune(declared, metric, record["budget"], player, out, settings, progress, batch, space=space)
     _conclude(tuned, display)
 
 
 def _conclude(tuned: Tuned, display: Display) -> None:
     log = open_log([RunFolder.open(tuned.run.place)])
-    more: dict[str, Any] = {}
+    extra_json: dict[str, Any] = {}
     if display.as_json and log.objectives:
         rows = [trial.as_row() for trial in scored_trials(log)]
-        more = {"goal": log.objectives, "front": [row for row in rows if row["front"]], "trials": rows}
+        extra_json = {"goal": log.objectives, "front": [row for row in rows if row["front"]], "trials": rows}
     elif display.as_json:
         trials = ranking(log)
-        more = {
+        extra_json = {
             "best": None,
             "settings": None,
-            "spent": {facts.trial: n for facts, n in zip(log.trials, tuned.spent, strict=True)},
+            "spent": {info.trial: n for info, n in zip(log.trials, tuned.spent, strict=True)},
             "steps": log.search.get("steps"),
             "trials": [trial.as_row() for trial in trials],
         }
         if tuned.best is not None:
-            more.update(best=tuned.best.label, settings=trials[0].settings)
+            extra_json.update(best=tuned.best.label, settings=trials[0].settings)
+
     remedy = None
     if "space" not in log.search:  # `bandits resume` continues only a search over ranges
         remedy = f"the same command, with {as_typed(['--out', tuned.run.place])}"
-    conclude(tuned.run, display, remedy, more)
+    conclude(tuned.run, display, remedy, extra_json)

@@ -1,7 +1,7 @@
 """Numbers as people type them: ``10,000`` rounds, ``1e6`` visitors, an accepted error of ``5%``, a matrix.
 
 Typer alone would read ``--visitors 2.000``, which is two thousand in half of Europe, as 2. Parsers that typer calls
-raise no `ValueError`, which it would put into words of its own.
+raise no `ValueError`, because typer would replace the message.
 """
 
 from __future__ import annotations
@@ -19,10 +19,10 @@ POWER = re.compile(r"(\d+)(?:\.(\d+))?[eE]\+?(\d{1,2})")
 
 
 def whole_number(text: Any, *, option: str, least: float | None = None) -> int:
-    """A whole number from ``10000``, ``10,000``, ``10_000`` or ``1e4``.
+    """Parse an integer such as ``10000``, ``10,000``, ``10_000`` or ``1e4``.
 
     Raises:
-        UsageError: It is something else, or below ``least``.
+        UsageError: The text is not an integer, or the value is below ``least``.
     """
     word = str(text).strip()
     if PLAIN.fullmatch(word):
@@ -30,18 +30,19 @@ def whole_number(text: Any, *, option: str, least: float | None = None) -> int:
     elif (power := POWER.fullmatch(word)) and len(power[2] or "") <= int(power[3]):
         value = int(power[1] + (power[2] or "").ljust(int(power[3]), "0"))
     else:
-        digits = re.sub(r"(?<=\d)\.(?=\d{3}(\D|$))", "", word)  # of 2.000
-        fault = f"{option}: '{word}' is not a whole number"
+        digits = re.sub(r"(?<=\d)\.(?=\d{3}(\D|$))", "", word)  # 2.000 becomes 2000
+        message = f"{option}: '{word}' is not a whole number"
         if digits != word and digits.isdigit():
-            raise UsageError(f"{fault}; write {digits}")
-        raise UsageError(fault)
+            raise UsageError(f"{message}; write {digits}")
+        raise UsageError(message)
+
     if least is not None and value < least:
         raise UsageError(f"{option} must be at least {least:g}, got {value}")
     return value
 
 
 def share(option: str) -> Callable[[Any], float]:
-    """A parser for that option, which reads a share from ``5%`` or ``0.05``."""
+    """Return a parser for an option that takes a fraction, such as ``5%`` or ``0.05``."""
 
     def number(text: Any) -> float:
         word = str(text).strip()
@@ -56,7 +57,7 @@ def share(option: str) -> Callable[[Any], float]:
 
 
 def read_rates(text: str) -> tuple[float, ...]:
-    """Rates from ``3%,3.3%`` or ``0.03,0.033``, or with decimal commas from ``3%;3,3%``."""
+    """Parse rates from ``3%,3.3%`` or ``0.03,0.033``, or with decimal commas from ``3%;3,3%``."""
     words = text.replace(",", ".").split(";") if ";" in text else text.split(",")
     return tuple(_rate(word.strip()) for word in words)
 
@@ -69,7 +70,7 @@ def _rate(word: str) -> float:
 
 
 def read_means(text: str) -> list[float]:
-    """Means from ``0.9,0.7``, or from a CSV, Parquet or .npy file with one row or one column."""
+    """Read means from ``0.9,0.7``, or from a CSV, Parquet or .npy file with one row or one column."""
     rows = _read_rows("--means", text)
     if len(rows) > 1 and any(len(row) > 1 for row in rows):
         raise BadParameter(f"--means {text}: {len(rows)} rows, expected one row or one column of numbers")
@@ -80,16 +81,17 @@ def read_means(text: str) -> list[float]:
 
 
 def read_sigma(text: str, n_arms: int) -> list[list[float]]:
-    """Standard deviations, shape (K, K), from ``1,inf;inf,1`` or a CSV, Parquet or .npy file.
+    """Read standard deviations, shape (K, K), from ``1,inf;inf,1`` or a CSV, Parquet or .npy file.
 
-    One number, or K of them in one row, are the arms' own noise where nothing else is seen. An empty cell of a file is
-    infinite.
+    One number, or one row of K numbers, gives the diagonal: each arm then observes only itself. An empty cell of a
+    file means infinite noise.
     """
     from ..theory.information_lp import warn_of_zeros
 
     rows = [[math.inf if value is None else value for value in row] for row in _read_rows("--sigma", text, n_arms)]
     if len(rows) == 1 and len(rows[0]) in (1, n_arms):
         return _diagonal(rows[0] * (n_arms // len(rows[0])))
+
     for i, row in enumerate(rows, start=1):
         if len(row) != n_arms or len(rows) != n_arms:
             raise BadParameter(
@@ -100,16 +102,16 @@ def read_sigma(text: str, n_arms: int) -> list[list[float]]:
     return rows
 
 
-def _diagonal(own: list[float]) -> list[list[float]]:
-    """The noise matrix in which each arm observes only itself, at these levels."""
-    rows = [[math.inf] * len(own) for _ in own]
-    for arm, level in enumerate(own):
+def _diagonal(noise_levels: list[float]) -> list[list[float]]:
+    """Return the noise matrix in which each arm observes only itself, at these levels."""
+    rows = [[math.inf] * len(noise_levels) for _ in noise_levels]
+    for arm, level in enumerate(noise_levels):
         rows[arm][arm] = level
     return rows
 
 
 def _read_rows(option: str, text: str, size: int | None = None) -> list[list[float | None]]:
-    """Rows from a file, None for an empty cell, or from the text itself: numbers are never taken for a file's name."""
+    """Read rows of numbers from the text, or else from the file that the text names. Empty cells are None."""
     from ..io.tables.matrices import names_file, read_matrix
 
     try:

@@ -38,16 +38,16 @@ Verbose = Annotated[  # eager, so that it covers the plug-ins that another optio
 
 
 def with_verbose(command: Callable[..., None]) -> Callable[..., None]:
-    """Add the option to a command that `for_typer` has made."""
+    """Add --verbose to a command that is already adapted for typer."""
 
     def call(verbose: bool, **values: Any) -> None:
         with notice.only_if(sys.stderr.isatty() and not values.get("quiet")):  # programs may read a pipe
             command(**values)
 
-    own = signature(command)
+    original = signature(command)
     option = Parameter("verbose", Parameter.KEYWORD_ONLY, default=False, annotation=Verbose)
     call.__doc__ = command.__doc__
     call.__annotations__ = command.__annotations__ | {"verbose": Verbose}
-    both = own.replace(parameters=[*own.parameters.values(), option])
-    call.__signature__ = both  # type: ignore[attr-defined]  # what `signature` returns
+    extended = original.replace(parameters=[*original.parameters.values(), option])
+    call.__signature__ = extended  # type: ignore[attr-defined]  # what `signature` returns
     return call

@@ -26,7 +26,7 @@ from ..text.wording import count
 from .tables import print_summary
 from .terminal_plot import COLOURS, plot
 
-_STILL_S = 10.0  # seconds without news after which it is asked whether anybody plays
+_STILL_S = 10.0  # stop watching a run that has looked abandoned for this many seconds
 
 
 @dataclass(frozen=True)
@@ -34,7 +34,7 @@ class Look:
     """A run at one moment.
 
     Attributes:
-        log: What it has logged so far.
+        log: The log so far.
         status: "running", "complete", "failed" or "interrupted".
         curves: Mean regret by cell, or reward where the regret is unknown.
     """
@@ -55,27 +55,30 @@ class Look:
 
     def head(self) -> str:
         """Return the progress of the run in one line."""
-        asked = sum(facts.replications for facts in self.log.cells)
-        return f"{self.status}: {self.done:,} of {count(asked, 'replication')} in {count(len(self.log.cells), 'cell')}"
+        requested = sum(info.replications for info in self.log.cells)
+        return (
+            f"{self.status}: {self.done:,} of {count(requested, 'replication')} in {count(len(self.log.cells), 'cell')}"
+        )
 
 
 def watch(run: str | Path, *, pause: float = 2.0) -> None:
-    """Look at a run every ``pause`` seconds until it is over, then print its table; Ctrl-C leaves it running."""
+    """Poll a run every ``pause`` seconds until the end, then print the summary. Ctrl-C does not stop the run."""
     console = Console()
-    drawn = console.is_terminal and "utf" in (console.encoding or "").lower()
-    looks = _poll(run, pause)
+    can_draw = console.is_terminal and "utf" in (console.encoding or "").lower()
+    snapshots = _poll(run, pause)
     last = None
     try:
-        if drawn:
-            looks = _drawn(console, looks)
-        for now in looks:
-            if not drawn and (last is None or (now.done, now.status) != (last.done, last.status)):
-                _say(now)
-            last = now
+        if can_draw:
+            snapshots = _drawn(console, snapshots)
+        for snapshot in snapshots:
+            if not can_draw and (last is None or (snapshot.done, snapshot.status) != (last.done, last.status)):
+                _say(snapshot)
+            last = snapshot
     except KeyboardInterrupt:
         return
+
     assert last is not None
-    if drawn:
+    if can_draw:
         say(last.head())
     if last.status == "running":
         remedy = f"bandits resume {shlex.quote(str(run))}"
@@ -90,47 +93,48 @@ def look(run: str | Path) -> Look:
     if log.folder is None:
         raise UsageError(f"{run} matches {len(log.folders)} runs: choose one to watch")
     status = str(log.folder.facts()["status"])
-    return Look(log, status, {facts.cell: log.curve(facts) for facts in log.cells})
+    return Look(log, status, {info.cell: log.curve(info) for info in log.cells})
 
 
 def _poll(run: str | Path, pause: float) -> Iterator[Look]:
     """Poll a run until it is over or abandoned."""
     done = -1
-    news = time.monotonic()
+    last_active = time.monotonic()
     while True:
-        begun = time.monotonic()
-        now = look(run)
-        yield now
-        if now.done != done or now.log.folder is None or not now.log.folder.is_abandoned():
-            done, news = now.done, begun  # somebody plays
-        if now.status != "running" or begun - news > _STILL_S:
+        started = time.monotonic()
+        snapshot = look(run)
+        yield snapshot
+        if snapshot.done != done or snapshot.log.folder is None or not snapshot.log.folder.is_abandoned():
+            done, last_active = snapshot.done, started  # the run is still active
+        if snapshot.status != "running" or started - last_active > _STILL_S:
             return
-        time.sleep(max(pause, 4 * (time.monotonic() - begun)))  # reading must not slow the run down
+        time.sleep(max(pause, 4 * (time.monotonic() - started)))  # reading must not slow the run down
 
 
-def _drawn(console: Console, looks: Iterator[Look]) -> Iterator[Look]:
+def _drawn(console: Console, snapshots: Iterator[Look]) -> Iterator[Look]:
     with Live(console=console, auto_refresh=False, transient=True) as live:
-        for page, now in enumerate(looks):
-            live.update(render(now, console.width, console.height, page), refresh=True)
-            yield now
+        for page, snapshot in enumerate(snapshots):
+            live.update(render(snapshot, console.width, console.height, page), refresh=True)
+            yield snapshot
 
 
 def render(now: Look, width: int, height: int, page: int = 0) -> RenderableType:
     """Render as many environments as fit, with their curves; page by page if there are more.
 
     Args:
-        now: The run.
-        width: Letters in a line of the terminal.
+        now: The current state of the run.
+        width: Characters per line of the terminal.
         height: Lines of the terminal.
-        page: Counts up; chooses which environments are shown.
+        page: A counter that selects the page, modulo the number of pages.
     """
     groups = list(now.environments.items())
     most_agents = max(len(cells) for _, cells in groups)
-    least = most_agents + 9  # title, six lines of curves, two of axis
-    fit = max(1, min(len(groups), (height - 2) // least))
-    pages = -(-len(groups) // fit)
-    shown = groups[page % pages * fit :][:fit]
-    lines = max(4, min(16, (height - 2) // fit - most_agents - 3))
+    min_height = most_agents + 9  # title, six lines of curves, two of axis
+    per_page = max(1, min(len(groups), (height - 2) // min_height))
+    pages = -(-len(groups) // per_page)
+    shown = groups[page % pages * per_page :][:per_page]
+    lines = max(4, min(16, (height - 2) // per_page - most_agents - 3))
+
     head = now.head()
     if pages > 1:
         head += f"; environments page by page, {len(groups)} in all"
@@ -140,35 +144,38 @@ def render(now: Look, width: int, height: int, page: int = 0) -> RenderableType:
     return Group(*parts)
 
 
-def _panel(now: Look, cells: list[CellInfo], width: int, height: int) -> Iterator[Text]:
-    known = {facts.agent: now.curves[facts.cell] for facts in cells if now.curves[facts.cell].replications}
-    colours = {facts.agent: COLOURS[i % len(COLOURS)] for i, facts in enumerate(cells)}
+def _panel(snapshot: Look, cells: list[CellInfo], width: int, height: int) -> Iterator[Text]:
+    known = {info.agent: snapshot.curves[info.cell] for info in cells if snapshot.curves[info.cell].replications}
+    colours = {info.agent: COLOURS[i % len(COLOURS)] for i, info in enumerate(cells)}
     if known:
         bound = cells[0].bound
         top, _ = height_of({agent: curve.mean for agent, curve in known.items()})
         log_t = bound is not None and len(bound.starts) == 1
         lines = {agent: (curve.t, curve.mean) for agent, curve in known.items()}
         yield plot(lines, colours, top=top, width=width, height=height, log_t=log_t)
-    for facts in cells:
+
+    for info in cells:
         yield Text.assemble(
-            ("━━ ", colours[facts.agent]), rich_line(_state(facts, now.curves[facts.cell])), no_wrap=True
+            ("━━ ", colours[info.agent]), rich_line(_state(info, snapshot.curves[info.cell])), no_wrap=True
         )
 
 
-def _state(facts: CellInfo, curve: Curve) -> str:
+def _state(info: CellInfo, curve: Curve) -> str:
     reached = "no replication yet"
     if curve.replications:
         reached = number(float(curve.mean[-1]))
     if curve.replications > 1:
         reached += f" ± {number(float(curve.half_width[-1]), 2)}"
-    return f"{facts.agent}  {reached}  ({curve.replications:,} of {facts.replications:,})"
+    return f"{info.agent}  {reached}  ({curve.replications:,} of {info.replications:,})"
 
 
-def _say(now: Look) -> None:
-    """Print how far the run is in plain lines."""
-    say(now.head())
-    if now.status == "running":
-        for environment, cells in now.environments.items():
-            known = [_state(facts, now.curves[facts.cell]) for facts in cells if now.curves[facts.cell].replications]
+def _say(snapshot: Look) -> None:
+    """Print the progress of the run in plain lines."""
+    say(snapshot.head())
+    if snapshot.status == "running":
+        for environment, cells in snapshot.environments.items():
+            known = [
+                _state(info, snapshot.curves[info.cell]) for info in cells if snapshot.curves[info.cell].replications
+            ]
             if known:
                 say(f"  {environment}: {'; '.join(known)}")

@@ -35,7 +35,7 @@ class AshaOptions:
     Attributes:
         eta: Reduction factor: one trial in eta is promoted, to eta times as many steps.
         grace: Step of the first rung.
-        steps: Last step of a trial. Without it, the first trial runs to its end alone, which tells it.
+        steps: Last step of a trial. By default, the first trial runs to its end alone to determine this step.
         sampler: The optimiser that proposes settings, such as ``tpe``. It learns the values at the first rung.
         replications: Replications of each trial; their mean decides.
     """
@@ -51,7 +51,7 @@ class AshaOptions:
         """Read and check the parameters.
 
         Raises:
-            BadParameter: One is unknown, or has a wrong value.
+            BadParameter: A parameter is unknown, or has a wrong value.
         """
         known = [field.name for field in fields(cls)]
         for name in parameters:
@@ -60,13 +60,14 @@ class AshaOptions:
         for name, least in {"eta": 2, "grace": 1, "steps": 2, "replications": 1}.items():
             if name in parameters:
                 checks.count(f"{name} of asha", parameters[name], least)
+
         options = cls(**parameters)
         if options.grace and options.steps and 2 * options.grace > options.steps:
             raise BadParameter(f"grace of asha must be at most half of steps={options.steps}, got {options.grace}")
         return options
 
     def rungs(self, logged: Sequence[int]) -> list[int]:
-        """Steps at which trials are compared, and last the end, for a trial that logs at these increasing steps.
+        """Return the steps of the rungs, followed by the last step, for a trial that logs at these increasing steps.
 
         No rung lies beyond half of the steps: a trial that goes on from there would cost more than stopping saves.
         """
@@ -90,14 +91,14 @@ class Trials(Protocol):
     """The source of new trials, which are numbered from 0."""
 
     def exists(self, trial: int) -> bool:
-        """Whether there is a trial with this number, which is at most the next."""
+        """Return whether the trial with this number exists. The number is at most that of the next new trial."""
 
     def learn(self, trial: int, cost: Costs) -> None:
         """Take the costs of a trial at the first rung."""
 
 
 class WholeTrials:
-    """A `Planner` without early stopping: its legs are whole trials, whose costs it takes in the order of their starts.
+    """A `Planner` without early stopping: each leg is a whole trial, and costs are taken in the order of the starts.
 
     Args:
         width: Number of trials that may run at once.
@@ -111,7 +112,7 @@ class WholeTrials:
         self._running = deque[Leg]()
 
     def ask(self) -> list[Leg]:
-        """Start trials while there is room. Return all that are running."""
+        """Start trials while there is room. Return all running legs."""
         while len(self._running) < self._width and self._trials.exists(self._n_started):
             self._running.append(Leg(self._n_started, 0))
             self._n_started += 1
@@ -145,8 +146,8 @@ class Asha:
         self._now = 0
 
     def ask(self) -> list[Leg]:
-        """Start legs while there is room. Return all that are running, in the order in which they end."""
-        while len(self._running) < self._width and (leg := self._choose()) is not None:
+        """Start legs while there is room. Return all running legs, in the order in which they end."""
+        while len(self._running) < self._width and (leg := self._choose_leg()) is not None:
             self._begun.add(leg)
             insort(self._running, (self._now + self._rungs[leg.rung], leg))
         return [leg for _, leg in self._running]
@@ -159,19 +160,20 @@ class Asha:
             if leg.rung == 0:
                 self._trials.learn(leg.trial, (cost,))
 
-    def _choose(self) -> Leg | None:
-        if leg := self._promotion(self._eta):
+    def _choose_leg(self) -> Leg | None:
+        if leg := self._find_promotion(self._eta):
             return leg
         if self._trials.exists(self._n_started):
             self._n_started += 1
             return Leg(self._n_started - 1, 0)
+
         has_winner = any(map(math.isfinite, self._costs[-1].values()))
         if self._running or has_winner:
             return None
-        return self._promotion(1)  # few trials fill no rung: take the best
+        return self._find_promotion(1)  # too few trials for a regular promotion: promote the best trial
 
-    def _promotion(self, eta: int) -> Leg | None:
-        """The best trial that is among the best 1 / eta of a rung and has not gone on, from the highest rung."""
+    def _find_promotion(self, eta: int) -> Leg | None:
+        """Return the next leg of the best unpromoted trial in the top 1 / eta of a rung. Higher rungs come first."""
         for rung in reversed(range(len(self._rungs) - 1)):
             costs = self._costs[rung]
             for trial in sorted(costs, key=costs.__getitem__)[: len(costs) // eta]:

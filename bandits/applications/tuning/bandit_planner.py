@@ -1,4 +1,4 @@
-"""Settings from a finite grid, as the arms of a bandit agent. It expects noise, and so repeats the good ones."""
+"""Search over a finite grid whose settings are the arms of a bandit agent, which repeats good settings under noise."""
 
 from __future__ import annotations
 
@@ -45,9 +45,9 @@ class BanditPlanner:
     exhausted = False  # a setting can always be repeated
 
     def __init__(self, spec: Spec, ranges: Ranges, seed: int, tries: int, at_once: int) -> None:
-        if real := real_intervals(ranges):
+        if continuous := real_intervals(ranges):
             raise BadParameter(
-                f"{spec.label} chooses among finitely many settings, but {real[0]} is an interval of real numbers: "
+                f"{spec.label} chooses among finitely many settings, but {continuous[0]} is an interval of real numbers: "
                 "list its values, or use tpe"
             )
         n = int(size_of(ranges))
@@ -56,6 +56,7 @@ class BanditPlanner:
                 f"a budget of {tries:,} is too small: {spec.label} needs two tries for each of {n:,} settings. Raise "
                 "it, or use tpe"
             )
+
         self._arms = list(grid_of(ranges, n))
         self._tries = tries
         self._at_once = at_once
@@ -63,6 +64,7 @@ class BanditPlanner:
         self._phase_ends = list(accumulate(self._policy.phases or [2 * n]))
         chooses_all = self._policy.phases or lookup("agent", spec.name).abilities.learns_own_choices
         self._n_in_turn = 0 if chooses_all else 2 * n  # tries that are not the agent's choice
+
         self._batch: list[tuple[int, int]] = []  # rounds and arms
         self._held: list[_Play] = []  # not yet given to the agent
         self._worst = WorstCost()
@@ -70,22 +72,23 @@ class BanditPlanner:
         self._unit = 1.0
 
     def ask(self) -> list[dict[str, Any]]:
-        """Return the settings of the next batch. It ends with a phase, whose values the agent needs to go on."""
-        begun = self._policy.t
-        end = min(begun + self._at_once, self._tries, *(end for end in self._phase_ends if end > begun))
+        """Return the settings of the next batch. A batch never crosses the end of a phase, where the agent needs costs."""
+        start = self._policy.t
+        end = min(start + self._at_once, self._tries, *(end for end in self._phase_ends if end > start))
         self._batch = []
-        for played in range(begun, end):
-            in_turn = played % len(self._arms) if played < self._n_in_turn else None
-            self._batch.append(self._policy.act(arm=in_turn))
+        for played in range(start, end):
+            forced_arm = played % len(self._arms) if played < self._n_in_turn else None
+            self._batch.append(self._policy.act(arm=forced_arm))
         return [self._arms[arm] for _, arm in self._batch]
 
     def tell(self, costs: Sequence[float]) -> None:
-        """Take the costs of the batch. The agent gets none before the end of the first phase has set their scale."""
+        """Take the costs of the batch. Hold them back until the end of the first phase, which sets the reward scale."""
         self._worst.add(costs)
         for (t, arm), cost in zip(self._batch, costs, strict=True):
             self._held.append(_Play(t, arm, self._worst.finite(cost)))
         if self._policy.t < self._phase_ends[0]:
             return
+
         if self._policy.t == self._phase_ends[0]:
             self._set_scale()
         for play in self._held:
@@ -93,13 +96,14 @@ class BanditPlanner:
         self._held = []
 
     def _set_scale(self) -> None:
-        """Take the noise as the unit: the median difference within an arm, which one diverging arm does not move."""
+        """Set the origin and unit of rewards. The unit is the median difference within an arm, robust to divergence."""
         worst = max((play.cost for play in self._held if play.cost != LOST), default=0.0)
         self._held = [play._replace(cost=worst) if play.cost == LOST else play for play in self._held]
         costs = [play.cost for play in self._held]
+
         by_arm: list[list[float]] = [[] for _ in self._arms]
         for play in self._held:
             by_arm[play.arm].append(play.cost)
-        gaps = [abs(own[0] - own[1]) for own in by_arm if len(own) > 1]
+        gaps = [abs(arm_costs[0] - arm_costs[1]) for arm_costs in by_arm if len(arm_costs) > 1]
         self._origin = float(np.median(costs))
         self._unit = min(float(np.median(gaps or [0.0])) or math.inf, float(np.std(costs)) or 1.0)

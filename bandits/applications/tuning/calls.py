@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor, as_completed
 from contextlib import closing, contextmanager
 from dataclasses import asdict, dataclass, field, replace
 from threading import Event
-from typing import Any
+from typing import Any, cast
 
 import pyarrow as pa
 
@@ -37,8 +37,8 @@ class Outcome:
 
     Attributes:
         values: The value of each metric; none if the call has failed.
-        seconds: How long it took.
-        error: Why it failed, or nothing.
+        seconds: Duration of the call.
+        error: The reason for a failure; empty on success.
         units: The unit that a command printed after each metric.
     """
 
@@ -53,7 +53,7 @@ Caller = Callable[[Calls], Iterator[tuple[int, Outcome]]]  # yields the outcomes
 
 def call_objective(function: Callable[..., Any], metrics: Sequence[str], arguments: Mapping[str, Any]) -> Outcome:
     """Call the objective in this thread; an error that it raises becomes text."""
-    begun = time.monotonic()
+    started = time.monotonic()
     values = []
     error = ""
     try:
@@ -61,12 +61,12 @@ def call_objective(function: Callable[..., Any], metrics: Sequence[str], argumen
     except Exception as raised:
         error = in_one_line(raised)
     units = dict(function.units) if isinstance(function, Command) else {}
-    return Outcome(values, round(time.monotonic() - begun, 3), error, units)
+    return Outcome(values, round(time.monotonic() - started, 3), error, units)
 
 
 @contextmanager
 def call_in_threads(function: Callable[..., Any], metrics: Sequence[str], n: int) -> Iterator[Caller]:
-    """Make calls in n threads. If the search is interrupted, an objective with an event ``stop`` is told so."""
+    """Make calls in n threads. On interruption, set the objective's event ``stop`` if there is one."""
     stop = getattr(function, "stop", None)
     if not isinstance(stop, Event):
         stop = Event()
@@ -92,6 +92,7 @@ def call_on_scheduler(function: Callable[..., Any], metrics: Sequence[str], sett
     gpus = _find_gpu_share(settings)
     if settings.backend == "auto" and settings.ray_address is None:
         settings = replace(settings, backend="pool")  # the work is not known in advance
+
     objective = _pack(_refer_to_plugin(function))
     queue = TaskQueue([], settings.task_timeout)
     results = run_tasks(queue, settings, gpus, True, remark)
@@ -100,7 +101,8 @@ def call_on_scheduler(function: Callable[..., Any], metrics: Sequence[str], sett
         for number, arguments in calls.items():
             queue.add(_TryJob(_TryCell(str(number), f"try {number + 1}"), objective, metrics, _pack(arguments), gpus))
         while queue:
-            if (result := queue.settle(next(results)[1])) is None:  # its worker has died, and it runs again
+            result = queue.settle(next(results)[1])
+            if result is None:  # the worker has died, and the task is retried
                 continue
             number = int(result.task.job.key)
             if result.cause is None:
@@ -136,7 +138,7 @@ class _TryJob(Job):
     kind = "try"
 
     def prepare(self) -> None:
-        """See that a time limit, which ends the worker, also ends the processes that the objective starts."""
+        """Ensure that a time limit, which ends the worker, also ends the processes that the objective starts."""
         end_children_with_worker()
 
     def estimate(self) -> Estimate:
@@ -144,7 +146,7 @@ class _TryJob(Job):
         return Estimate(TASK_SECONDS, rows=len(self.metrics), measured=False)
 
     def run(self, first: int, count: int) -> Output:
-        """Return the `Outcome` as facts. The search makes log rows of those that count."""
+        """Call the objective, and return the `Outcome` as metadata. The search itself writes the log rows."""
         outcome = call_objective(_unpack_objective(self.objective), self.metrics, pickle.loads(self.arguments))
         return Output(SCHEMA.empty_table(), facts=asdict(outcome))
 
@@ -178,7 +180,7 @@ def _share_cores(workers: int) -> Iterator[None]:
 
 
 def _refer_to_plugin(function: Callable[..., Any]) -> Callable[..., Any] | tuple[Plugin, str]:
-    """Return the plug-in that has the objective, and its name there; or else the objective, which must be pickled."""
+    """Return the plug-in that defines the objective and the objective's name, or else the objective, to be pickled."""
     for plugin in plugins():
         for name, value in vars(load_plugin(plugin)).items():
             if value is function:
@@ -191,7 +193,7 @@ def _pack(value: object) -> bytes:
 
     try:
         return bytes(cloudpickle.dumps(value))
-    except Exception as error:  # whatever its objects raise
+    except Exception as error:  # pickling a user's object may raise anything
         raise BadParameter(
             f"the objective or a setting cannot be sent to a worker ({in_one_line(error, 120)}): define it in a file "
             "that load_plugin loads, or leave out execution"
@@ -199,6 +201,8 @@ def _pack(value: object) -> bytes:
 
 
 def _unpack_objective(packed: bytes) -> Callable[..., Any]:
-    found = pickle.loads(packed)
-    function: Callable[..., Any] = getattr(load_plugin(found[0]), found[1]) if isinstance(found, tuple) else found
-    return function
+    objective = pickle.loads(packed)
+    if isinstance(objective, tuple):
+        plugin, name = objective
+        objective = getattr(load_plugin(plugin), name)
+    return cast("Callable[..., Any]", objective)

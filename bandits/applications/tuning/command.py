@@ -24,10 +24,10 @@ class Command:
 
     Attributes:
         text: The command.
-        metric: Name before the number that counts, as in ``loss: 0.31``; None takes the last number of the last line.
+        metric: Name printed before the value, as in ``loss: 0.31``; None takes the last number of the last line.
             With a list of names, a call returns the value of each.
-        timeout: Seconds after which it is ended, with its children; None for no limit.
-        stop: Set it to end the calls that are running.
+        timeout: Seconds after which the command and its children are stopped; None for no limit.
+        stop: An event that ends the running calls when set.
         units: The unit of each metric's first value, such as ``ms``.
     """
 
@@ -42,7 +42,7 @@ class Command:
 
     @property
     def settings(self) -> set[str]:
-        """Names of its placeholders."""
+        """Names of the placeholders."""
         return set(PLACEHOLDER.findall(self.text))
 
     def check(self, names: Iterable[str], *, has_items: bool = False) -> None:
@@ -58,7 +58,7 @@ class Command:
             )
 
     def words(self, **settings: Any) -> list[str]:
-        """The program and its arguments, with these settings in their placeholders; others stay."""
+        """Return the program and its arguments, with these settings filled in. Other placeholders stay as they are."""
         try:
             words = words_of(self.text)
         except ValueError as error:
@@ -66,7 +66,7 @@ class Command:
         return [PLACEHOLDER.sub(lambda match: str(settings.get(match[1], match[0])), word) for word in words]
 
     def __call__(self, **settings: Any) -> float | dict[str, float]:
-        """Run it and return the number; raise `RuntimeError` if it fails, takes too long, or prints none."""
+        """Run the command and return the value. Raise `RuntimeError` on failure, timeout, or output without a value."""
         words = self.words(**{name: settings[name] for name in self.settings})
         if words[0] == "python" and shutil.which("python") is None:  # some systems call it python3
             words[0] = sys.executable
@@ -83,14 +83,17 @@ class Command:
         return value
 
     def value_in(self, printed: str) -> float | dict[str, float]:
-        """The number that counts in what the command printed; raise `RuntimeError` if there is none, or in doubt."""
+        """Read the value from the command's output. Raise `RuntimeError` if the value is missing or ambiguous."""
         if isinstance(self.metric, list):
             return {name: value_in(printed, name)[0] for name in self.metric}
         return value_in(printed, self.metric)[0]
 
 
 def compare_unit(units: dict[str, str], metric: str, value: float, unit: str) -> str:
-    """Note the unit of a metric's first finite value. Return an error for a value with another unit, else nothing."""
-    if math.isfinite(value) and unit != (first := units.setdefault(metric, unit)):
-        return f"it printed {value:g}{unit}, but an earlier value had the unit '{first}': print one unit"
+    """Record the unit of a metric's first finite value. Return an error message if this unit differs, else ``""``."""
+    if not math.isfinite(value):
+        return ""
+    first_unit = units.setdefault(metric, unit)
+    if unit != first_unit:
+        return f"it printed {value:g}{unit}, but an earlier value had the unit '{first_unit}': print one unit"
     return ""

@@ -24,12 +24,12 @@ class Evaluator:
 
     Attributes:
         make_calls: Calls the objective.
-        goals: The directions of its values, by name.
+        goals: The directions of the objective's values, by name.
         seed: Seed of the search.
         seeded: Whether the objective takes a seed.
-        test_set: The items; empty in a search without.
-        patience: If so many tries fail before any works, the search ends.
-        folder: Has the stored tries, and gets each new one as it ends; None stores nothing.
+        test_set: The items; empty in a search without items.
+        patience: The search gives up if this many tries fail before the first success.
+        folder: Supplies stored tries, and stores each new try as it ends. With None, nothing is stored.
         callback: Gets each new try and its number, from 1, in order.
         tries: All tries so far.
     """
@@ -47,18 +47,20 @@ class Evaluator:
 
     def costs(self, batch: Sequence[dict[str, Any]]) -> list[Costs]:
         """Return the costs of a batch of settings; none if the search gives up."""
-        asked = dict(enumerate(batch, len(self.tries)))
+        requests = dict(enumerate(batch, len(self.tries)))
         outcomes = {}
         if self.folder:
-            slots = {n: self.folder.reserve_slot(n, settings.values()) for n, settings in asked.items()}
-            outcomes = {n: self._checked(found) for n in asked if (found := self.folder.find_outcome(slots[n]))}
+            slots = {n: self.folder.reserve_slot(n, settings.values()) for n, settings in requests.items()}
+            outcomes = {
+                n: self._check_outcome(stored) for n in requests if (stored := self.folder.find_outcome(slots[n]))
+            }
 
-        calls = {n: self._make_arguments(asked[n], self.seed + n) for n in asked if n not in outcomes}
-        ending = self.make_calls(calls)
-        for number, settings in asked.items():
+        calls = {n: self._make_arguments(requests[n], self.seed + n) for n in requests if n not in outcomes}
+        completions = self.make_calls(calls)
+        for number, settings in requests.items():
             while number not in outcomes:
-                ended, outcome = next(ending)
-                outcomes[ended] = self._checked(outcome)
+                ended, outcome = next(completions)
+                outcomes[ended] = self._check_outcome(outcome)
                 if self.folder:
                     self.folder.store_outcome(slots[ended], outcomes[ended])
             self.tries.append(self._as_evaluation(settings, outcomes[number]))
@@ -67,14 +69,14 @@ class Evaluator:
 
         if len(self.tries) >= self.patience and all(attempt.error for attempt in self.tries):
             return []
-        return [costs_of(self.tries[number].values.values(), self.goals) for number in asked]
+        return [costs_of(self.tries[number].values.values(), self.goals) for number in requests]
 
     def try_new_seeds(self, winners: Sequence[dict[str, Any]], n: int) -> list[list[Evaluation]]:
-        """Evaluate each of some settings n times, with seeds that the search has not used."""
+        """Evaluate each winner n times, with seeds that the search has not used."""
         calls = [self._make_arguments(settings, AGAIN + self.seed + j) for settings in winners for j in range(n)]
         outcomes = dict(self.make_calls(dict(enumerate(calls))))
         return [
-            [self._as_evaluation(settings, self._checked(outcomes[i * n + j])) for j in range(n)]
+            [self._as_evaluation(settings, self._check_outcome(outcomes[i * n + j])) for j in range(n)]
             for i, settings in enumerate(winners)
         ]
 
@@ -87,8 +89,8 @@ class Evaluator:
             arguments["seed"] = seed
         return arguments
 
-    def _checked(self, outcome: Outcome) -> Outcome:
-        """Mark as failures: NaN, an infinity that would beat everything, and another unit than the first try's."""
+    def _check_outcome(self, outcome: Outcome) -> Outcome:
+        """Turn an outcome into a failure if a value is NaN, infinitely good, or in another unit than the first try's."""
         for (name, goal), value in zip(self.goals.items(), outcome.values, strict=False):
             if not sign_of(goal) * value > -math.inf:
                 return replace(outcome, values=[], error=f"{name} is {value}" if len(self.goals) > 1 else str(value))

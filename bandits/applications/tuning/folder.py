@@ -42,7 +42,7 @@ REFRESH_S = 2.0  # the least time between two writes of the derived files
 
 
 class Slot(NamedTuple):
-    """The place of a try: its number in the search, from 0; its settings and item as text; its trial's replication."""
+    """The identity of a try: number in the search (from 0), settings and item as text, cell, and replication."""
 
     number: int
     texts: list[str]
@@ -71,8 +71,8 @@ class SearchFolder:
         stored = self._facts or self._former
         self.begun_with: Mapping[str, str] = stored.get("versions", {}) if stored else versions()
         self._tries: dict[tuple[str, int], tuple[Slot, Outcome]] = {}  # by cell and replication
-        self._texts: dict[int, list[str]] = {}  # by number; not on items, whose order changes with the budget
-        self._counts = Counter[str]()  # of the slots of each cell
+        self._texts: dict[int, list[str]] = {}  # by try number; empty with items, whose order depends on the budget
+        self._counts = Counter[str]()  # number of slots of each cell
         self._budget = 0
         self._refreshed = time.monotonic()
 
@@ -83,10 +83,10 @@ class SearchFolder:
         """Create the folder, or read its tries, and lock it. The folder of an earlier release becomes a run folder.
 
         Args:
-            declared: Arguments of the search, which must stay the same when it goes on.
-            player: Its agent, as plain data.
-            budget: Its number of tries.
-            find_mentions: Returns all that its objective names.
+            declared: Arguments of the search, which must be the same on resuming.
+            player: The search's agent, as plain data.
+            budget: Number of tries.
+            find_mentions: Returns the objective's static dependencies.
 
         Raises:
             RunFolderError: The folder holds something else, cannot be written, or has tries on other data.
@@ -116,7 +116,7 @@ class SearchFolder:
         return self._texts.get(number) == _as_texts(settings.values())
 
     def reserve_slot(self, number: int, settings: Iterable[object]) -> Slot:
-        """Return the place of the next try, from the values of its settings."""
+        """Return the slot of the next try, from the values of its settings."""
         texts = _as_texts(settings)
         cell = self._make_key(texts)
         self._counts[cell] += 1
@@ -131,15 +131,20 @@ class SearchFolder:
         stored, outcome = self._tries.get((slot.cell, slot.replication), (slot, None))
         if stored.texts == slot.texts == self._texts.get(slot.number, slot.texts):
             return outcome
-        then = [f"{name} {was}" for name, was in self.begun_with.items() if versions().get(name, was) != was]
-        remedy = f"It began with {', '.join(then)}: install that, or choose" if then else "Choose"
+
+        changed_versions = [
+            f"{name} {version}" for name, version in self.begun_with.items() if versions().get(name, version) != version
+        ]
+        remedy = (
+            f"It began with {', '.join(changed_versions)}: install that, or choose" if changed_versions else "Choose"
+        )
         raise RunFolderError(
             f"cannot resume {self._folder.place}: the optimiser proposes different points from those stored. "
             f"{remedy} a new folder"
         )
 
     def store_outcome(self, slot: Slot, outcome: Outcome) -> None:
-        """Store a new try, which may beat the winners that were named."""
+        """Store a new try, and forget the recorded winners, which the try may beat."""
         tuned = self._facts["tuned"]
         for entry in ("best", "front", "note"):
             tuned.pop(entry, None)
@@ -158,17 +163,19 @@ class SearchFolder:
         tuned = self._facts["tuned"]
         keys = [self._make_key(_as_texts(settings.values())) for settings in winners]
         if keys and self._budget >= max(tuned["budget"], len(self._texts)):
-            tuned.update({"front": keys} if len(self._goals) > 1 else {"best": keys[0]}, note=note, budget=self._budget)
+            selection = {"front": keys} if len(self._goals) > 1 else {"best": keys[0]}
+            tuned.update(selection, note=note, budget=self._budget)
 
     def _check_same_search(self, declared: Mapping[str, Any]) -> None:
         place = self._folder.place
         stored = self._former or self._facts.get("experiment", {})
         if "settings" not in stored and not self._folder.is_free():
             raise RunFolderError(f"{place} is not empty, and holds no such search: choose a new folder")
-        for name, now in declared.items():
-            if (then := stored.get(name, now)) != now:
+        for name, current in declared.items():
+            previous = stored.get(name, current)
+            if previous != current:
                 raise RunFolderError(
-                    f"{place} holds another search, with {name} {then!r} instead of {now!r}: choose a new folder"
+                    f"{place} holds another search, with {name} {previous!r} instead of {current!r}: choose a new folder"
                 )
 
     def _make_facts(self, declared: Mapping[str, Any], player: Mapping[str, Any]) -> dict[str, Any]:
@@ -180,7 +187,7 @@ class SearchFolder:
         return describe_start(experiment, NOISE_VERSION) | {"tuned": tuned, "versions": self.begun_with}
 
     def _read_tries(self) -> None:
-        """Read the stored tries. If none has worked, all run again: the fault was not in their settings."""
+        """Read the stored tries. If all have failed, discard them, since the settings were not the cause."""
         if self._former:
             file = self._folder.path / TRIES
             lines = read_former_tries(file, len(self._former["settings"]), len(self._goals))
@@ -193,9 +200,9 @@ class SearchFolder:
                 warnings.warn(f"{part.path} {why}: set aside as {self._folder.set_aside(part)}", stacklevel=2)
             for part in self._folder.unopened_parts(cell):
                 rows = self._folder.read_part(part)
-                facts = facts_of(rows)
-                slot = Slot(facts["number"], facts["settings"], cell, part.first)
-                self._tries[cell, part.first] = slot, Outcome(rows["value"].to_pylist(), **facts["outcome"])
+                metadata = facts_of(rows)
+                slot = Slot(metadata["number"], metadata["settings"], cell, part.first)
+                self._tries[cell, part.first] = slot, Outcome(rows["value"].to_pylist(), **metadata["outcome"])
 
         if all(outcome.error for _, outcome in self._tries.values()):
             for cell, replication in self._tries:
@@ -212,18 +219,20 @@ class SearchFolder:
 
     def _write_part(self, slot: Slot, outcome: Outcome) -> None:
         """Write a log row for each metric of a try; none if it has failed."""
-        rest = asdict(outcome)
-        values = zip(self._goals, rest.pop("values"), strict=False)
+        outcome_fields = asdict(outcome)
+        values = zip(self._goals, outcome_fields.pop("values"), strict=False)
         rows = [{"replication": slot.replication, "step": 1, "metric": name, "value": value} for name, value in values]
-        facts = {"number": slot.number, "settings": slot.texts, "outcome": rest}
-        data = encode(pa.Table.from_pylist(rows, SCHEMA), facts | identity(slot.cell, slot.replication, 1))
+        metadata = {"number": slot.number, "settings": slot.texts, "outcome": outcome_fields}
+        data = encode(pa.Table.from_pylist(rows, SCHEMA), metadata | identity(slot.cell, slot.replication, 1))
         self._folder.write_part(slot.cell, slot.replication, 1, data)
         self._tries[slot.cell, slot.replication] = slot, outcome
 
     def _refresh(self) -> None:
-        """Write the derived files; tries.csv last, for until run.json is there it may be an earlier release's store."""
+        """Write the derived files. tries.csv comes last: until run.json exists, it may be an older release's store."""
         tries = sorted(self._tries.values())
-        spent = [(slot.cell, {"seconds": one.seconds, "replications": 1}) for slot, one in tries if not one.error]
+        spent = [
+            (slot.cell, {"seconds": result.seconds, "replications": 1}) for slot, result in tries if not result.error
+        ]
         self._facts["timing"] = total_timing(spent)
         self._facts["tuned"]["failed"] = Counter(slot.cell for slot, outcome in tries if outcome.error)
         self._folder.write_cells(self._describe_cells())
@@ -272,6 +281,7 @@ def _as_texts(values: Iterable[object]) -> list[str]:
 def _read_setting(text: str) -> object:
     """Return the number that has exactly this text, or else the text."""
     with suppress(ValueError):
-        if isinstance(number := json.loads(text), int | float) and str(number) == text:
+        number = json.loads(text)
+        if isinstance(number, int | float) and str(number) == text:
             return number
     return text[1:] if csv_cell(text[1:]) == text else text

@@ -27,20 +27,20 @@ def read_former_declaration(out: str | Path) -> dict[str, Any] | None:
 
 
 def is_of_first_format(out: str | Path | None) -> bool:
-    """Whether version 0.2.0 began a search there. It goes on with that version's values and starting points."""
+    """Return whether version 0.2.0 began this search, which then keeps that version's values and starting points."""
     stored = None if out is None else read_former_declaration(out)
     return stored is not None and "format" not in stored
 
 
 def warn_of_former_edits(out: str | Path, function: Callable[..., Any]) -> None:
-    """Warn if a function's source, or a command's file, has another hash than search.json. It may be an output."""
-    for name, then in (read_former_declaration(out) or {}).get("code", {}).items():
+    """Warn if the hash of a function or a command's file differs from search.json. A changed file may be an output."""
+    for name, stored_hash in (read_former_declaration(out) or {}).get("code", {}).items():
         with suppress(OSError, TypeError):
             if name.endswith("()"):
                 source = inspect.getsource(getattr(function, "func", function)).encode()
             else:
                 source = Path(name).read_bytes() if Path(name).is_file() else b""
-            if hashlib.sha256(source).hexdigest() != then:
+            if hashlib.sha256(source).hexdigest() != stored_hash:
                 warnings.warn(
                     f"{name} has changed since the search in {out} began. If that changes values, old and new ones "
                     "are mixed: choose a new folder",
@@ -53,8 +53,8 @@ def read_former_tries(file: Path, n_settings: int, n_values: int) -> list[tuple[
     tries = []
     try:
         content = file.read_bytes()
-        whole = content[: content.rfind(b"\n") + 1]
-        _, *rows = filter(None, csv.reader(io.StringIO(whole.decode("utf-8"), newline="")))
+        complete_lines = content[: content.rfind(b"\n") + 1]
+        _, *rows = filter(None, csv.reader(io.StringIO(complete_lines.decode("utf-8"), newline="")))
         for row in rows:
             seconds, error = row[n_settings + n_values :]
             values = [float(cell) for cell in row[n_settings : n_settings + n_values]]

@@ -1,4 +1,4 @@
-"""Keep a search from ranking tries on old and new data together: compare its inputs with those of its start."""
+"""Detect changes to a search's inputs, so that tries on old and new data are not ranked together."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from ...io.store.run_folder import RunFolder
 from .mentions import Mentions, list_matches, parse_python
 
 INPUTS = "inputs.json"  # not a part of run.json, so that a user can remove it after a harmless change
-_MOST_FOLDERS = 100  # that are compared of one tree
+_MOST_FOLDERS = 100  # folders compared per directory tree
 
 
 class InputCheck:
@@ -24,8 +24,8 @@ class InputCheck:
 
     Args:
         folder: The run folder, locked.
-        find_mentions: Returns all that the objective names now.
-        has_tries: Whether the folder has tries to go on from.
+        find_mentions: Returns the objective's current static dependencies.
+        has_tries: Whether the folder has stored tries.
 
     Raises:
         RunFolderError: An input of these tries has changed.
@@ -34,7 +34,7 @@ class InputCheck:
     def __init__(self, folder: RunFolder, find_mentions: Callable[[], Mentions], *, has_tries: bool) -> None:
         self._folder = folder
         self._find_mentions = find_mentions
-        self._stamps: dict[str, object] = {}  # of the paths, until a try has shown which of them it writes
+        self._stamps: dict[str, object] = {}  # by path, to detect the files that the first try writes
         mentions = find_mentions()
         stored = self._read() if has_tries else None
         self._states: dict[str, dict[str, str | None]] = {
@@ -47,8 +47,8 @@ class InputCheck:
             self._is_new = True
             return
 
-        for kind, now in self._states.items():
-            if changed := [name for name, then in stored[kind].items() if now.get(name, then) != then]:
+        for kind, current in self._states.items():
+            if changed := [name for name, previous in stored[kind].items() if current.get(name, previous) != previous]:
                 raise RunFolderError(
                     f"{changed[0]} has changed since the search in {folder.place} began, so old and new tries cannot "
                     f"be ranked together: choose a new folder. If no value changes, remove {folder.place}/{INPUTS}"
@@ -70,7 +70,7 @@ class InputCheck:
         if self._is_new:
             return
         self._write()
-        if changed := [name for name, then in self._states["paths"].items() if _hash_paths(name) != then]:
+        if changed := [name for name, previous in self._states["paths"].items() if _hash_paths(name) != previous]:
             warnings.warn(
                 f"{changed[0]} has changed during the search. If the objective reads it, old and new tries are ranked "
                 "together: search again in a new folder",
@@ -87,9 +87,9 @@ class InputCheck:
             raise RunFolderError(f"{self._folder.place}/{INPUTS} is damaged: remove it to go on unchecked") from error
 
     def _write(self) -> None:
-        now = self._find_mentions().objects
+        current = self._find_mentions().objects
         self._states["objects"] = {
-            name: then for name, then in self._states["objects"].items() if now.get(name) == then
+            name: previous for name, previous in self._states["objects"].items() if current.get(name) == previous
         }
         self._folder.write(INPUTS, json.dumps(self._states, indent=1).encode())
 
@@ -103,7 +103,7 @@ def _list_stamps(pattern: str) -> list[object]:
 
 
 def _describe_path(path: Path) -> object:
-    """Return the state of a folder or a file; of Python source, without its comments and layout."""
+    """Return the state of a folder or a file. For Python source, ignore comments and layout."""
     if path.is_dir():
         folders = sorted(folder for folder, _, _ in islice(os.walk(path), _MOST_FOLDERS) if "__pycache__" not in folder)
         return [read_state("folder", folder) for folder in folders]

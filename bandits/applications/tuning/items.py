@@ -28,18 +28,19 @@ ITEM = "item"  # the objective's argument; in the settings of a try, the positio
 
 
 def listed(items: Any) -> list[Any]:
-    """The items as a list; those of a data frame are its rows, as dicts."""
+    """Return the items as a list. A data frame gives one dict per row."""
     if hasattr(items, "iterrows"):
         items = items.to_dict("records")
     if isinstance(items, str | bytes | Mapping | Set) or not isinstance(items, Iterable):
         raise BadParameter(f"items must be a list or a data frame, such as range(120), got {items!r:.60}")
-    if not (found := list(items)):
+    item_list = list(items)
+    if not item_list:
         raise BadParameter("items is empty: give at least one item")
-    return found
+    return item_list
 
 
 def lines_in(file: str) -> list[str]:
-    """The items of a text file: its lines that are not blank."""
+    """Read the items of a text file, one per non-blank line."""
     try:
         return [line for line in Path(file).read_text(encoding="utf-8-sig").split("\n") if line.strip()]
     except (OSError, UnicodeError) as error:
@@ -54,7 +55,7 @@ def described(items: Sequence[Any]) -> str:
 
 
 def _plain(value: Any) -> Any:
-    """An object as JSON can hold it, without memory addresses and the order of sets, which change."""
+    """Convert an object for JSON, without memory addresses and the order of sets, which vary between processes."""
     if hasattr(value, "tolist"):  # arrays and tensors
         return value.tolist()
     if hasattr(value, "tobytes"):  # images
@@ -63,8 +64,12 @@ def _plain(value: Any) -> Any:
         return [getattr(value, field.name, None) for field in fields(value)]
     if isinstance(value, Set):
         return sorted(map(repr, value))
-    own = {name: v for name, v in getattr(value, "__dict__", {}).items() if isinstance(v, str | int | float)}
-    return [re.sub(r" at 0x\w+", "", repr(value)), {name: v for name, v in own.items() if not name.startswith("_")}]
+
+    attributes = {name: v for name, v in getattr(value, "__dict__", {}).items() if isinstance(v, str | int | float)}
+    return [
+        re.sub(r" at 0x\w+", "", repr(value)),
+        {name: v for name, v in attributes.items() if not name.startswith("_")},
+    ]
 
 
 class ItemPlanner:
@@ -73,7 +78,7 @@ class ItemPlanner:
     The order of the items depends on the seed alone, so a larger budget asks for most evaluations of a smaller one.
 
     Args:
-        spec: The agent. It gets the values of a phase at its end.
+        spec: The agent, which gets the values of a phase when the phase ends.
         ranges: The search space, whose settings are the arms.
         seed: Seed of the search.
         tries: The budget.
@@ -92,10 +97,12 @@ class ItemPlanner:
         n = int(size_of(ranges))
         if tries < n:
             raise BadParameter(f"a budget of {tries:,} is too small for {n:,} settings: give at least one try for each")
+
         distinct = {key_of(ranges, settings): settings for settings in grid_of(ranges, n)}
         self._arms = list(distinct.values())
         if len(self._arms) < 2:
             raise BadParameter(f"there is only one setting to choose from, {self._arms[0]}: list different values")
+
         streams = Streams(seed, 1)
         problem = Problem(n_arms=len(self._arms), n_items=n_items, horizon=tries)
         self._agent = spec.build(problem, streams.for_agent())
@@ -103,6 +110,7 @@ class ItemPlanner:
         self._ends = list(accumulate(phases))
         if self._ends[-1] > tries:
             raise BadParameter(f"{spec.label} plans more than the budget of {tries:,} tries: leave out its budget")
+
         self._ranges = ranges
         self._at_once = at_once
         self._order = streams.context.permutation(0, n_items)[:, 0].tolist()
@@ -118,10 +126,10 @@ class ItemPlanner:
 
     def ask(self) -> list[dict[str, Any]]:
         """Return a batch of settings of one phase, each with the position of its item; none after the last phase."""
-        begun = len(self._played)
-        end = next((end for end in self._ends if end > begun), begun)
+        start = len(self._played)
+        end = next((end for end in self._ends if end > start), start)
         batch = []
-        for t in range(begun + 1, min(begun + self._at_once, end) + 1):
+        for t in range(start + 1, min(start + self._at_once, end) + 1):
             arm = int(self._agent.act(t)[0])
             self._played.append(arm)
             self._pulls[arm] += 1
@@ -129,14 +137,16 @@ class ItemPlanner:
         return batch
 
     def tell(self, costs: Sequence[float]) -> None:
-        """Take the costs of the batch. A failure counts as the worst until the phase's end."""
+        """Take the costs of the batch. At the end of a phase, update the agent; failures get the worst cost so far."""
         self._costs += costs
         if len(self._costs) not in self._ends:
             return
+
         finite = [*filter(math.isfinite, self._costs)] or [0.0]
         worst = max(finite)
-        if worst == min(finite):  # else a setting that fails would equal one that works
+        if worst == min(finite):  # a failure must be strictly worse than a success
             worst += abs(worst) or 1.0
+
         for t in range(sum(map(len, self._told)), len(self._costs)):
             arm = self._played[t]
             cost = self._costs[t] if math.isfinite(self._costs[t]) else worst
@@ -145,17 +155,28 @@ class ItemPlanner:
 
     def result(self, tries: list[Try], goal: str) -> SearchResult:
         """Rank the settings by how long they survived, and then by their costs, and compare the first two."""
-        plain = [replace(attempt, settings=self._arms[arm]) for attempt, arm in zip(tries, self._played, strict=True)]
-        means = {key_of(self._ranges, one.settings): one for one in summarised(plain, self._ranges, 1.0)}
-        by_arm = {arm: means[key] for arm, own in enumerate(self._arms) if (key := key_of(self._ranges, own)) in means}
+        without_items = [
+            replace(attempt, settings=self._arms[arm]) for attempt, arm in zip(tries, self._played, strict=True)
+        ]
+        means = {
+            key_of(self._ranges, summary.settings): summary for summary in summarised(without_items, self._ranges, 1.0)
+        }
+        by_arm = {
+            arm: means[key]
+            for arm, settings in enumerate(self._arms)
+            if (key := key_of(self._ranges, settings)) in means
+        }
+
         winner = self._agent.answer()[0]
-        told = self._told
-        arms = sorted(by_arm, key=lambda arm: (arm != winner, -len(told[arm]), math.fsum(told[arm])))
+        costs = self._told
+        arms = sorted(by_arm, key=lambda arm: (arm != winner, -len(costs[arm]), math.fsum(costs[arm])))
         ranking = [by_arm[arm] for arm in arms]
+
         second = None
         if len(arms) > 1:
-            leads = [behind - ahead for ahead, behind in zip(told[arms[0]], told[arms[1]], strict=False)]
+            leads = [behind - ahead for ahead, behind in zip(costs[arms[0]], costs[arms[1]], strict=False)]
             second = runner_up(ranking[1].settings, np.array(leads), len(self._arms))
+
         best = next(iter(ranking), None)
         exhausted = min(self._pulls) == len(self._order)
         return SearchResult(tries, best, [], goal, ranking, 0, exhausted, len(self._order), second)

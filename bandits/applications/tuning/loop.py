@@ -24,10 +24,10 @@ Request = TypeVar("Request")
 Request_co = TypeVar("Request_co", covariant=True)
 Cost = TypeVar("Cost")
 Cost_contra = TypeVar("Cost_contra", contravariant=True)
-Costs = tuple[float, ...]  # of one evaluation: one for each objective
+Costs = tuple[float, ...]  # the costs of one evaluation, one per objective
 
 LOST = 1e9  # the cost of a failure while no evaluation has worked
-FAILED: Costs = (math.inf,)  # the costs of a failure: one that is not finite stands for all
+FAILED: Costs = (math.inf,)  # the costs of a failure, for any number of objectives
 
 
 class Planner(Protocol[Request_co, Cost_contra]):
@@ -45,7 +45,7 @@ def ask_and_tell(planner: Planner[Request, Cost], evaluate: Callable[[Sequence[R
 
     Args:
         planner: Chooses the requests.
-        evaluate: Returns the costs of requests. For `Asha`, which is asynchronous, that of the first one is enough.
+        evaluate: Returns the costs of requests. For `Asha`, which is asynchronous, the first request's cost is enough.
     """
     while requests := planner.ask():
         costs = evaluate(requests)
@@ -55,7 +55,7 @@ def ask_and_tell(planner: Planner[Request, Cost], evaluate: Callable[[Sequence[R
 
 
 def as_numbers(costs: Sequence[Costs]) -> list[float]:
-    """Return the costs of one objective, for a planner that takes no more."""
+    """Unpack costs of length one, for a single-objective planner."""
     return [cost for (cost,) in costs]
 
 
@@ -65,7 +65,7 @@ def sign_of(goal: Goal) -> float:
 
 
 class WorstCost:
-    """The largest finite cost so far. It stands in for that of a failure, because agents need finite rewards."""
+    """The largest finite cost so far, which replaces the cost of a failure, because agents need finite rewards."""
 
     def __init__(self) -> None:
         self._worst = -math.inf
@@ -75,7 +75,7 @@ class WorstCost:
         self._worst = max([self._worst, *filter(math.isfinite, costs)])
 
     def finite(self, cost: float) -> float:
-        """Return a finite cost as it is, and the worst in place of any other."""
+        """Return the cost if it is finite, otherwise the worst cost so far."""
         if math.isfinite(cost):
             return cost
         return self._worst if math.isfinite(self._worst) else LOST

@@ -26,18 +26,19 @@ from ...io.plugins.fingerprint import fingerprint
 from ...io.plugins.sources import is_installed
 from .command import Command
 
-_SCRIPTS = (".py", ".sh", ".bash", ".R", ".jl", ".yaml", ".yml", ".toml", ".json", ".ini", "")  # may name other files
+# Files of these types may name other files
+_SCRIPTS = (".py", ".sh", ".bash", ".R", ".jl", ".yaml", ".yml", ".toml", ".json", ".ini", "")
 _LARGEST_SCRIPT = 2**18  # bytes; a larger file is data
 _BLANK = re.compile(r"(\$?\{[^{}]*\}|\$\w+|%[sd]|\*)+")  # the part of a name that is filled in at run time
 _VARIABLE = re.compile(r"\$?\{?([A-Z][A-Z0-9_]+)(\W|$)")
-# Variables that say where a try runs, or as whom
+# Variables that describe the machine or the account, and do not affect results
 _INCIDENTAL = re.compile(
     r"(CUDA|OMP|SLURM|PBS|MASTER)_.*|.*(KEY|TOKEN|SECRET|PASSWORD)|TMPDIR|(PYTHON)?PATH|HOME|PWD|HOSTNAME"
 )
 
 
 class Mentions:
-    """All that an objective names, directly or through its scripts and functions.
+    """The code, data, files and variables that an objective names, directly or through its scripts and functions.
 
     Args:
         objective: A function or a command.
@@ -72,24 +73,24 @@ class Mentions:
     def _add_object(self, name: str, value: object) -> None:
         """Take the fingerprint of data. Follow other objects by the attributes that the code names."""
         if isinstance(value, Number | PurePath | Sized | None) and not callable(value) and value is not os.environ:
-            found = fingerprint(value)
-            self.objects.setdefault(name, found.digest)
-            self._add_texts([str(value)] if isinstance(value, str | PurePath) else found.texts)
+            value_fingerprint = fingerprint(value)
+            self.objects.setdefault(name, value_fingerprint.digest)
+            self._add_texts([str(value)] if isinstance(value, str | PurePath) else value_fingerprint.texts)
             return
         if id(value) in self._seen:
             return
         self._seen[id(value)] = value
 
         parts: dict[Any, object] = {}
-        home = value.__name__ if isinstance(value, ModuleType) else getattr(value, "__module__", None)
-        is_users = not is_installed(home or "builtins")
+        module_name = value.__name__ if isinstance(value, ModuleType) else getattr(value, "__module__", None)
+        is_user_code = not is_installed(module_name or "builtins")
         if isinstance(value, partial):
             parts = {"func": value.func, **dict(enumerate(value.args)), **value.keywords}
         elif isinstance(value, MethodType | classmethod | staticmethod):
             parts = {"func": value.__func__, "self": getattr(value, "__self__", None)}
         elif isinstance(value, FunctionType) and not is_installed(value.__globals__.get("__name__") or ""):
             self._add_function(value)
-        elif is_users or type(value).__name__.endswith("Namespace"):
+        elif is_user_code or type(value).__name__.endswith("Namespace"):
             classes = (value if isinstance(value, type) else type(value)).__mro__
             for owner in (value, *(cls for cls in classes if not is_installed(cls.__module__))):
                 self._attributes += [(name, *item) for item in getattr(owner, "__dict__", {}).items()]
@@ -100,10 +101,10 @@ class Mentions:
         """Take the fingerprint of a function's own code, and follow its globals, closure and defaults."""
         code = function.__code__
         bare = FunctionType(code, {"__name__": "__main__"}, closure=tuple(CellType(None) for _ in code.co_freevars))
-        found = fingerprint(bare)
-        self.objects.setdefault(f"{code.co_qualname}()", found.digest)
-        texts = set(found.texts)
-        if code.co_name != "<lambda>":  # its source is the whole line
+        code_fingerprint = fingerprint(bare)
+        self.objects.setdefault(f"{code.co_qualname}()", code_fingerprint.digest)
+        texts = set(code_fingerprint.texts)
+        if code.co_name != "<lambda>":  # a lambda's source would be the whole line
             with suppress(OSError):
                 texts.update(_list_python_texts(textwrap.dedent(inspect.getsource(code))))
         self._add_texts(texts, Path(code.co_filename).parent)
@@ -112,32 +113,34 @@ class Mentions:
         names = _list_names(code, ("LOAD_GLOBAL",))
         variables = {name: function.__globals__[name] for name in names if name in function.__globals__}
         for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
-            with suppress(ValueError):  # it has no value yet
+            with suppress(ValueError):  # the closure cell is still empty
                 variables[name] = cell.cell_contents
         parameters = inspect.signature(function, follow_wrapped=False).parameters
         variables |= {name: parameter.default for name, parameter in parameters.items()}
         for name, value in variables.items():
             self._add_object(f"{name} of {code.co_name}()", value)
 
-    def _add_texts(self, texts: Iterable[str], beside: Path = Path()) -> None:
-        """Add the variables and paths among some texts. A path may begin here, or beside the file that has it."""
+    def _add_texts(self, texts: Iterable[str], source_folder: Path = Path()) -> None:
+        """Add the variables and paths among the texts. Paths are relative to the current folder or ``source_folder``."""
         for text in texts:
-            if (found := _VARIABLE.match(text)) and not _INCIDENTAL.fullmatch(found[1]):
-                self.variables.add(found[1])
-                text = os.environ.get(found[1], found[1]) + text[found.end(1) :].removeprefix("}")
+            variable = _VARIABLE.match(text)
+            if variable and not _INCIDENTAL.fullmatch(variable[1]):
+                self.variables.add(variable[1])
+                text = os.environ.get(variable[1], variable[1]) + text[variable.end(1) :].removeprefix("}")
+
             pattern = _BLANK.sub("*", text).removeprefix("*/").replace("[", "[[]")
             if re.search(r"\w" if "*" not in pattern else r"\w/|\.\w+$", pattern):
-                for folder in {Path(), beside}:
-                    with suppress(OSError, ValueError, RuntimeError):  # it is no path
+                for folder in {Path(), source_folder}:
+                    with suppress(OSError, ValueError, RuntimeError):  # the text is not a path
                         self._add_path(folder / Path(pattern).expanduser())
 
     def _add_path(self, pattern: Path) -> None:
         name = str(pattern.relative_to(Path.cwd()) if pattern.is_relative_to(Path.cwd()) else pattern)
         if name in self.paths or name.startswith(("/dev", "/proc", "/sys")):
             return
-        busy = (self._out, Path.cwd(), Path(tempfile.gettempdir()))  # folders around these change all the time
+        volatile = (self._out, Path.cwd(), Path(tempfile.gettempdir()))  # these and their parents change all the time
         matches = [path.resolve() for path in list_matches(name)]
-        if not matches or any(folder.is_relative_to(path) for path in matches for folder in busy):
+        if not matches or any(folder.is_relative_to(path) for path in matches for folder in volatile):
             return
         self.paths.add(name)
 
@@ -152,8 +155,11 @@ def list_matches(pattern: str) -> list[Path]:
 
 
 def parse_python(source: str | bytes) -> ast.Module | None:
-    """Return the syntax tree of a source; None if it has none."""
-    with suppress(SyntaxError, ValueError), warnings.catch_warnings(action="ignore"):  # whoever runs it says so
+    """Return the syntax tree of Python source, or None if the source is invalid."""
+    with (
+        suppress(SyntaxError, ValueError),
+        warnings.catch_warnings(action="ignore"),
+    ):  # running the source reports these
         return ast.parse(source)
     return None
 
@@ -174,7 +180,7 @@ def _list_python_texts(source: str) -> Iterator[str]:
             yield "".join(str(part.value) if isinstance(part, ast.Constant) else "*" for part in node.values)
         elif isinstance(node, ast.Import | ast.ImportFrom):
             package = getattr(node, "module", None) or ""
-            yield from _list_module_files([package, *(f"{package}.{each.name}".lstrip(".") for each in node.names)])
+            yield from _list_module_files([package, *(f"{package}.{alias.name}".lstrip(".") for alias in node.names)])
 
 
 def _list_module_files(modules: Iterable[str]) -> list[str]:

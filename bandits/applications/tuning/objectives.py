@@ -17,10 +17,10 @@ Goals = Mapping[str, Goal]  # by metric
 
 
 def checked_goals(goals: Any) -> dict[str, Goal]:
-    """Return the directions of several metrics, as a user has given them.
+    """Check the directions that a user gave for several metrics, and return them as a dict.
 
     Raises:
-        BadParameter: There are fewer than two, or one is neither "min" nor "max".
+        BadParameter: There are fewer than two metrics, or a direction is neither "min" nor "max".
     """
     is_mapping = isinstance(goals, Mapping) and all(isinstance(name, str) for name in goals)
     if not (is_mapping and len(goals) > 1 and all(goal in ("min", "max") for goal in goals.values())):
@@ -40,11 +40,13 @@ def values_of(returned: Any, names: Sequence[str]) -> dict[str, float]:
     """Read what an objective function has returned: a number, or for several metrics a mapping or a sequence.
 
     Raises:
-        TypeError, ValueError: It has not a number for each name.
+        TypeError, ValueError: The result lacks a number for one of the names.
     """
     if len(names) == 1:
         return {names[0]: float(returned)}
-    fields = getattr(returned, "_fields", ())  # of a named tuple: its order counts only where no name contradicts it
+
+    # A named tuple is read by name if it has all names, or if a name contradicts the order of the metrics.
+    fields = getattr(returned, "_fields", ())
     if set(names) <= set(fields) or any(name in fields and fields.index(name) != i for i, name in enumerate(names)):
         returned = returned._asdict()
     if isinstance(returned, Mapping) or hasattr(returned, "keys"):  # such as a series of pandas
@@ -52,6 +54,7 @@ def values_of(returned: Any, names: Sequence[str]) -> dict[str, float]:
         if missing := [name for name in names if name not in keys]:
             raise ValueError(f"it returned no '{missing[0]}', only {keys}.{did_you_mean(missing[0], map(str, keys))}")
         return {name: float(returned[name]) for name in names}
+
     is_sequence = isinstance(returned, list | tuple) or getattr(returned, "ndim", 0) == 1
     if not is_sequence or len(returned) != len(names):
         raise ValueError(f"it returned {returned!r:.40}, expected a dict or a tuple of {', '.join(names)}")
@@ -69,8 +72,8 @@ def is_finite(costs: Iterable[float]) -> bool:
 
 
 def front_of(costs: Sequence[Costs]) -> list[int]:
-    """Return the indices of the finite costs that no others dominate, sorted by cost. Equal ones all belong to it."""
-    finite = sorted((i for i, own in enumerate(costs) if is_finite(own)), key=costs.__getitem__)
+    """Return the indices of the finite, non-dominated costs, sorted by cost. Ties are all included."""
+    finite = sorted((i for i, cost in enumerate(costs) if is_finite(cost)), key=costs.__getitem__)
     if not finite:
         return []
     efficient = pareto_mask(np.array([costs[i] for i in finite]))

@@ -24,7 +24,7 @@ from .objectives import is_finite, refuse_several
 from .ranges import Range, Ranges, grid_of, key_of, settings_at, size_of
 
 PATIENCE = 20  # proposals in a row that bring nothing new, after which an optimiser starts anew
-DRAWS = 100  # random settings that are looked at for an untried one, before the grid is gone through
+DRAWS = 100  # random draws in search of untried settings, before the grid is enumerated
 
 
 class SupportsObjectives(Protocol):
@@ -60,7 +60,7 @@ class OptimiserPlanner:
     """A `Planner` around an agent that chooses points. The agent sees every range as [0, 1].
 
     Unless values are noisy, a setting is evaluated once: an optimiser that proposes it again is told the known cost.
-    One that is stuck starts anew. Equal costs give equal proposals, whatever the budget.
+    A stuck optimiser is restarted. Equal costs give equal proposals, whatever the budget.
 
     Args:
         spec: The optimiser.
@@ -68,9 +68,9 @@ class OptimiserPlanner:
         seed: Seed of the search.
         tries: The budget of `ask`.
         at_once: Number of proposals that may wait for their costs.
-        n_objectives: Number of costs of an evaluation. If one is not finite, it has failed in all.
+        n_objectives: Number of costs of an evaluation. If any cost is not finite, the evaluation has failed.
         noisy: Whether a setting is evaluated whenever it is proposed.
-        begun_with: The versions of packages with which a stored search began. It goes on as they would.
+        begun_with: The versions of packages with which a stored search began. The search keeps their behaviour.
         stored_by_0_2: For a search that version 0.2.0 began, which evaluated repeated settings and never started anew:
             whether the stored try with a given number, from 0, has given settings.
 
@@ -100,13 +100,15 @@ class OptimiserPlanner:
         self._at_once = at_once
         self._noisy = noisy
         self._stored_by_0_2 = stored_by_0_2
+
         self._costs: dict[Hashable, Costs | None] = {}  # by key; None while the settings are being evaluated
-        self._waiting: list[tuple[Proposal, bool]] = []  # each with whether it is evaluated, or repeats one that is
+        self._waiting: list[tuple[Proposal, bool]] = []  # the flag is False for a repeat of a running proposal
         self._worst = [WorstCost() for _ in range(n_objectives)]
         self._n_proposed = 0
         self._n_stale = 0
         self._last_key: Hashable = None
         self._n_starts = 0
+
         self._start()
         if at_once > 1 and Abilities.of(self._agent).needs_each_value:
             raise BadParameter(
@@ -127,7 +129,7 @@ class OptimiserPlanner:
         return batch
 
     def tell(self, costs: Sequence[Costs]) -> None:
-        """Take the costs of the batch. They also answer proposals that repeated one of its settings."""
+        """Take the costs of the batch, and pass them on, also for proposals that repeated settings of the batch."""
         self._note_worst(costs)
         new_costs = iter(costs)
         for proposal, is_evaluated in self._waiting:
@@ -145,13 +147,14 @@ class OptimiserPlanner:
 
     def propose(self) -> Proposal | None:
         """Return one proposal to evaluate, whatever the budget; None if there are no more."""
-        while (proposal := self._next()) is not None:
+        while (proposal := self._draw_proposal()) is not None:
             if self._noisy:
                 is_stale = proposal.key == self._last_key and self._stored_by_0_2 is None
             else:
                 is_stale = proposal.key in self._costs and not self._is_stored(proposal)
             self._n_stale = self._n_stale + 1 if is_stale else 0
             self._last_key = proposal.key
+
             if self._noisy or not is_stale:
                 self._costs[proposal.key] = None
                 self._waiting.append((proposal, True))
@@ -177,15 +180,16 @@ class OptimiserPlanner:
         proposal.learn(cost)
 
     def _note_worst(self, costs: Sequence[Costs]) -> None:
-        worked = [cost for cost in costs if is_finite(cost)]
+        finite_costs = [cost for cost in costs if is_finite(cost)]
         for i, worst in enumerate(self._worst):
-            worst.add([cost[i] for cost in worked])
+            worst.add([cost[i] for cost in finite_costs])
 
     def _start(self) -> None:
-        """Build the agent. Each start is another replication of it."""
+        """Build the agent. Each restart uses the random streams of another replication."""
         problem = Problem(n_arms=1, box=np.tile([0.0, 1.0], (len(self._ranges), 1)))
         self._streams = Streams(self._seed, 1, self._n_starts)
         self._agent = self._spec.build(problem, self._streams.for_agent())
+
         if self._is_typed and supports(self._agent, SupportsRanges):
             self._agent.begin_ranges(list(self._ranges.values()))
         if len(self._worst) > 1:
@@ -193,29 +197,32 @@ class OptimiserPlanner:
                 self._agent.begin_objectives(len(self._worst))
             elif Abilities.of(self._agent).learns_from:
                 raise refuse_several(self._spec.name)
+
         self._t = 0
         self._n_starts += 1
 
-    def _next(self) -> Proposal | None:
-        """Return the agent's next point. If it is stuck, return untried settings, which it may never find."""
+    def _draw_proposal(self) -> Proposal | None:
+        """Return the agent's next proposal. If the agent is stuck, restart it and propose untried settings."""
         if self._n_stale >= PATIENCE:
             self._n_stale = 0
             self._start()
-            untried = self._untried()
+            untried = self._find_untried()
             if untried is not None or not self._noisy:
                 return untried
+
         self._t += 1
         self._agent.act(self._t)
         point = self._agent.point.copy()
         settings = settings_at(self._ranges, point[:, 0])
         return Proposal(settings, key_of(self._ranges, settings), partial(_update, self._agent, self._t, point))
 
-    def _untried(self) -> Proposal | None:
+    def _find_untried(self) -> Proposal | None:
         points = (self._streams.reward.uniforms(t + 1, len(self._ranges))[:, 0] for t in range(DRAWS))
         drawn = (settings_at(self._ranges, point) for point in points)
         for settings in chain(drawn, grid_of(self._ranges, len(self._costs) + 1)):
-            if (key := key_of(self._ranges, settings)) not in self._costs:
-                return Proposal(settings, key, learn=lambda cost: None)  # the agent has not asked for it
+            key = key_of(self._ranges, settings)
+            if key not in self._costs:
+                return Proposal(settings, key, learn=lambda cost: None)  # not the agent's own proposal
         return None
 
 
@@ -223,7 +230,7 @@ def _update(agent: Any, t: int, point: FloatArray, cost: Costs) -> None:
     agent.point = point
     if len(cost) == 1:
         agent.update(t, np.zeros(1, dtype=np.int64), Feedback(-np.array(cost), np.zeros(1)))
-    elif supports(agent, SupportsObjectives):  # else it learns nothing, as random search
+    elif supports(agent, SupportsObjectives):  # other optimisers, such as random search, learn nothing
         agent.update_objectives(np.array(cost)[:, None])
 
 
@@ -235,7 +242,7 @@ def began_before_0_6(begun_with: Mapping[str, str]) -> bool:
 def _as_begun(spec: Spec, begun_with: Mapping[str, str]) -> Spec:
     """Return the optimiser with which a stored search goes on, given the versions of packages that it began with.
 
-    Up to 0.3.0, ``tpe`` took the defaults of the installed Optuna, and those of Optuna 4 differ from its own.
+    Up to 0.3.0, ``tpe`` took the defaults of the installed Optuna, and Optuna 4's defaults differ from today's.
     """
     took_defaults = spec.name == "tpe" and begun_with.get("bandits", "0.2.0") in ("0.2.0", "0.3.0")
     if took_defaults and begun_with.get("optuna", versions().get("optuna", "")).startswith("4."):

@@ -1,4 +1,4 @@
-"""Read the value of the objective from what a command printed. Output that has two readings is refused."""
+"""Read the value of the objective from a command's output. Ambiguous output is refused."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _COLOURS = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
 
 
 def value_in(printed: str, metric: str | None) -> tuple[float, str]:
-    """The last value of a metric, or without one the last number of the last line; and its unit.
+    """Return the last value of a metric, and the unit. Without a metric, read the last number of the last line.
 
     Raises:
         RuntimeError: There is no such number, or it could be read in two ways.
@@ -31,44 +31,50 @@ def _last_number(line: str) -> tuple[float, str]:
     tokens = list(re.finditer(rf"(?<![\w.]){_TOKEN}", line))
     if not tokens:
         raise RuntimeError(f"no number in the last line that it printed: {line!r:.80}")
+
     last = tokens[-1]
     digits = last["digits"]
     unit = last["unit"] or ""
-    alone = not re.search(r"[^\W\d]", line)  # then commas may separate columns
-    if (unit.strip("%") and len(tokens) > 1) or (alone and _THOUSANDS.fullmatch(digits)):
+    has_no_words = not re.search(r"[^\W\d]", line)  # then commas may separate columns
+    if (unit.strip("%") and len(tokens) > 1) or (has_no_words and _THOUSANDS.fullmatch(digits)):
         raise RuntimeError(f"cannot tell which number counts in {line!r:.80}: print a name before it, and add --metric")
-    if "." in (column := digits.rpartition(",")[2]) and not _THOUSANDS.fullmatch(digits):
+
+    column = digits.rpartition(",")[2]
+    if "." in column and not _THOUSANDS.fullmatch(digits):
         digits = column
     return _read(digits, unit)
 
 
 def _named_number(text: str, metric: str) -> tuple[float, str]:
-    """Read the last value of a metric. One that is no number, such as None, is refused: no earlier one stands in."""
+    """Read the last value of a metric. If that is not a number, such as None, raise instead of using an earlier value."""
     name = rf"(?<![\w-])(?P<path>(?:\w+[/.])*){re.escape(metric)}(?!\w)[\"']?"
     sign = r"[ \t]*(?:[:=]+>?|->|\bis\b)[ \t]*"
-    below = rf"(?:{sign})?[ \t]*\n\s*(?=\S+[ \t]*$)"  # alone in the next line; among others it is a cell of a table
+    # A number in the next line counts only if it stands alone. Otherwise it is a cell of a table.
+    below = rf"(?:{sign})?[ \t]*\n\s*(?=\S+[ \t]*$)"
     number = rf"(?:{below}|{sign}|[ \t]+(?!\d+:\s)){_WRAPPER}{_TOKEN}"
-    found = list(re.finditer(rf"{name}(?:{number}|[ \t]*[:=][ \t]*(?P<other>\S+))", text, re.MULTILINE))
-    if not found:
+    matches = list(re.finditer(rf"{name}(?:{number}|[ \t]*[:=][ \t]*(?P<other>\S+))", text, re.MULTILINE))
+    if not matches:
         printed = re.findall(rf"(?<![\w@/.-])([^\W\d][\w@/.-]*)[\"']?{sign}{_NUMBER}", text)
         raise RuntimeError(f"it printed no number after '{metric}'.{did_you_mean(metric, printed)}".removesuffix("."))
-    found = [match for match in found if not match["path"]] or found
-    last = found[-1]
-    start = text.rfind("\n", 0, found[-1].start()) + 1
-    rivals = {_full_name(m, metric): m["digits"] for m in found if m["path"] or m.start() >= start}
+
+    matches = [match for match in matches if not match["path"]] or matches
+    last = matches[-1]
+    line_start = text.rfind("\n", 0, matches[-1].start()) + 1
+    rivals = {_full_name(m, metric): m["digits"] for m in matches if m["path"] or m.start() >= line_start}
     if len(set(rivals.values())) > 1:
-        names = " and ".join(f"'{each}'" for each in rivals)
+        names = " and ".join(f"'{rival}'" for rival in rivals)
         raise RuntimeError(f"it printed {names}: give --metric a name that only one of them has")
+
     if last["other"]:
         raise RuntimeError(f"the last value of '{metric}' is no number: {last['other']!r:.40}")
     value, unit = _read(re.sub(r"/\d+$", "", last["digits"]), last["unit"] or "")  # 93/100 counts as 93
-    if value == 0 and _NO_GRADIENT.search(text[start:].partition("\n")[0]):  # a Trainer leaves NaN out of its loss
+    if value == 0 and _NO_GRADIENT.search(text[line_start:].partition("\n")[0]):  # a Trainer leaves NaN out of its loss
         raise RuntimeError(f"training has diverged: '{metric}' is 0, but grad_norm is not finite")
     return value, unit
 
 
 def _full_name(match: re.Match[str], metric: str) -> str:
-    """A metric with its path, as in ``val/loss``, or else with the word before it, as in ``val loss``."""
+    """Return the metric with its path, as in ``val/loss``, or else with the preceding word, as in ``val loss``."""
     word = re.search(r"\b[^\W\d]+ \Z", match.string[max(0, match.start() - 40) : match.start()])
     word_before = word[0] if word else ""
     return (match["path"] or word_before) + metric

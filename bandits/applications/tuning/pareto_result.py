@@ -52,46 +52,49 @@ class ParetoResult:
         """Settings and values of all tries, in order."""
         import pandas as pd
 
-        return pd.DataFrame([one.settings | one.values | {"seconds": one.seconds} for one in self.tries])
+        return pd.DataFrame([entry.settings | entry.values | {"seconds": entry.seconds} for entry in self.tries])
 
     def __str__(self) -> str:
         if not self.front:
             return f"All {len(self.tries)} tries failed: {self.tries[-1].outcome}"
-        words = (
+
+        summary = (
             f"Pareto front of {described_goals(self.goal)}: {count(len(self.front), 'setting')}, after "
             f"{len(self.tries)} tries."
         )
         if self.exhausted:
-            words += " Every setting was tried."
+            summary += " Every setting was tried."
         if self.again:
-            words += " Report the values with new seeds (95 % intervals): those of the search are biased by selection."
+            summary += (
+                " Report the values with new seeds (95 % intervals): those of the search are biased by selection."
+            )
         else:
-            words += f" {self.describe_bias()}"
-        return f"{words}\n\n{self._front_table().to_string(index=False)}"
+            summary += f" {self.describe_bias()}"
+        return f"{summary}\n\n{self._front_table().to_string(index=False)}"
 
     def describe_bias(self) -> str:
         """Return a line on the selection bias of the front, with its values on new seeds if there are some."""
         if not self.again:
             return "If values have an error, the front looks too good: measure your choice once on held-out data."
-        values = [", ".join(f"{name} {_estimate(own, name)}" for name in self.goal) for own in self.again]
+        values = [", ".join(f"{name} {_estimate(repeats, name)}" for name in self.goal) for repeats in self.again]
         numbered = "; ".join(f"({n}) {text}" for n, text in enumerate(values, 1))
         return f"The front is biased by selection. Report its values with new seeds (95 % intervals): {numbered}."
 
     def _front_table(self) -> pd.DataFrame:
         import pandas as pd
 
-        columns = [(name, [one.settings[name] for one in self.front]) for name in self.front[0].settings]
-        columns += [(name, [f"{one.values[name]:.6g}" for one in self.front]) for name in self.goal]
-        if any(one.n > 1 for one in self.front):
-            columns.append(("tries", [one.n for one in self.front]))
+        columns = [(name, [entry.settings[name] for entry in self.front]) for name in self.front[0].settings]
+        columns += [(name, [f"{entry.values[name]:.6g}" for entry in self.front]) for name in self.goal]
+        if any(entry.n > 1 for entry in self.front):
+            columns.append(("tries", [entry.n for entry in self.front]))
         if self.again:
-            columns += [(f"new {name}", [_estimate(own, name) for own in self.again]) for name in self.goal]
+            columns += [(f"new {name}", [_estimate(repeats, name) for repeats in self.again]) for name in self.goal]
         return pd.concat([pd.Series(cells, name=head) for head, cells in columns], axis=1)
 
 
 def _estimate(evaluations: Sequence[Evaluation], name: str) -> str:
     """Return the mean of a metric with its interval, and how many evaluations have failed."""
-    values = [one.values[name] for one in evaluations if is_finite(one.values.values())]
+    values = [entry.values[name] for entry in evaluations if is_finite(entry.values.values())]
     parts = []
     if values:
         parts.append(f"{mean(values):.6g}")
@@ -104,19 +107,24 @@ def _estimate(evaluations: Sequence[Evaluation], name: str) -> str:
 
 
 def pareto_front(tries: Sequence[Evaluation], ranges: Ranges, goals: Goals) -> list[Evaluation]:
-    """Return the settings whose mean values no others dominate, each with the means of its tries that worked."""
-    worked = [attempt for attempt in tries if is_finite(attempt.values.values())]
-    worst = [max(column) for column in zip(*(costs_of(one.values.values(), goals) for one in worked), strict=True)]
+    """Return the settings whose mean values are not dominated, each with the means of its successful tries."""
+    all_successes = [attempt for attempt in tries if is_finite(attempt.values.values())]
+    worst = [
+        max(column) for column in zip(*(costs_of(entry.values.values(), goals) for entry in all_successes), strict=True)
+    ]
+
     by_setting = grouped(tries, lambda attempt: key_of(ranges, attempt.settings))
     means = []
     costs = []
     for group in by_setting.values():
-        own = [attempt for attempt in group if is_finite(attempt.values.values())]
-        if not own:
+        successes = [attempt for attempt in group if is_finite(attempt.values.values())]
+        if not successes:
             continue
-        values = {name: mean(one.values[name] for one in own) for name in goals}
-        means.append(replace(own[0], values=values, seconds=mean(one.seconds for one in own), n=len(own)))
-        rows = [costs_of(one.values.values(), goals) for one in own]
-        rows += [tuple(worst)] * (len(group) - len(own))
+        values = {name: mean(entry.values[name] for entry in successes) for name in goals}
+        means.append(
+            replace(successes[0], values=values, seconds=mean(entry.seconds for entry in successes), n=len(successes))
+        )
+        rows = [costs_of(entry.values.values(), goals) for entry in successes]
+        rows += [tuple(worst)] * (len(group) - len(successes))
         costs.append(tuple(map(mean, zip(*rows, strict=True))))
     return [means[i] for i in front_of(costs)]

@@ -13,8 +13,8 @@ from contextlib import contextmanager
 from threading import Event
 from typing import IO, cast
 
-LOOK_S = 0.1  # between two looks at the clock and at the request to stop
-# Waits for a line. If its input ends without one, it ends a process group: politely, and after two seconds by force.
+LOOK_S = 0.1  # between checks of the deadline and the stop event
+# Waits for a line. If stdin closes first, ends a process group: by SIGTERM, and after two seconds by SIGKILL.
 _GUARD = """
 read line && exit
 kill -TERM -$0
@@ -40,7 +40,7 @@ def words_of(command: str) -> list[str]:
 
 
 def as_typed(words: Sequence[str]) -> str:
-    """Words as the user's shell takes them."""
+    """Join words into a command line, quoted for the user's shell."""
     return subprocess.list2cmdline(words) if sys.platform == "win32" else shlex.join(words)
 
 
@@ -48,27 +48,30 @@ def output_of(words: Sequence[str], timeout: float | None, stop: Event) -> str:
     """Run a program and return what it printed.
 
     Raises:
-        RuntimeError: It failed, took longer than ``timeout`` seconds, or was ended because ``stop`` was set.
+        RuntimeError: The program failed, took longer than ``timeout`` seconds, or was ended because ``stop`` was set.
     """
     deadline = time.monotonic() + (timeout or math.inf)
     pipe = subprocess.PIPE
-    apart = sys.platform != "win32"  # on Windows, it stays in the console, whose Ctrl-C reaches it
+    new_session = sys.platform != "win32"  # on Windows, the program stays in the console to receive Ctrl-C
     with (
-        subprocess.Popen(words, stdout=pipe, stderr=pipe, text=True, errors="replace", start_new_session=apart) as run,
-        _guarded(run),
+        subprocess.Popen(
+            words, stdout=pipe, stderr=pipe, text=True, errors="replace", start_new_session=new_session
+        ) as process,
+        _guarded(process),
     ):
         while True:
             try:
-                printed, errors = run.communicate(timeout=LOOK_S)
+                printed, errors = process.communicate(timeout=LOOK_S)
                 break
             except subprocess.TimeoutExpired:
                 if stop.is_set():
                     raise RuntimeError("interrupted") from None
                 if time.monotonic() > deadline:
                     raise RuntimeError(f"stopped at the time limit of {timeout:g} s") from None
-    if run.returncode:
+
+    if process.returncode:
         last = (errors.strip() or printed.strip() or "it printed nothing").splitlines()[-1]
-        raise RuntimeError(f"exit status {run.returncode}: {last}")
+        raise RuntimeError(f"exit status {process.returncode}: {last}")
     return printed
 
 
@@ -82,22 +85,23 @@ def end_children_with_worker() -> None:
 
 
 @contextmanager
-def _guarded(run: subprocess.Popen[str]) -> Iterator[None]:
+def _guarded(process: subprocess.Popen[str]) -> Iterator[None]:
     """End a process and its children if the block raises. Except on Windows, also if this process is killed."""
     if sys.platform == "win32":
         try:
             yield
         except BaseException:
-            subprocess.run(["taskkill", "/F", "/T", "/PID", str(run.pid)], capture_output=True, check=False)
+            subprocess.run(["taskkill", "/F", "/T", "/PID", str(process.pid)], capture_output=True, check=False)
             raise
         return
-    words = ["/bin/sh", "-c", _GUARD, str(run.pid)]
+
+    words = ["/bin/sh", "-c", _GUARD, str(process.pid)]
     silent = subprocess.DEVNULL
     with subprocess.Popen(words, stdin=subprocess.PIPE, stdout=silent, stderr=silent, start_new_session=True) as guard:
         try:
             yield
         except BaseException:
             cast("IO[bytes]", guard.stdin).close()
-            run.wait()  # until then it counts as a member of its group
+            process.wait()  # until it is reaped, the process counts as a member of its group
             raise
         guard.communicate(b"\n")

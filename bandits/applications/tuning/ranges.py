@@ -11,7 +11,7 @@ from typing import Any
 
 from ...errors import BadParameter
 
-WIDE = 100.0  # an interval that covers this factor is searched by powers of ten
+WIDE = 100.0  # an interval that covers this factor is searched on a logarithmic scale
 SCALES = ("log", "linear")
 DIGITS = 6  # significant digits of a real value
 
@@ -23,8 +23,8 @@ class Range:
     Attributes:
         low: Lowest number.
         high: Highest number.
-        whole: Whether only whole numbers count.
-        values: The values, if they are no interval.
+        whole: Whether the values are integers.
+        values: The listed values; empty for an interval.
         scale: "log" or "linear"; None for a logarithmic scale if the interval covers a factor of 100.
     """
 
@@ -36,27 +36,29 @@ class Range:
 
     @property
     def by_powers(self) -> bool:
-        """Whether it is searched on a logarithmic scale."""
+        """Whether the range is searched on a logarithmic scale."""
         if self.scale is not None:
             return self.scale == "log"
         return self.low > 0 and not self.values and round(self.high / self.low, 9) >= WIDE
 
     def at(self, share: float) -> Any:
-        """The value at a share of the range."""
+        """Return the value at the position ``share`` in [0, 1]."""
         if self.values:
             return self.values[min(int(share * len(self.values)), len(self.values) - 1)]
+
         margin = 0.5 if self.whole else 0.0  # so that the ends are as likely as other whole numbers
         low, high = self.low - margin, self.high + margin
         value = low * (high / low) ** share if self.by_powers else low + (high - low) * share
         value = min(max(value, self.low), self.high)
         if self.whole:
             return round(value)
+
         narrow = max(abs(self.low), abs(self.high)) / (self.high - self.low)
         digits = max(DIGITS, 3 + math.ceil(math.log10(narrow)))  # at least 100 values, however narrow the interval
         return min(max(float(f"{value:.{digits}g}"), self.low), self.high)
 
     def find_share(self, number: int) -> float:
-        """Return a share at which `at` gives this whole number, or the value of the list that has this index."""
+        """Return a position in [0, 1] at which `at` gives this integer, or the listed value with this index."""
         if self.values:
             return (number + 0.5) / len(self.values)
         low, high = self.low - 0.5, self.high + 0.5
@@ -64,14 +66,14 @@ class Range:
 
     @property
     def size(self) -> float:
-        """Number of its values; infinite for an interval of real numbers."""
+        """Number of values; infinite for an interval of real numbers."""
         if self.values:
             return len(self.values)
         return int(self.high - self.low) + 1 if self.whole else math.inf
 
     @property
     def grid(self) -> Sequence[Any]:
-        """All its values; of an interval of real numbers, the ends."""
+        """All values, or the two ends of an interval of real numbers."""
         if self.values:
             return self.values
         return range(int(self.low), int(self.high) + 1) if self.whole else (self.low, self.high)
@@ -87,10 +89,10 @@ Ranges = Mapping[str, Range]
 
 
 def ranges_of(settings: Mapping[str, Any]) -> dict[str, Range]:
-    """Ranges from ``{"lr": (1e-4, 0.1), "rank": (1, 64, "log"), "optimiser": ["adam", "sgd"]}``.
+    """Parse a space such as ``{"lr": (1e-4, 0.1), "rank": (1, 64, "log"), "optimiser": ["adam", "sgd"]}``.
 
     Raises:
-        BadParameter: One is neither an interval nor a list of values.
+        BadParameter: A range is neither an interval nor a list of values.
     """
     if not settings:
         raise BadParameter("the search space is empty: give a range for each hyperparameter, such as lr=0.0001..0.1")
@@ -118,10 +120,10 @@ def settings_at(ranges: Ranges, shares: Iterable[float]) -> dict[str, Any]:
     return {name: values.at(float(share)) for (name, values), share in zip(ranges.items(), shares, strict=True)}
 
 
-def grid_of(ranges: Ranges, most: int) -> Iterator[dict[str, Any]]:
-    """Return the first settings of the grid."""
-    rows = product(*(values.grid[:most] for values in ranges.values()))
-    return (dict(zip(ranges, row, strict=True)) for row in islice(rows, most))
+def grid_of(ranges: Ranges, limit: int) -> Iterator[dict[str, Any]]:
+    """Return the first ``limit`` settings of the grid."""
+    rows = product(*(values.grid[:limit] for values in ranges.values()))
+    return (dict(zip(ranges, row, strict=True)) for row in islice(rows, limit))
 
 
 def key_of(ranges: Ranges, settings: Mapping[str, Any]) -> Hashable:
@@ -132,7 +134,8 @@ def key_of(ranges: Ranges, settings: Mapping[str, Any]) -> Hashable:
 def _range(name: str, values: Any) -> Range:
     if isinstance(values, list) and len(values) > 1:
         return Range(values=tuple(values))
-    if isinstance(values, tuple) and len(values) == 3 and isinstance(scale := values[2], str):
+    if isinstance(values, tuple) and len(values) == 3 and isinstance(values[2], str):
+        scale = values[2]
         interval = _range(name, values[:2])
         if scale not in SCALES:
             raise BadParameter(f"the scale of {name} must be log or linear, got '{scale}'")

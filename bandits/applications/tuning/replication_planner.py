@@ -27,7 +27,8 @@ class Replication(NamedTuple):
 class ReplicationPlanner:
     """A `Planner` that spends a budget of replications. The agent's rewards are in units of their noise.
 
-    An agent with phases asks for one phase at a time. Any other runs every trial twice, and then has `LOOKS` batches.
+    An agent with phases asks for one phase at a time. Any other agent runs every trial twice, and then has `LOOKS`
+    batches.
 
     Args:
         spec: The agent.
@@ -49,6 +50,7 @@ class ReplicationPlanner:
             raise BadParameter(
                 f"a budget of {budget} replications is too small: {spec.label} needs at least {self._first}"
             )
+
         self._later = (size for size in later if size)
         self._budget = budget
         self._pulls = [0] * n_trials
@@ -66,6 +68,7 @@ class ReplicationPlanner:
         else:
             size = next(self._later, math.ceil(self._budget / LOOKS))
             choices = [self._policy.act() for _ in range(min(size, self._budget - self._policy.t))]
+
         self._batch = {}
         for t, trial in choices:
             self._batch[t] = Replication(trial, self._pulls[trial])
@@ -73,32 +76,34 @@ class ReplicationPlanner:
         return list(self._batch.values())
 
     def tell(self, costs: Sequence[float]) -> None:
-        """Take the costs of the batch. At least one of the first batch must be finite."""
+        """Take the costs of the batch. At least one cost of the first batch must be finite."""
         for replication, cost in zip(self._batch.values(), costs, strict=True):
             self._costs[replication.trial].append(cost)
-        rewards = self._rewards()
+        rewards = self._compute_rewards()
         for t, (trial, number) in self._batch.items():
             self._policy.update(t, rewards[trial][number])
+
         answer = self._policy.answer()
         if answer is None and self._policy.t < self._budget:
             return
-        if answer is None or not np.isfinite(self._costs[answer]).all():  # it may diverge after the agent chose it
-            answer = int(np.argmax([own.mean() for own in rewards]))
+        if answer is None or not np.isfinite(self._costs[answer]).all():  # the chosen trial may diverge later
+            answer = int(np.argmax([trial_rewards.mean() for trial_rewards in rewards]))
         self.best = answer
 
-    def _rewards(self) -> list[FloatArray]:
+    def _compute_rewards(self) -> list[FloatArray]:
         """Return the reward of every replication, by trial.
 
-        A trial with a cost that is not finite gets no reward above the least of all, so that every other is better.
+        A trial with a non-finite cost gets at most the lowest reward of all trials, and so ranks last.
         """
-        by_trial = [-np.array(own) for own in self._costs]
+        by_trial = [-np.array(costs) for costs in self._costs]
         finite = np.concatenate([values[np.isfinite(values)] for values in by_trial])
         self._noise = self._noise or _noise(by_trial) or float(finite.std()) or 1.0
-        least = finite.min()
+
+        lowest = finite.min()
         rewards = []
         for values in by_trial:
             if not np.isfinite(values).all():
-                values = np.where(np.isfinite(values), least, least - self._noise)
+                values = np.where(np.isfinite(values), lowest, lowest - self._noise)
             rewards.append(values / self._noise)
         return rewards
 
@@ -106,7 +111,7 @@ class ReplicationPlanner:
 def _noise(by_trial: Sequence[FloatArray]) -> float:
     """Estimate a standard deviation, as the median difference between the first two replications of a trial.
 
-    The mean would be that of a trial that diverges.
+    A diverging trial would dominate the mean.
     """
     pairs = [values[:2] for values in by_trial if len(values) > 1 and np.isfinite(values[:2]).all()]
     return float(np.median([abs(first - second) for first, second in pairs])) if pairs else 0.0

@@ -26,8 +26,8 @@ class Try:
     Attributes:
         settings: The hyperparameters. In a search on items, ``item`` is the position of the item, from 0.
         value: Value of the function; NaN if it failed.
-        seconds: How long it took.
-        error: Why it failed, or nothing.
+        seconds: Duration of the evaluation.
+        error: The reason for a failure; empty on success.
         n: Number of evaluations that ``value`` and ``seconds`` are the means of; above 1 only in a ranking.
     """
 
@@ -50,8 +50,8 @@ class Evaluation:
     Attributes:
         settings: The hyperparameters.
         values: Value of each metric; NaN if it failed.
-        seconds: How long it took.
-        error: Why it failed, or nothing.
+        seconds: Duration of the evaluation.
+        error: The reason for a failure; empty on success.
         n: Number of evaluations that ``values`` and ``seconds`` are the means of; above 1 only on a front.
     """
 
@@ -87,10 +87,10 @@ class SearchResult:
         again: Values of the winner with new seeds. Their mean is unbiased, unlike the value with which it won.
         goal: Whether the lowest or the highest value is best.
         ranking: Each setting with its mean value, the best first. A mean of few tries counts for less than one of many,
-            and a failed try as the worst value of all. On items, those that were dropped last come first.
+            and a failed try as the worst value of all. On items, the settings that were dropped last come first.
         failed_again: Number of new seeds with which the winner failed; they are not in ``again``.
         exhausted: Whether the search ended because every setting was tried, on every item if there are some.
-        n_items: Number of items; 0 in a search without.
+        n_items: Number of items; 0 in a search without items.
         runner_up: On items, the paired comparison of the first two of ``ranking``: the second's ``settings``, the
             winner's ``wins``, ``losses`` and mean ``lead`` on ``n`` shared items, the 95 % interval from ``low`` to
             ``high``, and whether the lead is ``significant``.
@@ -118,27 +118,29 @@ class SearchResult:
         if self.best is None:
             return f"All {len(self.tries)} tries failed: {self.tries[-1].error or self.tries[-1].value}"
         if self.n_items:
-            return self._on_items(self.best)
+            return self._describe_item_search(self.best)
+
         averaged = f" as the mean of {self.best.n}" if self.best.n > 1 else ""
-        words = f"Best of {len(self.tries)} tries: {self.best.label}, with {self.best.value:.6g}{averaged}."
+        summary = f"Best of {len(self.tries)} tries: {self.best.label}, with {self.best.value:.6g}{averaged}."
         if self.failed_again:
-            words += f" It failed with {self.failed_again} of {self.failed_again + len(self.again)} new seeds."
+            summary += f" It failed with {self.failed_again} of {self.failed_again + len(self.again)} new seeds."
         if self.exhausted:
-            words += " Every setting was tried. If values vary from run to run, take a seed, or search by ucb1."
+            summary += " Every setting was tried. If values vary from run to run, take a seed, or search by ucb1."
+
         if (n := len(self.again)) > 1:
-            half = stdtrit(n - 1, 0.975) * np.std(self.again, ddof=1) / math.sqrt(n)
-            words += (
-                f" With {n} new seeds it has {np.mean(self.again):.4g} ± {half:.2g}. Report this figure: the best of "
+            half_width = stdtrit(n - 1, 0.975) * np.std(self.again, ddof=1) / math.sqrt(n)
+            summary += (
+                f" With {n} new seeds it has {np.mean(self.again):.4g} ± {half_width:.2g}. Report this figure: the best of "
                 "many tries is biased by selection."
             )
         elif (n := len(self.ranking or self.tries)) > 1:
-            words += (
+            summary += (
                 f" If values have an error, such as that of a small test set, the best of {n} equal "
                 f"settings looks {luck(n):.1f} standard errors too good: measure it once on held-out data."
             )
-        return words
+        return summary
 
-    def _on_items(self, best: Try) -> str:
+    def _describe_item_search(self, best: Try) -> str:
         label = ", ".join(f"{name}={value!r}" for name, value in best.settings.items())
         better = "lower" if self.goal == "min" else "higher"
         lines = [
@@ -157,14 +159,14 @@ class SearchResult:
 
 
 def luck(n: int) -> float:
-    """Selection bias: by how many standard errors the best of n equal configurations looks too good, on average."""
+    """Return by how many standard errors the best of n equal configurations looks too good, on average."""
     from scipy.integrate import quad
 
     return float(quad(lambda x: x * n * math.exp(-x * x / 2) / math.sqrt(2 * math.pi) * ndtr(x) ** (n - 1), -9, 9)[0])
 
 
 def summarised(tries: Sequence[Try], ranges: Ranges, sign: float) -> list[Try]:
-    """One `Try` for each setting that has a finite value, with the mean of those; the best first."""
+    """Return one `Try` per setting, with the mean of the finite values, the best first. Omit settings without any."""
     by_key: dict[Hashable, list[Try]] = {}
     for attempt in tries:
         by_key.setdefault(key_of(ranges, attempt.settings), []).append(attempt)
@@ -172,6 +174,11 @@ def summarised(tries: Sequence[Try], ranges: Ranges, sign: float) -> list[Try]:
     order = ranked([[sign * attempt.value for attempt in group] for group in groups])
     finite = [[attempt for attempt in groups[i] if math.isfinite(attempt.value)] for i in order]
     return [
-        Try(own[0].settings, mean(one.value for one in own), fmean(one.seconds for one in own), n=len(own))
-        for own in finite
+        Try(
+            successes[0].settings,
+            mean(success.value for success in successes),
+            fmean(success.seconds for success in successes),
+            n=len(successes),
+        )
+        for successes in finite
     ]

@@ -20,7 +20,7 @@ class RunnerUp:
     Attributes:
         settings: The runner-up's settings.
         n: Number of these items.
-        wins, losses: On how many the winner is better, and worse.
+        wins, losses: Numbers of items on which the winner is better, and worse.
         lead: By how much the winner is better in the mean.
         low, high: 95 % interval of the lead on further items of the same kind. It holds for all pairs of settings at
             once (Bonferroni), and so for the two that the search has picked. NaN if the two never differ.
@@ -53,7 +53,7 @@ class RunnerUp:
 
 
 def runner_up(settings: dict[str, Any], leads: FloatArray, n_settings: int) -> RunnerUp:
-    """Compare by the winner's lead on each item, (n,).
+    """Compare the winner with the runner-up, given the winner's lead on each item, of shape (n,).
 
     The t interval gets two more items, with the largest difference in either direction. Without them it is too narrow
     where few items differ, as with scores of 0 and 1.

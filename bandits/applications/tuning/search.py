@@ -42,7 +42,7 @@ from .ranges import Ranges, ranges_of, with_former_scales
 from .result import Evaluation, SearchResult, Try, summarised
 
 FIRST = 5  # tries that may all fail before the search gives up
-WIDTH = 0.3  # of an optimiser's first steps, as a share of each range, where it has no default of its own
+WIDTH = 0.3  # as a fraction of each range, for optimisers without a default
 
 
 def goal_of(metric: str | None) -> Literal["min", "max"]:
@@ -111,7 +111,7 @@ def search(
         settings: The search space: for each hyperparameter an interval ``(low, high)``, of integers if both are, or a
             list of values. An interval that covers a factor of 100 is searched on a logarithmic scale;
             ``(low, high, "log")`` and ``(low, high, "linear")`` choose the scale.
-        tries: Largest number of evaluations. One that raises an error or returns NaN counts as the worst.
+        tries: Largest number of evaluations. An evaluation that raises an error or returns NaN counts as the worst.
         goal: "min" to minimise, "max" to maximise. For a multi-objective search, the direction of each metric, such as
             ``{"accuracy": "max", "size": "min"}``: the function then returns a dict with these keys, or a tuple in
             this order, and ``by`` is "tpe", "nsga2" or "random_search".
@@ -160,16 +160,17 @@ def search(
 
     objective = _describe_objective(function)
     is_named = isinstance(objective.get("metric"), str) and len(goals) == 1
-    logged = {objective["metric"]: goals[VALUE]} if is_named else goals
-    folder = None if out is None else SearchFolder(out, list(ranges), logged)
+    logged_goals = {objective["metric"]: goals[VALUE]} if is_named else goals
+    folder = None if out is None else SearchFolder(out, list(ranges), logged_goals)
     begun_with = folder.begun_with if folder else versions()
     if began_before_0_6(begun_with):
         ranges = with_former_scales(ranges)
+
     columns = {name: str(values) for name, values in ranges.items()}
     declared = {"settings": columns, "by": spec.label, "goal": goal, "seed": seed, **objective}
     if len(goals) > 1:
         _check_several(spec, has_items=items is not None)
-        declared["goal"] = described_goals(goals)  # as text, for their order is that of the columns
+        declared["goal"] = described_goals(goals)  # as text, to keep the order of the columns
     test_set = []
     patience = FIRST
 
@@ -229,10 +230,15 @@ def search(
             result = _find_front(evaluator, ranges, repeats, exhausted=planner.exhausted)
         else:
             result = _find_winner(evaluator, ranges, repeats, exhausted=planner.exhausted)
+
         if folder:
-            winners = result.front if isinstance(result, ParetoResult) else result.ranking[:1]
-            note = result.describe_bias() if isinstance(result, ParetoResult) else " ".join(str(result).splitlines())
-            folder.name_winners([winner.settings for winner in winners], note)
+            if isinstance(result, ParetoResult):
+                winners = [member.settings for member in result.front]
+                note = result.describe_bias()
+            else:
+                winners = [best.settings for best in result.ranking[:1]]
+                note = " ".join(str(result).splitlines())
+            folder.name_winners(winners, note)
         return result
 
 
@@ -240,11 +246,13 @@ def _describe_objective(function: Callable[..., Any]) -> dict[str, Any]:
     """Return the entries by which a folder knows its objective: a command and its metric, or a function's name."""
     if isinstance(function, Command):
         return {"objective": as_typed(function.words()), "metric": function.metric}
+
     fixed: list[str] = []
-    while isinstance(function := inspect.unwrap(function), partial):
+    function = inspect.unwrap(function)
+    while isinstance(function, partial):
         given = [*(("", v) for v in function.args), *((f"{k}=", v) for k, v in function.keywords.items())]
         fixed += [f"{key}{value!r}" for key, value in given if isinstance(value, str | int | float)]
-        function = function.func
+        function = inspect.unwrap(function.func)
     return {"objective": f"{getattr(function, '__name__', type(function).__name__)}({', '.join(fixed)})"}
 
 
@@ -254,11 +262,12 @@ def _find_winner(evaluator: Evaluator, ranges: Ranges, repeats: int, *, exhauste
     tries = [attempt.as_try() for attempt in evaluator.tries]
     ranking = summarised(tries, ranges, sign_of(goal))
     best = ranking[0] if ranking else None
+
     again = []
     if best and evaluator.seeded:
         again = [attempt.values[VALUE] for attempt in evaluator.try_new_seeds([best.settings], repeats)[0]]
-    worked = [value for value in again if math.isfinite(value)]
-    return SearchResult(tries, best, worked, goal, ranking, len(again) - len(worked), exhausted)
+    finite_values = [value for value in again if math.isfinite(value)]
+    return SearchResult(tries, best, finite_values, goal, ranking, len(again) - len(finite_values), exhausted)
 
 
 def _find_front(evaluator: Evaluator, ranges: Ranges, repeats: int, *, exhausted: bool) -> ParetoResult:
@@ -266,20 +275,20 @@ def _find_front(evaluator: Evaluator, ranges: Ranges, repeats: int, *, exhausted
     front = pareto_front(evaluator.tries, ranges, evaluator.goals)
     again = []
     if front and evaluator.seeded and repeats > 0:
-        each = min(repeats, len(evaluator.tries) // len(front))
-        again = evaluator.try_new_seeds([member.settings for member in front], each)
+        n_repeats = min(repeats, len(evaluator.tries) // len(front))
+        again = evaluator.try_new_seeds([member.settings for member in front], n_repeats)
     return ParetoResult(evaluator.tries, front, dict(evaluator.goals), again, exhausted)
 
 
 def _check_names(settings: Mapping[str, Any], goals: Goals, *, has_items: bool) -> None:
     """Refuse names that would give two columns of the results one name."""
-    if taken := [name for name in settings if name in (*goals, *COLUMNS) or (name == ITEM and has_items)]:
+    if clashes := [name for name in settings if name in (*goals, *COLUMNS) or (name == ITEM and has_items)]:
         raise BadParameter(
-            f"a hyperparameter cannot be called '{taken[0]}', which is a column of the results: rename it"
+            f"a hyperparameter cannot be called '{clashes[0]}', which is a column of the results: rename it"
         )
-    if taken := [name for name in goals if name in COLUMNS]:
+    if clashes := [name for name in goals if name in COLUMNS]:
         raise BadParameter(
-            f"one of several metrics cannot be called '{taken[0]}', which is a column of the results: rename it"
+            f"one of several metrics cannot be called '{clashes[0]}', which is a column of the results: rename it"
         )
 
 
@@ -320,7 +329,10 @@ def _test_set(items: Iterable[Any], function: Callable[..., float]) -> list[Any]
 
 def _takes(function: Callable[..., float], name: str, *, by_keywords: bool = False) -> bool:
     """Whether a function has an argument of this name; with ``by_keywords``, ``**settings`` will do."""
-    if isinstance(wanted := getattr(function, "settings", None), set):
-        return name in wanted
+    placeholders = getattr(function, "settings", None)
+    if isinstance(placeholders, set):
+        return name in placeholders
     parameters = inspect.signature(function).parameters
-    return name in parameters or (by_keywords and any(one.kind is one.VAR_KEYWORD for one in parameters.values()))
+    return name in parameters or (
+        by_keywords and any(parameter.kind is parameter.VAR_KEYWORD for parameter in parameters.values())
+    )

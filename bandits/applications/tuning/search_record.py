@@ -41,7 +41,7 @@ class _Curve:
     """A metric of a trial.
 
     Attributes:
-        replications: The values of each, by step. They may log at different steps, and end at different ones.
+        replications: Each replication's values by step. Replications may log and end at different steps.
         stopped, rung: Whether the trial was stopped, and the step that it was to reach.
     """
 
@@ -55,12 +55,12 @@ class _Curve:
         return sorted(set[int]().union(*self.replications))
 
     def mean(self, step: float = math.inf) -> float:
-        """The mean of each replication's first value at or after a step, or else of its last one."""
-        values = [own[min((at for at in own if at >= step), default=max(own))] for own in self.replications]
+        """Return the mean of each replication's first value at or after a step, or else of its last one."""
+        values = [curve[min((at for at in curve if at >= step), default=max(curve))] for curve in self.replications]
         return sum(values) / len(values)
 
     def at(self, step: int | None) -> float | None:
-        """The mean at a rung, or for None at the end; None if the trial was stopped before, and has not diverged."""
+        """Return the mean at a rung (None: at the end), or None if the trial was stopped earlier without diverging."""
         wanted = math.inf if step is None else step
         reached = max(self.rung or 0, min(map(max, self.replications)))
         if self.stopped and reached < wanted and math.isfinite(self.mean()):
@@ -69,7 +69,7 @@ class _Curve:
 
 
 def cover_categories(trials: Iterable[TrialCell]) -> list[TrialCell]:
-    """Return the first trial of each class, and of each value that is no number: each may use other code or data."""
+    """Return the first trial of each class and of each non-numeric value, since these may use other code or data."""
     first: dict[tuple[str, ...], TrialCell] = {}
     for cell in trials:
         first.setdefault((cell.trial.name,), cell)
@@ -91,8 +91,8 @@ class SearchRecord:
 
     Attributes:
         tuned: The entry of that name in run.json.
-        values: Its values by cell and rung, as a list if there are several metrics. A trial that runs again may not
-            repeat its bits, so the log would not do.
+        values: The metric's values by cell and rung; lists if there are several metrics. They are kept beside the log,
+            because a trial that runs again may not give the same bits.
         cells: Trials and trainings, by key.
         folder, facts, experiment: The run, while it is `opened`.
 
@@ -113,6 +113,7 @@ class SearchRecord:
         if out is not None:
             with suppress(RunFolderError):
                 self.facts = RunFolder.open(out).facts()
+
         self.tuned: dict[str, Any] = self.facts.get("tuned", {}) if self.facts else dict(asked)
         for name, option in _OPTIONS.items():
             if not alike(self.tuned.get(name), asked.get(name)):
@@ -121,6 +122,7 @@ class SearchRecord:
         self._is_over = self.facts.get("status") == "complete" and budget == self.tuned["budget"]
         if budget < self.tuned.get("budget", 0):
             raise RunFolderError(f"{out} has a budget of {self.tuned['budget']}, got {budget}: it can only be raised")
+
         self.tuned["budget"] = budget
         self.values: dict[str, dict[str, Any]] = self.tuned.setdefault("values", {})
         self.cells: dict[str, TrialCell | TrainingCell] = {}
@@ -134,8 +136,8 @@ class SearchRecord:
         Raises:
             RunFolderError: The data have changed, or edited code gives other values than those of the search.
         """
-        goes_on = bool(self.facts)
-        if self._out is not None and goes_on:
+        is_resuming = bool(self.facts)
+        if self._out is not None and is_resuming:
             self.folder, self.facts, stored = reopen(self._out, self._progress)
             self.experiment = cast(NeuralExperiment, stored)
             self.facts["tuned"] = self.tuned
@@ -145,6 +147,7 @@ class SearchRecord:
         self.cells = {cell.key: cell for cell in self.experiment.plan()[0]}
         self.tuned.pop("best", None)
         self.tuned.pop("front", None)
+
         with self.folder.locked() as alone:
             if alone:
                 self.folder.remove_unfinished()
@@ -153,10 +156,11 @@ class SearchRecord:
                     self._progress.say(f"{part.path} {why}: set aside as {self.folder.set_aside(part)}, and run again")
                     self.values.pop(key, None)
                     self._is_over = False
-            if goes_on:
+
+            if is_resuming:
                 jobs = [] if self._is_over else self.experiment.jobs(self._choose_sample(), settings, None)
                 check_sample(self.folder, self.facts, jobs, settings, self._progress)
-            if goes_on and not self._is_over:
+            if is_resuming and not self._is_over:
                 note_resumed(self.facts)
             yield
 
@@ -173,31 +177,32 @@ class SearchRecord:
             self.facts["experiment"]["trials"].append(cell.trial.as_json())
 
     def values_at(self, key: str, step: int | None) -> list[float] | None:
-        """The metrics of a trial at a rung, or for None at its end; None if the trial has not come so far."""
+        """Return a trial's metrics at a rung (None: at the end), or None if the trial has not come so far."""
         rung = _END if step is None else str(step)
         if rung not in self.values.get(key, {}):
-            reached = [value for curve in self._curves_of(key) if (value := curve.at(step)) is not None]
+            reached = [value for curve in self._load_curves(key) if (value := curve.at(step)) is not None]
             if len(reached) < len(self._goals):
                 return None
             plain = [value if math.isfinite(value) else None for value in reached]
             self.values.setdefault(key, {})[rung] = plain if len(plain) > 1 else plain[0]
+
         stored = self.values[key][rung]
         return [math.nan if value is None else value for value in (stored if isinstance(stored, list) else [stored])]
 
     def steps(self, key: str) -> list[int]:
-        """The steps at which a trial has logged a metric of the search."""
-        return sorted({step for curve in self._curves_of(key) for step in curve.steps})
+        """Return the steps at which a trial has logged a metric of the search."""
+        return sorted({step for curve in self._load_curves(key) for step in curve.steps})
 
     def count(self, key: str, resumed: int = 0) -> tuple[int, list[float], bool]:
         """Count the steps of a trial that has just run. Return its last step and values, and whether it was stopped.
 
         Args:
-            key: Key of its cell.
-            resumed: The step from which it went on, by a checkpoint.
+            key: Key of the trial's cell.
+            resumed: The step of the checkpoint from which the trial resumed.
         """
         before = max((curve.steps[-1] for curve in self._curves.pop(key, [])), default=0)
         counted = min(resumed, before)  # steps before a kill were not counted yet
-        curves = self._curves_of(key)
+        curves = self._load_curves(key)
         last = self.steps(key)[-1]
         self.values.setdefault(key, {})
         self.tuned["steps"] = self.tuned.get("steps", 0) + last - counted
@@ -206,8 +211,8 @@ class SearchRecord:
     def finish(self, failed: Collection[str]) -> None:
         """Name the best of the trials that have reached their end, or for several metrics their Pareto front."""
         trials = [key for key, cell in self.cells.items() if isinstance(cell, TrialCell) and key not in failed]
-        ended = [key for key in trials if (curves := self._curves_of(key)) and not curves[0].stopped]
-        costs = [costs_of((curve.mean() for curve in self._curves_of(key)), self._goals) for key in ended]
+        ended = [key for key in trials if (curves := self._load_curves(key)) and not curves[0].stopped]
+        costs = [costs_of((curve.mean() for curve in self._load_curves(key)), self._goals) for key in ended]
         front = [ended[i] for i in front_of(costs)]
         if front and len(self._goals) > 1:
             self.tuned["front"] = front
@@ -222,7 +227,7 @@ class SearchRecord:
             self.folder.write_cells(pa.Table.from_pylist(self._described, schema))
         self.folder.write_facts(self.facts)
 
-    def _curves_of(self, key: str) -> list[_Curve]:
+    def _load_curves(self, key: str) -> list[_Curve]:
         """Return a trial's curve of each metric from the log; none if it has not run.
 
         Raises:
@@ -241,6 +246,7 @@ class SearchRecord:
         if not rows.num_rows:
             known = sorted(set(table["metric"].to_pylist()))
             raise NotLogged(f"{label} has no metric '{metric}'.{did_you_mean(metric, known)} It has: {known}")
+
         curves: dict[int, dict[int, float]] = {}
         for row in rows.to_pylist():
             curves.setdefault(row["replication"], {})[row["step"]] = row["value"]

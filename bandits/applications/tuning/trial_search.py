@@ -1,7 +1,7 @@
 """Search over the ranges of a neural experiment: an optimiser proposes trials, and ASHA may stop them early.
 
 The search is a source of jobs for the scheduler. It is a function of its seed and of the values that trials gave, which
-run.json holds. So a search that was killed goes on by starting again: what is known is not run.
+run.json holds. So a killed search resumes by starting again, and skips the trials whose values are known.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from .objectives import Goals, costs_of, is_finite
 from .search_record import SearchRecord
 from .trial_space import Candidate, TrialSpace, as_stored
 
-WIDTH = 4  # trials at once, unless more workers are asked for: up to so many, all give the same search
+WIDTH = 4  # parallel trials, unless there are more workers; any number of workers up to this gives the same search
 MOST_FAILURES = 8  # if so many trials fail before any works, the fault is not in their settings
 
 
@@ -50,7 +50,7 @@ def search_trials(
     progress: Progress,
     batch: int | None,
 ) -> Run:
-    """Run a search, or go on with the one in ``out``. The arguments are those of `tune`."""
+    """Run a search, or resume the search in ``out``. The arguments are those of `tune`."""
     if player.name == "asha":
         options = AshaOptions.of(player.given)
         sampler = _sampler(options.sampler)
@@ -59,23 +59,27 @@ def search_trials(
         options = None
         sampler = player
         experiment = experiment.replace(replications=1)
-    if (n_trials := budget // experiment.replications) < 2:
+    n_trials = budget // experiment.replications
+    if n_trials < 2:
         raise BadParameter(f"a budget of {budget} is too small: two trials need {2 * experiment.replications}")
-    asked: dict[str, Any] = {
+
+    definition: dict[str, Any] = {
         "metric": ", ".join(goals),
         "player": {"name": player.name, "parameters": player.as_json()["parameters"]},
         "space": as_stored(space),
         "declared": experiment.as_json(),
     }
     if len(goals) > 1:
-        asked["objectives"] = [list(pair) for pair in goals.items()]
-    record = SearchRecord(asked, goals, budget, out, progress)
+        definition["objectives"] = [list(pair) for pair in goals.items()]
+    record = SearchRecord(definition, goals, budget, out, progress)
+
     one_by_one = lookup("agent", sampler.name).abilities.needs_each_value
     width = record.tuned.setdefault("width", max(1 if one_by_one else WIDTH, settings.workers or 1))
     if width < (settings.workers or 1):
         progress.say(f"this search runs at most {width} trials at once, as it did at its start")
     if settings.backend == "auto" and settings.ray_address is None and settings.worker_count > 1:
         settings = replace(settings, backend="pool")  # the work is not known in advance
+
     begun_with = record.facts.get("versions") or versions()
     trials = TrialSpace(experiment, space, sampler, n_trials, width, progress.say, len(goals), begun_with)
     trials.exists(0)  # the run is declared with its first trial
@@ -83,6 +87,7 @@ def search_trials(
     search = _Search(trials, goals, options, record, settings, progress, batch)
     with record.opened(first, settings):
         run = follow(search, record.folder, record.facts, settings, _LinesOnly(progress))
+
     if not run.interrupted:
         from ...neural.trials.checkpoints import remove_checkpoints
 
@@ -144,24 +149,25 @@ class _Search:
         self._say = progress.say
         self._batch = batch
         self._running: dict[str, Job] = {}
-        self._failed = set[str]()  # in this call: the next one tries them again
+        self._failed = set[str]()  # not stored, so a resumed search retries these jobs
         self._new: list[Job] = []
         self._planner: Asha | WholeTrials | None = None
 
     def __call__(self, result: Result | None) -> Sequence[Job]:
         """Take a result, and return the jobs that can start now."""
         if result is not None:
-            self._take(result)
+            self._record_result(result)
         if len(self._failed) < MOST_FAILURES or self._record.values:
             self._advance()
         if not self._running:
             self._record.finish(self._failed)
         self._record.write()
+
         new = self._new
         self._new = []
         return new
 
-    def _take(self, result: Result) -> None:
+    def _record_result(self, result: Result) -> None:
         job = self._running.pop(result.task.job.key)
         if result.data is None:
             waiting = [key for key, other in self._running.items() if job.key in other.requires]
@@ -170,8 +176,8 @@ class _Search:
             step, values, stopped = self._record.count(job.key, result.facts.get("resumed", 0))
             n = next(n for n, trial in enumerate(self._space.candidates, 1) if trial.cell.key == job.key)
             where = f"at step {step:,}" if stopped else "at its end"
-            found = ", ".join(f"{metric} {value:.4g}" for metric, value in zip(self._goals, values, strict=True))
-            self._say(f"{n:>4}/{self._space.n_trials}  {job.label}: {found} {where}")
+            values_text = ", ".join(f"{metric} {value:.4g}" for metric, value in zip(self._goals, values, strict=True))
+            self._say(f"{n:>4}/{self._space.n_trials}  {job.label}: {values_text} {where}")
 
     def _advance(self) -> None:
         if self._planner is None:
@@ -183,28 +189,30 @@ class _Search:
             else:
                 rungs = [*tuned["rungs"], tuned["last_step"]]
                 self._planner = Asha(rungs, self._options.eta, tuned["width"], self._space)
+
         if isinstance(self._planner, Asha):
             ask_and_tell(self._planner, lambda legs: as_numbers(self._evaluate(legs)))
         else:
             ask_and_tell(self._planner, self._evaluate)
 
     def _evaluate(self, legs: Sequence[Leg]) -> list[Costs]:
-        """Run the legs whose costs are not known. Return that of the first, if it is known.
+        """Start the legs whose costs are unknown. Return the first leg's cost, if known.
 
         Only one result is taken at a time, so that the search does not depend on which jobs have ended.
         """
         stops = [*self._record.tuned["rungs"], None]
-        first, *_ = [self._cost(self._space.candidates[leg.trial], stops[leg.rung]) for leg in legs]
+        first, *_ = [self._request_cost(self._space.candidates[leg.trial], stops[leg.rung]) for leg in legs]
         return [] if first is None else [first]
 
     def _choose_rungs(self) -> bool:
-        """Record the steps of the rungs. Return False while a trial runs that will tell them."""
+        """Record the steps of the rungs. Return False while the trial that determines the steps is running."""
         tuned = self._record.tuned
         options = self._options
         if options is None:  # no early stopping: the end is the only rung
             tuned.update(rungs=[], last_step=1)
             return True
-        logged = range(options.steps + 1) if options.steps else self._logged_steps()
+
+        logged = range(options.steps + 1) if options.steps else self._find_logged_steps()
         if logged is None:
             return False
         *rungs, last_step = options.rungs(logged)
@@ -218,26 +226,28 @@ class _Search:
             )
         return True
 
-    def _logged_steps(self) -> list[int] | None:
+    def _find_logged_steps(self) -> list[int] | None:
         """Return the steps of the first trial that reaches its end; None while it runs, or if none does."""
         n = 0
         while self._space.exists(n):
             trial = self._space.candidates[n]
-            if (cost := self._cost(trial, None)) is None:
+            cost = self._request_cost(trial, None)
+            if cost is None:
                 return None
             if is_finite(cost):
                 return self._record.steps(trial.cell.key)
             n += 1
         return None
 
-    def _cost(self, trial: Candidate, step: int | None) -> Costs | None:
-        """The costs of a trial at a step, or at its end. If they are not known: None, and the trial is run."""
+    def _request_cost(self, trial: Candidate, step: int | None) -> Costs | None:
+        """Return a trial's costs at a step (None: at the end). If they are unknown, start the trial and return None."""
         key = trial.cell.key
         self._record.declare(trial.cell)
         if key not in self._running and (values := self._record.values_at(key, step)) is not None:
             return costs_of(values, self._goals) if is_finite(values) else FAILED
         if key in self._failed:
             return FAILED
+
         if key not in self._running:
             trainings = [cell for cell in trial.trainings if not self._record.folder.parts(cell.key)]
             *needed, job = self._record.experiment.jobs([*trainings, trial.cell], self._settings, self._batch)

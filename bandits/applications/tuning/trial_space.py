@@ -21,15 +21,15 @@ _TRIAL = "trial"  # the choice among an experiment's trials; the name of any oth
 
 
 def as_stored(space: Mapping[str, Any]) -> dict[str, Any]:
-    """A search space as plain data, in which an interval is not taken for a list."""
-    intervals = {name: one for name, one in space.items() if isinstance(one, tuple)}
-    ends = {name: dict(zip(("low", "high", "scale"), one, strict=False)) for name, one in intervals.items()}
+    """Convert a search space to plain data. Intervals become dicts, to differ from lists."""
+    intervals = {name: values for name, values in space.items() if isinstance(values, tuple)}
+    ends = {name: dict(zip(("low", "high", "scale"), values, strict=False)) for name, values in intervals.items()}
     return dict(written({**space, **ends}))
 
 
 def from_stored(space: Mapping[str, Any]) -> dict[str, Any]:
     """Read back what `as_stored` wrote."""
-    return {name: tuple(one.values()) if isinstance(one, dict) else one for name, one in space.items()}
+    return {name: tuple(values.values()) if isinstance(values, dict) else values for name, values in space.items()}
 
 
 @dataclass(frozen=True)
@@ -38,8 +38,8 @@ class Candidate:
 
     Attributes:
         cell: The trial.
-        trainings: The models that it needs.
-        proposal: The optimiser's proposal that gave it.
+        trainings: The models that the trial needs.
+        proposal: The optimiser's proposal for the trial.
     """
 
     cell: TrialCell
@@ -51,7 +51,7 @@ class TrialSpace:
     """Proposes different trials: those of an experiment, with values from the ranges.
 
     Args:
-        experiment: Its trials are one more choice, as far as they differ in other parameters than those of the space.
+        experiment: If its trials differ in parameters outside the space, the choice of a trial is one more dimension.
         space: For each ``name.parameter`` an interval, as a tuple, or a list of values.
         sampler: An optimiser.
         n_trials: The largest number of trials.
@@ -81,17 +81,18 @@ class TrialSpace:
     ) -> None:
         self._experiment = experiment.replace(against=(), about=())
         self._say = say
-        self._ranges = {target: self._range(target, values) for target, values in space.items()}
+        self._ranges = {target: self._make_range(target, values) for target, values in space.items()}
         if began_before_0_6(begun_with):
             self._ranges = with_former_scales(self._ranges)
         for target, values in self._ranges.items():
-            self._experiment = self._experiment.sweep(target, [values.grid[0]])  # which makes equal trials one
+            self._experiment = self._experiment.sweep(target, [values.grid[0]])  # merges trials that become equal
         if len(self._experiment.trials) > 1:
             self._ranges[_TRIAL] = Range(values=tuple(self._experiment.trials))
         if not self._ranges:
             raise BadParameter(
                 "there is only one trial to choose from: vary a hyperparameter with --sweep NAME.PARAM=LOW..HIGH"
             )
+
         self._optimiser = OptimiserPlanner(
             sampler, self._ranges, experiment.seed, n_trials, width, n_objectives=n_objectives, begun_with=begun_with
         )
@@ -100,25 +101,27 @@ class TrialSpace:
         self._keys: set[str] = set()
         self._refusal: UsageError | None = None
 
-    def _range(self, target: str, values: Any) -> Range:
-        """A range whose values have the parameter's type. ``0..1`` is real where the parameter is."""
-        found = ranges_of({target: values})[target]
-        for value in found.values or (found.low, found.high):
-            specs = self._experiment.sweep(target, [int(value) if found.whole else value]).trials
+    def _make_range(self, target: str, values: Any) -> Range:
+        """Return a range of the parameter's type. For example, ``0..1`` is real if the parameter is a float."""
+        parsed = ranges_of({target: values})[target]
+        for value in parsed.values or (parsed.low, parsed.high):
+            specs = self._experiment.sweep(target, [int(value) if parsed.whole else value]).trials
             given = [spec.parameters.get(target.partition(".")[2]) for spec in specs]
-        if not found.values and all(type(value) is int for value in given):
-            return replace(found, whole=True)
-        is_real = found.whole and any(isinstance(value, float) for value in given)
-        return replace(found, whole=False) if is_real else found
+
+        if not parsed.values and all(type(value) is int for value in given):
+            return replace(parsed, whole=True)
+        is_real = parsed.whole and any(isinstance(value, float) for value in given)
+        return replace(parsed, whole=False) if is_real else parsed
 
     def exists(self, trial: int) -> bool:
-        """Whether there is a trial with this number, which is at most the next; it is proposed if need be.
+        """Return whether the trial with this number exists. If it is the next trial, try to propose it.
 
         Raises:
             UsageError: The trial refuses all settings.
         """
         if trial == len(self.candidates) < self.n_trials:
-            if (candidate := self._propose()) is None:
+            candidate = self._propose()
+            if candidate is None:
                 self.n_trials = trial
             else:
                 self.candidates.append(candidate)
@@ -133,18 +136,20 @@ class TrialSpace:
         for _ in range(HOPELESS):
             if self._optimiser.exhausted or (proposal := self._optimiser.propose()) is None:
                 break
-            if (candidate := self._candidate(proposal)) is not None:
+            candidate = self._make_candidate(proposal)
+            if candidate is not None:
                 return candidate
         if not self.candidates and self._refusal is not None:
             raise self._refusal
         return None
 
-    def _candidate(self, proposal: Proposal) -> Candidate | None:
-        """The trial with these settings; None if it refuses them, or other settings gave it already."""
+    def _make_candidate(self, proposal: Proposal) -> Candidate | None:
+        """Return the trial with the proposed settings, or None if the settings are invalid or give a known trial."""
         values = dict(proposal.settings)
         spec = values.pop(_TRIAL, self._experiment.trials[0])
         for target, value in values.items():
             (spec,) = versions(spec, rows_of(target, [value]))
+
         try:
             cells = self._experiment.replace(trials=[spec]).plan()[0]
         except UsageError as error:
@@ -153,6 +158,7 @@ class TrialSpace:
             self._refusal = self._refusal or error
             self._optimiser.tell_one(proposal, FAILED)
             return None
+
         (cell,) = (cell for cell in cells if isinstance(cell, TrialCell))
         if cell.key in self._keys:
             return None

@@ -1,6 +1,6 @@
 """Hyperparameter tuning as best-arm identification: a bandit allocates a budget of replications to trials.
 
-Its arms are the trials of a neural experiment. To play one is to run its next replication, and the reward is a metric.
+The arms are the trials of a neural experiment. A pull runs a trial's next replication, and the reward is a metric.
 The result is an ordinary run folder, in which good trials have more replications than bad ones.
 An optimiser or ASHA instead proposes trials from ranges: see `trial_search`.
 """
@@ -66,9 +66,9 @@ def tune(
 ) -> Tuned:
     """Look for the best trial of an experiment with a limited number of replications in all.
 
-    An agent with phases, such as sequential halving, gets its results at their ends. Others run every trial twice, and
-    then get results ten times. A trial that fails, or whose metric is NaN or infinite in any replication, is worse than
-    all that do not. A trial that has failed does not run again.
+    An agent with phases, such as sequential halving, gets results at the end of each phase. Other agents run every
+    trial twice, and then get results ten times. A trial that fails, or whose metric is NaN or infinite in any
+    replication, ranks below all other trials. A trial that has failed does not run again.
 
     An optimiser, such as ``agent("tpe")``, draws trials from ``space`` and runs one replication of each.
     ``agent("asha")`` also stops them early. What the best trial wrote into ``batch.folder()`` is copied to the folder
@@ -80,8 +80,8 @@ def tune(
             less of it is better, unless its name is well known, such as "loss" or "accuracy". Several objectives are a
             list, or with their directions a dict, such as ``{"accuracy": "max", "parameters": "min"}``.
         budget: Replications in all.
-        player: The agent that spends them; by default sequential halving, or TPE with a space or several metrics.
-        out: As for `start`. A search for the same trials that is there goes on, also with a larger budget.
+        player: The agent that spends the budget; by default sequential halving, or TPE with a space or several metrics.
+        out: As for `start`. A stored search over the same trials is resumed, also with a larger budget.
         settings: As for `start`.
         progress: Returns a new progress display; called for each stretch of replications.
         batch: As for `start`.
@@ -96,6 +96,7 @@ def tune(
     settings = settings or Settings()
     if len(goals) > 1 and (player.name == "asha" or not proposes_trials(player)):
         raise refuse_several(player.name)
+
     front = []
     if proposes_trials(player):
         run = search_trials(experiment, space or {}, goals, budget, player, out, settings, progress(), batch)
@@ -111,6 +112,7 @@ def tune(
         raise BadParameter(f"{player.label} chooses among given trials, and takes no ranges: use asha or tpe")
     else:
         run, best = _allocate(experiment, goals, budget, player, out, settings, progress, batch)
+
     if best is not None:
         _copy_files(run.place, "best", {"": best})
         _warn_of_divergence(run.place, best, "the winner")
@@ -138,6 +140,7 @@ def _allocate(
         raise BadParameter(
             "there is only one trial to choose from: vary a hyperparameter with --sweep NAME.PARAM=[V,V]"
         )
+
     planner = ReplicationPlanner(player, len(trials), experiment.seed, budget)
     search = {"metric": metric, "budget": budget, "player": player.as_json()}
     run: Run | None = None
@@ -154,8 +157,9 @@ def _allocate(
             _record(run.place, search)
         else:
             failed = _failed(run, trials)
-            longer = {key: totals[key] for trial in trials if (key := trial.key) in totals and key not in failed}
-            run = extend(run, longer, settings, progress(), batch)
+            new_totals = {key: totals[key] for trial in trials if (key := trial.key) in totals and key not in failed}
+            run = extend(run, new_totals, settings, progress(), batch)
+
         if run.interrupted or len(_failed(run, trials)) == len(trials):
             return []
         costs = _costs(run.place, metric, goal, replications)
@@ -163,10 +167,11 @@ def _allocate(
             raise NotLogged(f"{metric} is NaN or infinite in all replications of {run.place}: no trial is the best")
         return costs
 
-    with IdleWorkers() as workers:  # which stay from one batch to the next
+    with IdleWorkers() as workers:  # the workers are reused between batches
         settings = replace(settings, crew=workers)
         ask_and_tell(planner, evaluate)
     assert run is not None
+
     if planner.best is None:
         return run, None
     best = trials[planner.best]
@@ -177,26 +182,28 @@ def _allocate(
 def _costs(path: str, metric: str, goal: Goal, replications: Sequence[Replication]) -> list[float]:
     """Read the costs of replications from the log: their last values, or NaN where they have failed."""
     log = load(path)
-    last = [log.last(facts, metric) if log.rows(facts).num_rows else {} for facts in log.trials]
+    last = [log.last(info, metric) if log.rows(info).num_rows else {} for info in log.trials]
     return [sign_of(goal) * last[trial].get(number, math.nan) for trial, number in replications]
 
 
 def _copy_files(path: str, target: str, winners: Mapping[str, TrialCell]) -> None:
-    """Write the files of each winner's first replication, under its prefix, in place of those of earlier winners."""
+    """Copy the files of each winner's first replication to ``target``, replacing the files of earlier winners."""
     folder = RunFolder.open(path)
     log = load(path)
     files = {
         prefix + name: content for prefix, trial in winners.items() for name, content in log.files(trial.key).items()
     }
-    facts = folder.facts()
-    earlier = facts.get(f"{target}_files", [])
+
+    metadata = folder.facts()
+    earlier = metadata.get(f"{target}_files", [])
     for name in (*earlier, *files):
-        if ".." in PurePosixPath(name).parts or "\\" in name:  # a run may come from anybody
+        if ".." in PurePosixPath(name).parts or "\\" in name:  # a run folder is untrusted input
             raise RunFolderError(f"{path} has a file that lies outside its folder, {name}: start a new search")
+
     for name in set(earlier) - files.keys():
         folder.remove(f"{target}/{name}")
     if earlier != list(files):
-        folder.write_facts(facts | {f"{target}_files": list(files)})
+        folder.write_facts(metadata | {f"{target}_files": list(files)})
     for name, content in files.items():
         folder.write(f"{target}/{name}", content)
 
@@ -204,9 +211,9 @@ def _copy_files(path: str, target: str, winners: Mapping[str, TrialCell]) -> Non
 def _warn_of_divergence(path: str, best: TrialCell, title: str) -> None:
     """Warn if a winner's loss is not finite: a model that has diverged still has an accuracy."""
     log = load(path)
-    facts = next(facts for facts in log.trials if facts.cell == best.key)
-    for metric in log.metrics(facts):
-        if "loss" in metric and not all(map(math.isfinite, log.last(facts, metric).values())):
+    info = next(info for info in log.trials if info.cell == best.key)
+    for metric in log.metrics(info):
+        if "loss" in metric and not all(map(math.isfinite, log.last(info, metric).values())):
             warnings.warn(
                 f"{title}'s {metric} is NaN or infinite: if it has diverged, search by {metric}",
                 stacklevel=3,
@@ -214,50 +221,51 @@ def _warn_of_divergence(path: str, best: TrialCell, title: str) -> None:
             return
 
 
-def _begin(experiment: NeuralExperiment, out: str | Path | None, *how: Any) -> Run:
-    """Start a run, or go on with one of the same trials."""
+def _begin(experiment: NeuralExperiment, out: str | Path | None, *run_arguments: Any) -> Run:
+    """Start a run, or resume a stored run of the same trials."""
     try:
-        return start(experiment, out, *how)
+        return start(experiment, out, *run_arguments)
     except RunFolderError:
-        known: Any = None
+        stored: Any = None
         with suppress(RunFolderError):
-            known = None if out is None else RunFolder.open(out).facts()["experiment"]
-        if out is None or known is None:
+            stored = None if out is None else RunFolder.open(out).facts()["experiment"]
+        if out is None or stored is None:
             raise
-        first = {"replications": max(experiment.replications, known["replications"])}  # they differ with the budget
-        if not alike(written(experiment.as_json()) | first, known | first):
+        # The number of replications depends on the budget, so the comparison ignores it.
+        common_size = {"replications": max(experiment.replications, stored["replications"])}
+        if not alike(written(experiment.as_json()) | common_size, stored | common_size):
             raise
-    return resume(out, *how, **first)
+    return resume(out, *run_arguments, **common_size)
 
 
 def _check_code(
     path: str, experiment: NeuralExperiment, search: Mapping[str, Any], settings: Settings, progress: Progress
 ) -> None:
-    """See that a stored search has the same data, and if it has more to do, that edited code gives its values."""
+    """Check that a stored search has the same data and, unless it is over, that edited code reproduces its values."""
     folder = RunFolder.open(path)
-    facts = folder.facts()
-    stored = facts.get("tuned", {})
+    metadata = folder.facts()
+    stored = metadata.get("tuned", {})
     if stored:
         is_over = alike(stored, {**search, "best": stored.get("best")})
         logged = [] if is_over else [cell for cell in experiment.cells() if folder.parts(cell.key)]
-        check_sample(folder, facts, experiment.jobs(cover_categories(logged), settings, None), settings, progress)
+        check_sample(folder, metadata, experiment.jobs(cover_categories(logged), settings, None), settings, progress)
 
 
 def _record(path: str, search: Mapping[str, Any]) -> None:
-    """Write into run.json what the search is for: trials have more replications than the experiment declares."""
+    """Record the search in run.json, which explains why trials have more replications than the experiment declares."""
     folder = RunFolder.open(path)
     folder.write_facts(folder.facts() | {"tuned": dict(search)})
 
 
 def _failed(run: Run, trials: Sequence[TrialCell]) -> set[str]:
-    """Keys of trials that failed, or wait for a model that could not be trained."""
+    """Return the keys of trials that failed, or wait for a model that could not be trained."""
     return {trial.key for trial in trials} & {*run.waiting, *(failure.cell for failure in run.failures)}
 
 
 def _spent(path: str) -> list[int]:
-    """Replications that each trial has in the log."""
+    """Count the replications that each trial has in the log."""
     log = load(path)
-    return [len(set(log.rows(facts)["replication"].to_pylist())) for facts in log.trials]
+    return [len(set(log.rows(info)["replication"].to_pylist())) for info in log.trials]
 
 
 def _goals(metric: str | Sequence[str] | Goals, trials: Sequence[Spec]) -> dict[str, Goal]:
@@ -266,13 +274,16 @@ def _goals(metric: str | Sequence[str] | Goals, trials: Sequence[Spec]) -> dict[
     if not names or len(set(names)) < len(names):
         raise BadParameter(f"the metrics of a search must be one or more different names, got {names}")
     given = checked_goals(metric) if isinstance(metric, Mapping) else {}
+
     properties = [properties_of(trial) for trial in trials]
     larger = {name for declared in properties for name in declared["larger_is_better"]}
     smaller = {name for declared in properties for name in declared["smaller_is_better"]}
+
     goals = {}
     for name in names:
         known = metric_goal(name, larger, smaller)
-        if (goal := given.get(name, known)) is None:
+        goal = given.get(name, known)
+        if goal is None:
             otherwise = ", or give --goal for each metric" if len(names) > 1 else ""
             raise BadParameter(
                 f"cannot tell whether to minimise or maximise {name}: list it in either larger_is_better or "

@@ -17,7 +17,7 @@ _BATCH = 4
 
 
 def measure_arms(only: Sequence[str] = (), *, arms: Sequence[int] = _ARMS, repeats: int = 5) -> list[dict[str, Any]]:
-    """Measure agents on Bernoulli arms, in 2 rounds for each arm and 200 more.
+    """Time agents on K Bernoulli arms, over 2 K + 200 rounds.
 
     Returns:
         One record for each agent and number of arms: agent, arms, us_per_round, repeats.
@@ -39,7 +39,7 @@ def _microseconds(name: str, n_arms: int, repeats: int) -> float:
 
 
 def print_arms_bench(rows: Sequence[dict[str, Any]]) -> None:
-    """A line for each agent, a column for each number of arms."""
+    """Print a table with a row for each agent and a column for each number of arms."""
     arms = list(dict.fromkeys(row["arms"] for row in rows))
     times = {(row["agent"], row["arms"]): row["us_per_round"] for row in rows}
     body = [[name, *(f"{times[name, n]:.2f}" for n in arms)] for name in dict.fromkeys(row["agent"] for row in rows)]

@@ -41,13 +41,15 @@ def measure_graphs(
         for n_arms in arms:
             graph = environment("gaussian_side_observations", graph="barabasi_albert", n_arms=n_arms, sigma=0.5)
             (nanoseconds,) = median_nanoseconds([one_batch(graph, agent(name), replications, horizon)], repeats)
-            more = _bytes_held(graph, agent(name), 2 * replications) - _bytes_held(graph, agent(name), replications)
+            extra_bytes = _bytes_held(graph, agent(name), 2 * replications) - _bytes_held(
+                graph, agent(name), replications
+            )
             rows.append(
                 {
                     "agent": name,
                     "arms": n_arms,
                     "us_per_round": round(nanoseconds / 1000, 3),
-                    "kb_per_replication": round(more / replications / 1000, 1),
+                    "kb_per_replication": round(extra_bytes / replications / 1000, 1),
                     "batch": replications,
                     "horizon": horizon,
                     "repeats": repeats,
@@ -61,9 +63,9 @@ def _bytes_held(graph: Spec, player: Spec, size: int) -> int:
     cell = Cell(graph, player, seed=0, checkpoints=(_MEMORY_ROUNDS,), replications=size)
     tracemalloc.start()
     try:
-        world = cell.build_environment(Streams(0, size))
-        built = cell.build_agent(world, Streams(0, size))
-        play(world, built, size=size, checkpoints=cell.checkpoints)
+        built_environment = cell.build_environment(Streams(0, size))
+        built_agent = cell.build_agent(built_environment, Streams(0, size))
+        play(built_environment, built_agent, size=size, checkpoints=cell.checkpoints)
         return tracemalloc.get_traced_memory()[0]
     finally:
         tracemalloc.stop()

@@ -2,9 +2,9 @@
 
 With many features, arithmetic takes the time, and the floor is one replication in NumPy with BLAS (`with_blas`).
 
-Every workload is played as a long run plays it, with its environment and 200 checkpoints. Loop and floor take turns,
-CPU time counts, and the median of the repeats is reported. Quote the ratio: it travels between machines better than
-nanoseconds do.
+Every workload is played as in a long run, with its environment and 200 checkpoints. The loop and the floor are timed
+alternately in CPU time, and the median of the repeats is reported. Quote the ratio, which depends less on the machine
+than the nanoseconds do.
 """
 
 from __future__ import annotations
@@ -27,10 +27,10 @@ from ...simulation.specs import Spec
 from ...text.tables import print_table
 from .workloads import MANY_ARMS, WORKLOADS, Workload
 
-Work = tuple[Callable[[], Any], int]  # what to time, and how many run-steps it is
+Work = tuple[Callable[[], Any], int]  # a function to time, and its number of run-steps
 
 _FLOOR_ROUNDS = 1024
-_FEW = 8  # replications of a first try: what a round costs whatever their number counts most there
+_FEW = 8  # replications of a quick experiment, where the fixed cost of a round dominates
 
 
 def measure(
@@ -52,6 +52,7 @@ def measure(
             raise UnknownName(
                 f"there is no workload '{name}'.{did_you_mean(name, names)} Choose from: {', '.join(sorted(names))}"
             )
+
     chosen = [workload for workload in WORKLOADS if not only or workload.name in only]
     return [_measure(workload, replications, horizon, repeats) for workload in chosen]
 
@@ -59,9 +60,10 @@ def measure(
 def _measure(workload: Workload, replications: int, horizon: int, repeats: int) -> dict[str, Any]:
     n_learners = workload.environment.parameters.get("n_learners", 1)
     if n_learners > 1:
-        replications = max(2, min(64, replications // 4))  # what the engine takes for a batch
+        replications = max(2, min(64, replications // 4))  # the engine's own batch size
     if workload.at_most is not None:
         replications, horizon = map(min, (replications, horizon), workload.at_most)
+
     works = {
         "ns_per_run_step": one_batch(workload.environment, workload.agent, replications, horizon),
     }
@@ -74,6 +76,7 @@ def _measure(workload: Workload, replications: int, horizon: int, repeats: int) 
     if workload.with_many_arms is not None:
         tenth = max(2, replications // 10)
         works["ns_of_many_arms"] = one_batch(workload.with_many_arms, workload.agent, tenth, horizon)
+
     ns = dict(zip(works, median_nanoseconds([*works.values()], repeats), strict=True))
     return {
         "workload": workload.name,
@@ -89,7 +92,7 @@ def _measure(workload: Workload, replications: int, horizon: int, repeats: int) 
 
 
 def one_batch(environment: Spec, agent: Spec, size: int, horizon: int) -> Work:
-    """A play of one batch, compiled already; in a population, a run-step is one learner's."""
+    """Compile the play of one batch, and return it as `Work`. With several learners, each step of each learner counts."""
     experiment = Experiment(
         name="bench", environments=[environment], agents=[agent], horizon=horizon, replications=size
     )
@@ -100,18 +103,18 @@ def one_batch(environment: Spec, agent: Spec, size: int, horizon: int) -> Work:
 
 
 def median_nanoseconds(works: Sequence[Work], repeats: int) -> list[float]:
-    """CPU time per run-step of each; they take turns, so that a busy host slows them alike."""
-    taken: list[list[float]] = [[] for _ in works]
+    """Return each function's median CPU time per run-step. The functions alternate, so that load affects all alike."""
+    timings: list[list[float]] = [[] for _ in works]
     for _ in range(repeats):
-        for (work, steps), nanoseconds in zip(works, taken, strict=True):
+        for (work, steps), nanoseconds in zip(works, timings, strict=True):
             start = time.process_time_ns()
             work()
             nanoseconds.append((time.process_time_ns() - start) / steps)
-    return [round(statistics.median(nanoseconds), 3) for nanoseconds in taken]
+    return [round(statistics.median(nanoseconds), 3) for nanoseconds in timings]
 
 
 def _on_one_thread(play: Callable[[int], object], horizon: int) -> None:
-    """Limit BLAS to one thread: idle ones count as CPU time. Without threadpoolctl, set ``OMP_NUM_THREADS=1``."""
+    """Limit BLAS to one thread: idle threads count as CPU time. Without threadpoolctl, set ``OMP_NUM_THREADS=1``."""
     with ExitStack() as stack:
         with suppress(ImportError):
             from threadpoolctl import threadpool_limits
@@ -137,7 +140,7 @@ def _floor(workload: Workload, size: int) -> Work:
 
 
 def print_bench(rows: Sequence[dict[str, Any]]) -> None:
-    """Nanoseconds per run-step beside the floor."""
+    """Print the nanoseconds per run-step of each workload, beside the floor."""
     columns = {  # field, heading and digits
         "ns_per_run_step": ("ns", 1),
         "floor_ns": ("floor", 1),
@@ -151,6 +154,7 @@ def print_bench(rows: Sequence[dict[str, Any]]) -> None:
         + ["" if row[name] is None else f"{row[name]:.{digits}f}" for name, (_, digits) in columns.items()]
         for row in rows
     ]
+
     title = "CPU time per run-step, with environment and 200 checkpoints; the floor is its random numbers alone"
     if any(row["ns_of_few"] is None for row in rows):
         title += ", or for W8 a NumPy loop with BLAS"

@@ -12,22 +12,24 @@ from ...numerics.arrays import FloatArray
 
 
 def linucb(d: int, n_arms: int, horizon: int, *, disjoint: bool = False) -> float:
-    """Regret of LinUCB with alpha = 1; with ``disjoint``, all arms have the same features and a model each."""
+    """Return the regret of LinUCB with alpha = 1; with ``disjoint``, all arms have the same features and a model each."""
     from scipy.linalg.blas import dger
 
     rng = np.random.default_rng(0)
     n_models = n_arms if disjoint else 1
     inverse = np.tile(np.eye(d), (n_models, 1, 1))
     theta = np.zeros((n_models, d))
-    true = _sphere(rng, n_models, d)
+    true_theta = _sphere(rng, n_models, d)
     regret = 0.0
+
     for _ in range(horizon):
         x = _sphere(rng, 1 if disjoint else n_arms, d)
         u = (inverse.reshape(-1, d) @ x[0]).reshape(n_arms, d) if disjoint else x @ inverse[0]
         square = (u * x).sum(axis=1)
         prediction = (theta @ x.T).ravel()
-        means = (true @ x.T).ravel()
+        means = (true_theta @ x.T).ravel()
         arm = (prediction + np.sqrt(square)).argmax()
+
         m = arm % n_models
         gain = 1.0 / (1.0 + square[arm])
         theta[m] += gain * (means[arm] + rng.standard_normal() - prediction[arm]) * u[arm]
@@ -37,18 +39,20 @@ def linucb(d: int, n_arms: int, horizon: int, *, disjoint: bool = False) -> floa
 
 
 def lin_ts(d: int, n_arms: int, horizon: int) -> float:
-    """Regret of linear Thompson sampling, with a rank-one update of a square root of the covariance."""
+    """Return the regret of linear Thompson sampling, with a rank-one update of a square root of the covariance."""
     from scipy.linalg.blas import dger
 
     rng = np.random.default_rng(0)
     root = np.eye(d)
     theta = np.zeros(d)
-    true = _sphere(rng, 1, d)[0]
+    true_theta = _sphere(rng, 1, d)[0]
     regret = 0.0
+
     for _ in range(horizon):
         x = _sphere(rng, n_arms, d)
         arm = (x @ (theta + root @ rng.standard_normal(d))).argmax()
-        means = x @ true
+        means = x @ true_theta
+
         v = x[arm] @ root
         u = root @ v
         variance = 1.0 + v @ v

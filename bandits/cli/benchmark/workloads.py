@@ -22,12 +22,12 @@ class Workload:
 
     Attributes:
         name: Short name.
-        what: One line.
+        what: A description in one line.
         agent, environment: The cell to play.
-        with_many_arms: The same environment with `MANY_ARMS`; None where it has a matrix for ten.
+        with_many_arms: The same environment with `MANY_ARMS`; None if the number of arms is fixed.
         normals, uniforms: Random numbers that one run-step needs: the floor.
         at_most: Largest batch and horizon, where a round takes microseconds.
-        with_blas: Plays so many rounds of one replication in NumPy; if given, this is the floor.
+        with_blas: Plays a given number of rounds of one replication in NumPy; if given, this is the floor.
     """
 
     name: str
@@ -64,14 +64,16 @@ def _side_observations(percent: int) -> Spec:
 
 
 def many_features(name: str, what: str, agent_name: str, d: int = 384) -> Workload:
-    """A linear agent on ten arms, for one period between factorisations, beside the NumPy loop of its kind."""
+    """Return the workload of a linear agent on ten arms, for one period between factorisations, with a NumPy floor."""
     disjoint = agent_name == "linucb_disjoint"
-    world = environment("linear", n_arms=10, n_features=d, shared=disjoint)
+    linear_environment = environment("linear", n_arms=10, n_features=d, shared=disjoint)
     loop = partial(with_blas.lin_ts)
     if "ucb" in agent_name:
         loop = partial(with_blas.linucb, disjoint=disjoint)
     what = f"{what}, K = 10, d = {d}"
-    return Workload(name, what, agent(agent_name), world, at_most=(2, 1000), with_blas=partial(loop, d, 10))
+    return Workload(
+        name, what, agent(agent_name), linear_environment, at_most=(2, 1000), with_blas=partial(loop, d, 10)
+    )
 
 
 _GAUSSIAN = _few_and_many_arms(
@@ -80,7 +82,7 @@ _GAUSSIAN = _few_and_many_arms(
 _BERNOULLI = _few_and_many_arms(lambda n: environment("bernoulli", means=_evenly_spaced(0.1, 0.6, n)))
 _LINEAR = _few_and_many_arms(lambda n: environment("linear", n_arms=n, n_features=10))
 _POPULATION = _few_and_many_arms(lambda n: environment("collaborative", n_learners=24, n_bandits=4, n_arms=n), 40)
-_SPARSE = _side_observations(30)  # so that the program has something to solve
+_SPARSE = _side_observations(30)  # so that the LP has something to solve
 _LARGE = environment(
     "gaussian_side_observations", means=_evenly_spaced(0, 0.9, 200), graph="random", density=0.3, sigma=[0.5, 2]
 )
