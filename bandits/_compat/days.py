@@ -27,7 +27,7 @@ class Days:
     length: int
 
     def shares(self, codes: IntArray, visitors: FloatArray) -> FloatArray | None:
-        """Return each variant's share of the visitors on each day, shape (K, days), or None if the shares are stable."""
+        """Return each variant's daily share of the visitors, shape (K, days), or None if the shares are stable."""
         counts = self._sums(codes, visitors)
         daily_visitors = np.maximum(counts.sum(axis=0), 1)
         share: FloatArray = counts / daily_visitors
@@ -39,7 +39,7 @@ class Days:
     def compare_within(
         self, groups: tuple[Group, ...], codes: IntArray, visitors: FloatArray, totals: FloatArray
     ) -> tuple[Group, ...] | None:
-        """Return the groups with means stratified over the days that all groups share, or None if there is no such day."""
+        """Return the groups with means stratified over the days that all groups share, or None if they share none."""
         counts = self._sums(codes, visitors)
         sums = self._sums(codes, totals)
         common = (counts > 0).all(axis=0)

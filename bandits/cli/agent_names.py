@@ -17,7 +17,7 @@ from ..text.search import suggest
 
 def read_agents(lists: Sequence[str], option: str = "--agents") -> list[Spec]:
     """Parse comma-separated lists of registered agents, such as ``moss,ucb1(c=1.0)``."""
-    calls = [_call(name, option) for name in names_in(lists)]
+    calls = [_parse_call(name, option) for name in names_in(lists)]
     return [agent(name, **parameters) for name, parameters in calls]
 
 
@@ -26,14 +26,14 @@ def choose_agents(experiment: Experiment, lists: Sequence[str]) -> Experiment:
 
     A list that begins with + adds agents: to the other lists if there are any, otherwise to the experiment's agents.
     """
-    additions = _additions(experiment.agents, lists)
+    additions = _list_additions(experiment.agents, lists)
     added = read_agents([name.removeprefix("+") for name in names_in(additions)])
     filters = [text for text in lists if text not in additions]
 
     chosen = [] if filters else list(experiment.agents)
-    for name, parameters in _calls(experiment.agents, filters):
+    for name, parameters in _parse_calls(experiment.agents, filters):
         try:
-            chosen += _matching([*experiment.agents, *added], name, parameters)
+            chosen += _find_matching_specs([*experiment.agents, *added], name, parameters)
         except BadParameter:
             if find("agent", name) is None:
                 raise
@@ -44,34 +44,38 @@ def choose_agents(experiment: Experiment, lists: Sequence[str]) -> Experiment:
 def choose_trials(experiment: NeuralExperiment, lists: Sequence[str]) -> NeuralExperiment:
     """Restrict the experiment to the trials that the lists name; keep all if there is no list."""
     specs = experiment.trials
-    if _additions(specs, lists):
+    if _list_additions(specs, lists):
         raise BadParameter("adding with --agents +NAME or --agent does not work with neural experiments")
-    chosen = [spec for name, parameters in _calls(specs, lists) for spec in _matching(specs, name, parameters)]
+    chosen = [
+        spec
+        for name, parameters in _parse_calls(specs, lists)
+        for spec in _find_matching_specs(specs, name, parameters)
+    ]
     return experiment.replace(trials=[spec for spec in specs if spec in chosen or not lists])
 
 
-def _additions(specs: Sequence[Spec], lists: Sequence[str]) -> list[str]:
+def _list_additions(specs: Sequence[Spec], lists: Sequence[str]) -> list[str]:
     """Return the lists that begin with +, unless the + is part of a title."""
     return [text for text in lists if text.startswith("+") and all(text != spec.title for spec in specs)]
 
 
-def _calls(specs: Sequence[Spec], lists: Sequence[str]) -> list[tuple[str, dict[str, Any]]]:
+def _parse_calls(specs: Sequence[Spec], lists: Sequence[str]) -> list[tuple[str, dict[str, Any]]]:
     """Parse the lists into (name, parameters) pairs. A title is one name, even if it has commas or brackets."""
     titles = {spec.title for spec in specs}
     calls: list[tuple[str, dict[str, Any]]] = []
     for text in lists:
         names = [text] if text in titles else names_in([text], titles)
         for name in names:
-            calls.append((name, {}) if name in titles else _call(name, "--agents"))
+            calls.append((name, {}) if name in titles else _parse_call(name, "--agents"))
     return calls
 
 
-def _matching(specs: Sequence[Spec], name: str, parameters: dict[str, Any]) -> list[Spec]:
+def _find_matching_specs(specs: Sequence[Spec], name: str, parameters: dict[str, Any]) -> list[Spec]:
     """Return the specifications with this name and these parameters; raise `BadParameter` if there is none."""
-    matches = [spec for spec in specs if name in {spec.name, *_words(spec)}]
+    matches = [spec for spec in specs if name in {spec.name, *_list_aliases(spec)}]
     if not matches:
-        shared = set.intersection(*map(_words, specs))  # such as a model that all trials use
-        names = sorted({word for spec in specs for word in {spec.name, *_words(spec) - shared}})
+        shared = set.intersection(*map(_list_aliases, specs))  # such as a model that all trials use
+        names = sorted({word for spec in specs for word in {spec.name, *_list_aliases(spec) - shared}})
         registered = {}
         remedy = ""
         if specs[0].kind == "agent":
@@ -81,10 +85,14 @@ def _matching(specs: Sequence[Spec], name: str, parameters: dict[str, Any]) -> l
         raise BadParameter(f"this experiment has no {specs[0].kind} '{name}'.{hint}{remedy}")
 
     for parameter, wanted in parameters.items():
-        accepted = {key for spec in matches for key in _settings(spec)}
+        accepted = {key for spec in matches for key in _collect_parameters(spec)}
         if parameter not in accepted:
             raise BadParameter(f"--agents: '{name}' has no parameter '{parameter}'.{did_you_mean(parameter, accepted)}")
-        values = [(spec, plain(_settings(spec)[parameter])) for spec in matches if parameter in _settings(spec)]
+        values = [
+            (spec, plain(_collect_parameters(spec)[parameter]))
+            for spec in matches
+            if parameter in _collect_parameters(spec)
+        ]
         matches = [spec for spec, value in values if _has_value(value, wanted)]
         if not matches:
             known = ", ".join(dict.fromkeys(v.label if isinstance(v, Spec) else str(v) for _, v in values))
@@ -92,7 +100,7 @@ def _matching(specs: Sequence[Spec], name: str, parameters: dict[str, Any]) -> l
     return matches
 
 
-def _settings(spec: Spec) -> dict[str, Any]:
+def _collect_parameters(spec: Spec) -> dict[str, Any]:
     """Return the parameters by which a specification can be selected, including ``version``."""
     return {"version": spec.entries[0].version} | spec.parameters
 
@@ -101,16 +109,18 @@ def _has_value(value: Any, wanted: Any) -> bool:
     """Return whether a parameter has the wanted value; for an agent, the wanted name and parameters."""
     if not isinstance(value, Spec):
         return bool(value == wanted)
-    name, parameters = _call(str(wanted), "--agents")
-    return name == value.name and all(_has_value(plain(_settings(value).get(key)), v) for key, v in parameters.items())
+    name, parameters = _parse_call(str(wanted), "--agents")
+    return name == value.name and all(
+        _has_value(plain(_collect_parameters(value).get(key)), v) for key, v in parameters.items()
+    )
 
 
-def _words(spec: Spec) -> set[str]:
+def _list_aliases(spec: Spec) -> set[str]:
     """Return the title and the values of string parameters, such as ``lora`` for ``meta_lora(method=lora)``."""
     return {text for text in (spec.title, *spec.given.values()) if text and isinstance(text, str)}
 
 
-def _call(text: str, option: str) -> tuple[str, dict[str, Any]]:
+def _parse_call(text: str, option: str) -> tuple[str, dict[str, Any]]:
     """Split a text such as ``ucb1(c=1.0)`` into the name and the parameters."""
     try:
         return read_call(text)

@@ -10,11 +10,11 @@ from ..text.tables import print_table
 from ..text.terminal import say
 
 # The core settings lead every list. In experiments/, side_observations is called side_information.
-_FIRST = ("side_observations", "side_information", "multi_agent", "contextual", "stochastic")
+_LEADING_FOLDERS = ("side_observations", "side_information", "multi_agent", "contextual", "stochastic")
 _COLUMN_WIDTH = 40  # of a list of names, so that the overview fits 100 columns
 
 
-def setting_of(entry: Entry) -> str:
+def get_setting(entry: Entry) -> str:
     """Return the setting that an entry belongs to, such as "Bandits with knapsacks"; empty if it has none."""
     if not entry.built_in:
         return "Plug-ins"
@@ -22,15 +22,15 @@ def setting_of(entry: Entry) -> str:
 
 
 def by_setting(entries: Iterable[Entry]) -> dict[str, list[Entry]]:
-    """Group entries by `setting_of`: no setting first, then the core settings, others by name, and plug-ins."""
-    order = {folder: i for i, folder in enumerate(("", *_FIRST))}
+    """Group entries by `get_setting`: no setting first, then the core settings, others by name, and plug-ins."""
+    order = {folder: i for i, folder in enumerate(("", *_LEADING_FOLDERS))}
     groups: dict[str, list[Entry]] = {}
-    for entry in sorted(entries, key=lambda e: (not e.built_in, order.get(e.folder, len(order)), setting_of(e))):
-        groups.setdefault(setting_of(entry), []).append(entry)
+    for entry in sorted(entries, key=lambda e: (not e.built_in, order.get(e.folder, len(order)), get_setting(e))):
+        groups.setdefault(get_setting(entry), []).append(entry)
     return groups
 
 
-def matching(entries: Iterable[Entry], query: str) -> list[Entry]:
+def search_entries(entries: Iterable[Entry], query: str) -> list[Entry]:
     """Return entries of one kind that have every word of the query in their name, summary, source or setting."""
     entries = list(entries)
     names = set(search(query, describe(entries)))
@@ -42,7 +42,7 @@ def print_overview(groups: Mapping[str, Sequence[Entry]]) -> None:
     environments = [entry for entry in groups["environments"] if entry.built_in]
     rows = []
     for setting, agents in by_setting(entry for entry in groups["agents"] if entry.built_in).items():
-        environment_names = [e.name for e in environments if e.folder == agents[0].folder or setting_of(e) == setting]
+        environment_names = [e.name for e in environments if e.folder == agents[0].folder or get_setting(e) == setting]
         rows.append([setting, str(len(agents)), _abridge(environment_names)])
     print_table("", ["setting", "agents", "environments"], rows, right=(1,))
 

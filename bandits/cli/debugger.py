@@ -31,22 +31,22 @@ def _debug(error: BaseException) -> None:
         causes.insert(0, cause)
 
     for cause in causes:
-        if (frames := _up_to_user(cause.__traceback__)) is not None:
+        if (frames := _trim_traceback(cause.__traceback__)) is not None:
             remark(in_one_line(cause))
             pdb.post_mortem(frames)
             return
     remark("--pdb has no frame to open: your code raised nothing. To look at its rounds, use bandits.step_through")
 
 
-def _up_to_user(original: TracebackType | None) -> TracebackType | None:
+def _trim_traceback(original: TracebackType | None) -> TracebackType | None:
     """Cut a traceback after the last frame of the user's code. Return None if there is no such frame."""
     shortened = None
     for frame, line in reversed(list(traceback.walk_tb(original))):
-        if shortened is not None or _is_users(frame):
+        if shortened is not None or _is_user_frame(frame):
             shortened = TracebackType(shortened, frame, frame.f_lasti, line)
     return shortened
 
 
-def _is_users(frame: FrameType) -> bool:
+def _is_user_frame(frame: FrameType) -> bool:
     module = str(frame.f_globals.get("__name__"))
     return not module.startswith("bandits.") and not is_library(frame.f_code.co_filename)

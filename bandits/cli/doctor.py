@@ -21,14 +21,14 @@ if sys.version_info >= (3, 15):  # cvxpy's solver OSQP has no wheels there
 def examine() -> list[dict[str, Any]]:
     """Run all checks, and return a record for each: name, found, ok, required, remedy (empty if all is well)."""
     return [
-        _python(),
+        _check_python(),
         *(
             package(name, _OPTIONAL.get(name, f"pip install {name}"), required=name not in _OPTIONAL)
             for name in _PACKAGES
         ),
-        _cores(),
-        _kernels(),
-        _solvers(),
+        _check_cores(),
+        _check_kernels(),
+        _check_solvers(),
     ]
 
 
@@ -37,7 +37,7 @@ def check(name: str, found: str, ok: bool, remedy: str = "", *, required: bool =
     return {"name": name, "found": found, "ok": ok, "required": required, "remedy": "" if ok else remedy}
 
 
-def _python() -> dict[str, Any]:
+def _check_python() -> dict[str, Any]:
     return check("Python", platform.python_version(), sys.version_info >= (3, 11), "install Python 3.11 or newer")
 
 
@@ -49,11 +49,11 @@ def package(name: str, remedy: str, *, required: bool = True) -> dict[str, Any]:
         return check(name, "not installed", False, remedy, required=required)
 
 
-def _cores() -> dict[str, Any]:
+def _check_cores() -> dict[str, Any]:
     return check("cores", f"{Settings().worker_count} usable, {platform.machine()}", True)
 
 
-def _kernels() -> dict[str, Any]:
+def _check_kernels() -> dict[str, Any]:
     try:
         from ..numerics.streams import Streams
 
@@ -77,7 +77,7 @@ def _kernels() -> dict[str, Any]:
     return check("compiled kernels", state, 0.0 < drawn < 1.0, "reinstall numba and llvmlite")
 
 
-def _solvers() -> dict[str, Any]:
+def _check_solvers() -> dict[str, Any]:
     if "cvxpy" in _OPTIONAL and find_spec("cvxpy") is None:
         return check("convex solvers", "none", False, _OPTIONAL["cvxpy"], required=False)
 
@@ -92,11 +92,11 @@ def _solvers() -> dict[str, Any]:
 
 def print_checks(checks: Sequence[dict[str, Any]]) -> None:
     """Print the records as a table."""
-    body = [[_mark(record), record["name"], record["found"], record["remedy"]] for record in checks]
+    body = [[_format_status(record), record["name"], record["found"], record["remedy"]] for record in checks]
     print_table("", ["", "what", "found", "what to do"], body, right=())
 
 
-def _mark(record: dict[str, Any]) -> str:
+def _format_status(record: dict[str, Any]) -> str:
     if record["ok"]:
         return "ok"
     return "missing" if record["required"] else "-"

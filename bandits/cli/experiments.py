@@ -24,7 +24,7 @@ from .options import Changes, TrialChanges
 from .typed_numbers import whole_number
 
 
-def from_options(changes: Changes) -> tuple[Experiment, Changes]:
+def declare_from_options(changes: Changes) -> tuple[Experiment, Changes]:
     """Declare an experiment from options alone. Return the experiment and the options that remain to be applied."""
     examples = {"environment": "'bernoulli(means=[0.3,0.6])'", "agents": "ucb1,imed", "horizon": "1000"}
     if missing := [f"--{name} {value}" for name, value in examples.items() if getattr(changes, name) in (None, [])]:
@@ -32,7 +32,7 @@ def from_options(changes: Changes) -> tuple[Experiment, Changes]:
             f"name an experiment or a file, as in 'bandits run quickstart', or add options such as {' '.join(missing)}"
         )
 
-    environments = _environments(changes.environment)
+    environments = _choose_environments(changes.environment)
     declared = Experiment(
         name=environments[0].name,
         environments=environments,
@@ -42,7 +42,7 @@ def from_options(changes: Changes) -> tuple[Experiment, Changes]:
     return declared, replace(changes, environment=[], agents=[], horizon=None, replications=None)
 
 
-def _environments(lists: Sequence[str], declared: Sequence[Spec] = ()) -> list[Spec]:
+def _choose_environments(lists: Sequence[str], declared: Sequence[Spec] = ()) -> list[Spec]:
     """Select declared environments by title, label or name. Any other name specifies a new environment."""
     titles = {spec.title for spec in declared}
     chosen = []
@@ -56,11 +56,11 @@ def with_changes(
 ) -> tuple[Any, list[str]]:
     """Apply the options, and return the changed experiment with notes for the user."""
     if isinstance(declared, NeuralExperiment):
-        return _changed_trials(declared, changes, settings)
-    return _changed_agents(declared, changes, settings), []
+        return _change_neural_experiment(declared, changes, settings)
+    return _change_simulation(declared, changes, settings), []
 
 
-def _changed_agents(declared: Experiment, changes: Changes, settings: Settings) -> Experiment:
+def _change_simulation(declared: Experiment, changes: Changes, settings: Settings) -> Experiment:
     if changes.full:
         raise BadParameter("--full works only with neural experiments; others always run at full size")
     if neural_options := changes.typed("model", "images", "text", "keep"):
@@ -72,17 +72,17 @@ def _changed_agents(declared: Experiment, changes: Changes, settings: Settings) 
     declared = adjust(declared, **changes.typed("horizon", "replications", "seed", "checkpoints", "every"))
 
     if changes.environment:
-        environments = _environments(changes.environment, declared.environments)
+        environments = _choose_environments(changes.environment, declared.environments)
         agents = [spec for spec in declared.agents if any(map(spec.meets, environments))]
         declared = declared.replace(environments=environments, agents=agents or declared.agents)
-    declared = _with_parameters(choose_agents(declared, changes.agents), changes)
+    declared = _apply_parameters(choose_agents(declared, changes.agents), changes)
 
     flags = {"pulls": changes.pulls, "learners": changes.per_learner, "trace": changes.trace}
     extras = tuple(name for name, wanted in flags.items() if wanted)
     if extras:
         declared = declared.replace(extras=extras)
     if delay_options := changes.typed("delay", "batch_every", "missing", "window"):
-        delay_options = {name: _number(value) for name, value in delay_options.items()}
+        delay_options = {name: _parse_float_or_keep(value) for name, value in delay_options.items()}
         declared = declared.replace(environments=[env.late(**delay_options) for env in declared.environments])
     if changes.log == "summary":
         declared = declared.summarised()
@@ -111,7 +111,9 @@ def _check_gpu_options(declared: Experiment, settings: Settings) -> None:
         )
 
 
-def _changed_trials(declared: NeuralExperiment, changes: Changes, settings: Settings) -> tuple[Any, list[str]]:
+def _change_neural_experiment(
+    declared: NeuralExperiment, changes: Changes, settings: Settings
+) -> tuple[Any, list[str]]:
     from ..neural.devices import need_torch
     from ..neural.pipelines.pretrained import remark
     from ..neural.trials.sizes import sized
@@ -130,7 +132,7 @@ def _changed_trials(declared: NeuralExperiment, changes: Changes, settings: Sett
     def apply_options(experiment: NeuralExperiment) -> Any:
         for name, path in changes.typed("images", "text").items():
             experiment = experiment.placed(**{name: path})
-        return _with_parameters(experiment.replace(**changes.typed("replications", "seed", "keep")), changes)
+        return _apply_parameters(experiment.replace(**changes.typed("replications", "seed", "keep")), changes)
 
     declared, note = sized(
         declared,
@@ -148,7 +150,7 @@ def _changed_trials(declared: NeuralExperiment, changes: Changes, settings: Sett
     return declared, [line for line in (note, cpu_note) if line is not None]
 
 
-def _number(value: Any) -> Any:
+def _parse_float_or_keep(value: Any) -> Any:
     """Convert a typed value to a number if possible."""
     try:
         return float(value)
@@ -156,7 +158,7 @@ def _number(value: Any) -> Any:
         return value
 
 
-def _with_parameters(declared: Any, changes: Changes) -> Any:
+def _apply_parameters(declared: Any, changes: Changes) -> Any:
     """Apply the options --set and --sweep."""
     for item in changes.set_:
         declared = declared.override(*parse_assignment(item))
@@ -215,9 +217,9 @@ def parse_assignment(text: str) -> tuple[str, Any]:
     if not equals:
         raise BadParameter(f"expected NAME.PARAM=VALUE, such as ucb1.c=2.0, got '{text}'")
 
-    value = _number_or_word(typed)
+    value = _parse_json_or_keep(typed)
     if isinstance(value, str) and value[:1] == "[" and value.count("[") == 1 and value[-1] == "]" and '"' not in value:
-        return target, [_number_or_word(word.strip(" '")) for word in split(value[1:-1])]
+        return target, [_parse_json_or_keep(word.strip(" '")) for word in split(value[1:-1])]
     return target, value
 
 
@@ -236,12 +238,12 @@ def read_tuning(text: str) -> Tuning:
     return Tuning(replications=whole_number(text, option="--tune", least=1))
 
 
-def study_files(name: str | None) -> list[Path]:
+def list_study_files(name: str | None) -> list[Path]:
     """Return the file that `find_experiment` has read, unless it is a plug-in."""
     return [Path(name)] if name and name.lower().endswith(".toml") else []
 
 
-def _number_or_word(text: str) -> Any:
+def _parse_json_or_keep(text: str) -> Any:
     """Parse a text as JSON if possible."""
     try:
         return json.loads(text)

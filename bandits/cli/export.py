@@ -47,7 +47,7 @@ NEURAL_TABLES: dict[str, Callable[[NeuralLog, int | None, str | None], pd.DataFr
     "compare": lambda log, at, column: trial_summaries.compare(log, column, at),
     "log": lambda log, at, column: log.to_pandas(column),
 }
-_OF_ONE_COLUMN = (PAPER, "summary", "compare", "best", "log")
+_SINGLE_COLUMN_TABLES = (PAPER, "summary", "compare", "best", "log")
 
 
 def write_table(
@@ -77,7 +77,7 @@ def write_table(
     _check_choice("table", name, [PAPER, *tables])
     if at is not None and (name in ("slope", "bound", "parameters") or (neural and name == "log")):
         raise BadParameter(f"--at does not work with the table '{name}'")
-    if column is not None and name not in _OF_ONE_COLUMN:
+    if column is not None and name not in _SINGLE_COLUMN_TABLES:
         raise BadParameter(f"--column does not work with the table '{name}'")
     if name != PAPER and (against is not None or math):
         raise BadParameter(f"--against and --math work only with the table '{PAPER}', not with '{name}'")
@@ -86,7 +86,7 @@ def write_table(
         results = opened.table(against, at, column=column, label=label)
         if format_ in ("latex", "markdown"):
             text = results.to_latex(math=math) if format_ == "latex" else results.to_markdown()
-            return _written(text + _comment_on_releases(opened, format_), out)
+            return _write_or_return(text + _comment_on_releases(opened, format_), out)
         table = results.to_pandas()
         table = table.set_axis([" ".join(head) for head in table.columns], axis="columns").reset_index()
     else:
@@ -95,10 +95,10 @@ def write_table(
         table = tables[name](opened, at, column)
 
     if format_ == "parquet":
-        return _written(_plain(table).to_parquet(index=False), out)
+        return _write_or_return(_stringify_parameters(table).to_parquet(index=False), out)
     if format_ == "latex":
-        return _written(as_latex(name, table) + _comment_on_releases(opened, format_), out)
-    return _written(as_csv(table) if format_ == "csv" else as_markdown(table), out)
+        return _write_or_return(as_latex(name, table) + _comment_on_releases(opened, format_), out)
+    return _write_or_return(as_csv(table) if format_ == "csv" else as_markdown(table), out)
 
 
 def describe_releases(log: Log | NeuralLog) -> list[str]:
@@ -130,7 +130,7 @@ def _check_choice(kind: str, requested: str, known: Sequence[str]) -> None:
         )
 
 
-def _written(content: str | bytes, out: Path | None) -> str:
+def _write_or_return(content: str | bytes, out: Path | None) -> str:
     """Write the content to ``out`` and return the path. If ``out`` is None, return the content."""
     if out is None:
         return str(content)
@@ -145,7 +145,7 @@ def _written(content: str | bytes, out: Path | None) -> str:
     return str(out)
 
 
-def _plain(table: pd.DataFrame) -> pd.DataFrame:
+def _stringify_parameters(table: pd.DataFrame) -> pd.DataFrame:
     """Convert the columns of parameters to strings, because Parquet cannot store columns of mixed types."""
     mixed = [c for c in table.columns if c.startswith(("environment.", "agent."))]
     return table.assign(**{c: [None if v is None else str(v) for v in table[c]] for c in mixed})
@@ -153,13 +153,13 @@ def _plain(table: pd.DataFrame) -> pd.DataFrame:
 
 def as_csv(table: pd.DataFrame) -> str:
     """Format a table as CSV, escaping control characters and text that a spreadsheet would read as a formula."""
-    table = _lists_as_text(table)
+    table = _encode_arrays(table)
     text = table.select_dtypes(exclude=["number", "bool"])
     table = table.assign(**{name: text[name].map(csv_cell) for name in text}).rename(columns=csv_cell)
     return str(table.to_csv(index=False, lineterminator="\n"))  # a text stream adds the platform's line ends itself
 
 
-def _lists_as_text(table: pd.DataFrame) -> pd.DataFrame:
+def _encode_arrays(table: pd.DataFrame) -> pd.DataFrame:
     """Encode columns of arrays, such as the pulls of every arm, as JSON. NumPy would abbreviate long arrays."""
     lists = [name for name in table.columns if len(table) and isinstance(table[name].iloc[0], np.ndarray)]
     return table.assign(**{name: [json.dumps(value.tolist()) for value in table[name]] for name in lists})
@@ -168,19 +168,21 @@ def _lists_as_text(table: pd.DataFrame) -> pd.DataFrame:
 def as_latex(name: str, table: pd.DataFrame) -> str:
     r"""Format a table for ``\usepackage{booktabs}``. The summary gets a paper's layout; others keep their columns."""
     if name == "summary" and "ratio" in table.columns:
-        return NEEDS_BOOKTABS + _summary_latex(table, str(table.columns[table.columns.get_loc("replications") + 1]))
-    head, rows = _as_entries(table, _cell)
+        return NEEDS_BOOKTABS + _format_latex_summary(
+            table, str(table.columns[table.columns.get_loc("replications") + 1])
+        )
+    head, rows = _format_entries(table, _format_latex_cell)
     return NEEDS_BOOKTABS + tabular([latex_text(text) for text in head], [("", rows)])
 
 
 def as_markdown(table: pd.DataFrame) -> str:
     """Format a table as Markdown."""
-    return markdown_table(*_as_entries(table, _markdown_cell))
+    return markdown_table(*_format_entries(table, _format_markdown_cell))
 
 
-def _as_entries(table: pd.DataFrame, entry: Callable[[object], str]) -> tuple[list[str], list[list[str]]]:
+def _format_entries(table: pd.DataFrame, entry: Callable[[object], str]) -> tuple[list[str], list[list[str]]]:
     """Return the headings and the formatted rows of a table, without the columns ``cell`` and ``line``."""
-    table = _lists_as_text(table)
+    table = _encode_arrays(table)
     columns = [c for c in table.columns if c not in ("cell", "line")]
     rows = []
     for row in table.to_dict("records"):
@@ -191,7 +193,7 @@ def _as_entries(table: pd.DataFrame, entry: Callable[[object], str]) -> tuple[li
     return [column.replace("_", " ") for column in columns], rows
 
 
-def _summary_latex(table: pd.DataFrame, column: str) -> str:
+def _format_latex_summary(table: pd.DataFrame, column: str) -> str:
     has_bound = bool(table["ratio"].notna().any())
     head = [Entry.of("agent"), Entry.of(f"mean {column}".replace("_", " ")), Entry.whole(r"95\,\% interval", 5.7)]
     if has_bound:
@@ -207,9 +209,9 @@ def _summary_latex(table: pd.DataFrame, column: str) -> str:
             agent = row.agent
             if row.replications != n:
                 agent += f" ({row.replications} of {units})"
-            entries = [Entry.of(agent), _number_entry(mean), _interval_entry(row.low, row.high)]
+            entries = [Entry.of(agent), _make_number_entry(mean), _make_interval_entry(row.low, row.high)]
             if has_bound:
-                entries.append(_number_entry(row.ratio))
+                entries.append(_make_number_entry(row.ratio))
             body.append(entries)
 
         title = [*Entry.of(f"{environment}, ").pieces, *Entry.of(f"$T = {t}$, {units}", math=True).pieces]
@@ -217,18 +219,18 @@ def _summary_latex(table: pd.DataFrame, column: str) -> str:
     return fitted_tabular(head, groups)
 
 
-def _number_entry(value: float) -> Entry:
-    return Entry.whole(_cell(value), text_width(number(value).replace("-", "+").replace("e", " x10")))
+def _make_number_entry(value: float) -> Entry:
+    return Entry.whole(_format_latex_cell(value), text_width(number(value).replace("-", "+").replace("e", " x10")))
 
 
-def _interval_entry(low: float, high: float) -> Entry:
+def _make_interval_entry(low: float, high: float) -> Entry:
     if math.isnan(low):
-        return _number_entry(low)
-    ends = _number_entry(low), _number_entry(high)
+        return _make_number_entry(low)
+    ends = _make_number_entry(low), _make_number_entry(high)
     return Entry.whole(f"[{ends[0].latex}, {ends[1].latex}]", ends[0].width + ends[1].width + text_width("[, ]"))
 
 
-def _cell(value: object) -> str:
+def _format_latex_cell(value: object) -> str:
     if value is None or (isinstance(value, float) and math.isnan(value)):
         return "--"
     if isinstance(value, float):
@@ -239,7 +241,7 @@ def _cell(value: object) -> str:
     return latex_text(str(value))
 
 
-def _markdown_cell(value: object) -> str:
+def _format_markdown_cell(value: object) -> str:
     if value is None:
         return "-"
     return number(value) if isinstance(value, float) else markdown_text(str(value))

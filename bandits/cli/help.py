@@ -29,7 +29,7 @@ OPTION_GROUPS = {  # in the order of the help
 _GROUPED = ("run", "resume", "tune")
 
 
-def _write(formatter: Any, title: str, rows: list[Any]) -> None:
+def _write_section(formatter: Any, title: str, rows: list[Any]) -> None:
     if rows:
         with formatter.section(title):
             formatter.write_dl(rows)
@@ -49,7 +49,9 @@ class GroupedProgram(TyperGroup):
         width = max(map(len, self.commands))
         for title, names in COMMAND_GROUPS.items():
             available = [name for name in names.split() if name in self.commands]
-            _write(formatter, title, [(n.ljust(width), self.commands[n].get_short_help_str(200)) for n in available])
+            _write_section(
+                formatter, title, [(n.ljust(width), self.commands[n].get_short_help_str(200)) for n in available]
+            )
 
 
 class GroupedCommand(Command):
@@ -73,7 +75,7 @@ class GroupedCommand(Command):
             return
 
         rows = {parameter.opts[0]: row for parameter in self.get_params(ctx) if (row := parameter.get_help_record(ctx))}
-        _write(formatter, "Arguments", [rows.pop(name) for name in list(rows) if not name.startswith("-")])
+        _write_section(formatter, "Arguments", [rows.pop(name) for name in list(rows) if not name.startswith("-")])
         for title, flags in OPTION_GROUPS.items():
-            _write(formatter, title, [rows.pop(flag) for flag in flags.split() if flag in rows])
-        _write(formatter, "Other", list(rows.values()))
+            _write_section(formatter, title, [rows.pop(flag) for flag in flags.split() if flag in rows])
+        _write_section(formatter, "Other", list(rows.values()))

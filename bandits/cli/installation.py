@@ -36,7 +36,7 @@ def list_(
     Example: bandits list agents knapsack
     """
     from ..registry import Kind, describe, entries, find, listed_entries
-    from .catalogue import by_setting, matching, print_overview
+    from .catalogue import by_setting, print_overview, search_entries
 
     kinds = {f"{kind}s": kind for kind in get_args(Kind) if kind != "listener"}
     if what is None and not as_json:
@@ -48,14 +48,14 @@ def list_(
         search = f"To search them: bandits list all {shlex.quote(what)}"
         raise BadParameter(f"cannot list '{what}': expected {', '.join(kinds)} or all. {search}")
     if name is not None and what != "all" and (entry := find(kinds[what], name)):
-        _explain(entry, as_json)
+        _explain_entry(entry, as_json)
         return
 
     list_kind = entries if as_json else listed_entries  # programs may look for a former name
     groups = {group: list_kind(kind) for group, kind in kinds.items() if what in (group, "all")}
     if name is not None:
         nearest = suggest(name, describe(entry for listed in groups.values() for entry in listed))
-        groups = {group: matches for group, listed in groups.items() if (matches := matching(listed, name))}
+        groups = {group: matches for group, listed in groups.items() if (matches := search_entries(listed, name))}
         if not groups:
             subject = "nothing" if what == "all" else f"no {kinds[what]}"
             raise UnknownName(
@@ -64,7 +64,7 @@ def list_(
             )
 
     if as_json:
-        print_json({group: [*map(_record, listed)] for group, listed in groups.items()})
+        print_json({group: [*map(_describe_entry, listed)] for group, listed in groups.items()})
         return
     for group, listed in groups.items():
         for setting, members in by_setting(listed).items():
@@ -73,7 +73,7 @@ def list_(
             print_table(f"{title} ({len(rows)})", ["name", "summary", "source"], rows, right=())
 
 
-def _explain(entry: Entry, as_json: bool) -> None:
+def _explain_entry(entry: Entry, as_json: bool) -> None:
     """Print an entry's documentation: the docstrings of module (if built in) and class, parameters and versions."""
     documented: list[object] = []
     defaults = {}
@@ -91,7 +91,7 @@ def _explain(entry: Entry, as_json: bool) -> None:
     )
     versions = _describe_versions(entry)
     if as_json:
-        print_json(_record(entry) | {"text": text, "parameters": defaults, "versions": versions})
+        print_json(_describe_entry(entry) | {"text": text, "parameters": defaults, "versions": versions})
         return
 
     for line in text.splitlines():
@@ -116,10 +116,10 @@ def _describe_versions(entry: Entry) -> list[dict[str, object]]:
     return rows
 
 
-def _record(entry: Entry) -> dict[str, str]:
-    from .catalogue import setting_of
+def _describe_entry(entry: Entry) -> dict[str, str]:
+    from .catalogue import get_setting
 
-    return {"name": entry.name, "summary": entry.summary, "source": entry.source, "setting": setting_of(entry)}
+    return {"name": entry.name, "summary": entry.summary, "source": entry.source, "setting": get_setting(entry)}
 
 
 def bench(
@@ -151,10 +151,10 @@ def bench(
     if agents and not (many_arms or graphs):
         raise BadParameter("--agents works only with --many-arms or --graphs")
     if graphs:
-        _refuse_with("--graphs", {"--only": only, "--many-arms": many_arms, "--neural": neural})
+        _refuse_options("--graphs", {"--only": only, "--many-arms": many_arms, "--neural": neural})
 
     if neural:
-        _refuse_with("--neural", {"--only": only, "--many-arms": many_arms, "--horizon": horizon is not None})
+        _refuse_options("--neural", {"--only": only, "--many-arms": many_arms, "--horizon": horizon is not None})
         from .benchmark.neural import measure_neural, print_neural_bench
 
         speeds = measure_neural(device=device, replications=replications, repeats=repeats)
@@ -179,7 +179,7 @@ def bench(
         return
 
     if many_arms:
-        _refuse_with("--many-arms", {"--only": only, "--replications": replications, "--horizon": horizon})
+        _refuse_options("--many-arms", {"--only": only, "--replications": replications, "--horizon": horizon})
         from .benchmark.arms import measure_arms, print_arms_bench
 
         timings = measure_arms(names_in(agents), repeats=repeats)
@@ -215,7 +215,7 @@ def doctor(as_json: AsJson = False) -> None:
         raise Exit(1)
 
 
-def _refuse_with(mode: str, options: dict[str, object]) -> None:
+def _refuse_options(mode: str, options: dict[str, object]) -> None:
     """Raise `BadParameter` if any of these options was given: this mode of ``bench`` does not support them."""
     for option, given in options.items():
         if given:

@@ -55,7 +55,7 @@ def _print_front(log: NeuralLog, most: int | None) -> None:
         say(log.search.get("note") or front_note(front))
 
 
-def note_on_stopped(log: NeuralLog, at: int | None) -> str:
+def describe_stopped_trials(log: NeuralLog, at: int | None) -> str:
     """Return a note on the stopped trials that tables leave out, or an empty string if there are none."""
     left_out = len(log.trials) - sum(len(variant.trials) for variant in log.variants(at))
     if not left_out:
@@ -89,8 +89,8 @@ def print_separated(comparisons: Sequence[Comparison]) -> None:
     for task, by_metric in groups.items():
         (metric, pairs), *other_metrics = by_metric.items()
         title = f"{task}, {metric}" if task else metric
-        say(f"{title}: {_separated(pairs)}")
-        for line in _winners(pairs):
+        say(f"{title}: {_describe_separated_count(pairs)}")
+        for line in _describe_winners(pairs):
             say(f"  {line}")
         for name, metric_pairs in other_metrics:
             if any(pair.gain for pair in metric_pairs):  # skip a metric that is equal for all variants
@@ -99,18 +99,18 @@ def print_separated(comparisons: Sequence[Comparison]) -> None:
     if others:
         say("Other metrics (--column NAME shows their pairs):")
         for name, metric_pairs in others.items():
-            say(f"  {name}: {_separated(metric_pairs)}")
+            say(f"  {name}: {_describe_separated_count(metric_pairs)}")
     say(
         f"t tests at alpha = {comparisons[0].alpha:g}, with Holm's correction for the pairs of each metric and task. "
         "Intervals are not corrected. --all prints every pair with its p-value."
     )
 
 
-def _separated(pairs: Sequence[Comparison]) -> str:
+def _describe_separated_count(pairs: Sequence[Comparison]) -> str:
     return f"{sum(pair.separated for pair in pairs)} of {count(len(pairs), 'pair')} separated"
 
 
-def _winners(pairs: Sequence[Comparison]) -> list[str]:
+def _describe_winners(pairs: Sequence[Comparison]) -> list[str]:
     """Describe the significant differences: a line for each pair with a reference, else for each winner."""
     relation = "better" if pairs[0].judged else "lower"
     beaten: dict[str, list[str]] = {}

@@ -18,7 +18,7 @@ _GIB = 2**30
 def neural_checks() -> list[dict[str, Any]]:
     """Run the checks for neural experiments, all optional, and return a record for each."""
     remedy = f"for neural trials: {install_command('neural')}"
-    return [*(package(name, remedy, required=False) for name in _PACKAGES), *_gpus(), _memory(), _weights()]
+    return [*(package(name, remedy, required=False) for name in _PACKAGES), *_gpus(), _check_memory(), _check_weights()]
 
 
 def room(free: float) -> str:
@@ -45,7 +45,7 @@ def _gpus() -> list[dict[str, Any]]:
             checks.append(check(f"GPU {i}", f"{name}; {room(free)}", True, required=False))
         return checks
 
-    driver_gpus = _seen_by_driver()
+    driver_gpus = _query_nvidia_smi()
     if driver_gpus and has_torch():
         remedy = "torch does not see it: install a torch built for CUDA, and check CUDA_VISIBLE_DEVICES"
         return [check("GPUs", driver_gpus, False, remedy, required=False)]
@@ -55,7 +55,7 @@ def _gpus() -> list[dict[str, Any]]:
     return [check("GPUs", driver_gpus or "none", False, remedy, required=False)]
 
 
-def _seen_by_driver() -> str:
+def _query_nvidia_smi() -> str:
     tool = shutil.which("nvidia-smi")
     if tool is None:
         return ""
@@ -68,7 +68,7 @@ def _seen_by_driver() -> str:
     return "; ".join(printed.split("\n")).strip("; ")
 
 
-def _memory() -> dict[str, Any]:
+def _check_memory() -> dict[str, Any]:
     try:
         free = os.sysconf("SC_AVPHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
     except (AttributeError, OSError, ValueError):  # not on this system
@@ -76,7 +76,7 @@ def _memory() -> dict[str, Any]:
     return check("memory", f"{free / _GIB:.1f} GiB free; {room(free)}", True, required=False)
 
 
-def _weights() -> dict[str, Any]:
+def _check_weights() -> dict[str, Any]:
     from ..io.store.cache import cache_folder
 
     sizes = [

@@ -68,8 +68,8 @@ def show(
         shown = log if isinstance(log, Log) else MetricLog(log, choose_metrics(log, column), at)
         column = shown.column(column if shown is log else None)
         pivot = families.pivot(shown, against, at, column=column)
-        _note_stopped(log, at)
-        _name_damaged(log)
+        _note_stopped_trials(log, at)
+        _note_damaged_files(log)
         if as_json:
             print_json(pivot.reset_index().to_dict("records"))
         else:
@@ -83,7 +83,7 @@ def show(
         from ..neural.picture_metrics import judge_pictures
 
         scores = judge_pictures(log, judge)
-        _name_damaged(log)
+        _note_damaged_files(log)
         if as_json:
             print_json(scores.to_dict("records"))
         else:
@@ -107,8 +107,8 @@ def show(
         summary = log.best(best, for_each, at)
         rows = summary.to_dict("records")
 
-    _name_damaged(log)
-    _note_stopped(log, at)
+    _note_damaged_files(log)
+    _note_stopped_trials(log, at)
     if as_json:
         _note_missing_intervals(log)
         print_json(rows)
@@ -159,7 +159,7 @@ def compare(
     if not isinstance(chosen, Log):
         if chosen.search and not as_json and at is None:
             print_search(chosen, most=0)
-        _note_stopped(chosen, at)
+        _note_stopped_trials(chosen, at)
         if "space" in chosen.search and not as_json and all(info.replications == 1 for info in chosen.trials):
             remedy = "Run the best ones again, or use --by 'asha(replications=4)'."
             if chosen.objectives:
@@ -168,7 +168,7 @@ def compare(
             return
 
         pairs = chosen.comparisons(column, at, against=reference, alpha=alpha)
-        _name_damaged(log)
+        _note_damaged_files(log)
         if as_json:
             print_json({"pairs": [pair.as_row() for pair in pairs]})
         elif all_pairs:
@@ -198,7 +198,7 @@ def compare(
 
     _note_missing_intervals(chosen)
     _print_run_notes(log, remark)
-    _name_damaged(log)
+    _note_damaged_files(log)
     if as_json:
         tables = {"best": best, "sequential": verdicts}
         records = {key: None if table is None else table.to_dict("records") for key, table in tables.items()}
@@ -259,8 +259,8 @@ def export(
     if table in (PAPER, "summary", "compare", "best"):
         _note_missing_intervals(log)
     if table != "log":
-        _note_stopped(log, at)
-    _name_damaged(log)
+        _note_stopped_trials(log, at)
+    _note_damaged_files(log)
     _print_run_notes(log, remark)
     if out:
         for line in describe_releases(log):
@@ -336,20 +336,20 @@ def plot(
             raise BadParameter(f"--kind {kind[0]} takes no option but --out, --agents, --label and --style")
         log = selection.of(selection.load([run]), labels=label)
         say(save_overview(log, run, out, name=kind[0], style=style))
-        _name_damaged(log)
+        _note_damaged_files(log)
         return
 
     log = load_quietly(run, selection.skip_damaged)
     if selection.over and not isinstance(log, Log):
         raise BadParameter("--over does not work with neural runs")
-    _note_stopped(log, at)
+    _note_stopped_trials(log, at)
     choices |= {
         "agents": selection.names(log if isinstance(log, Log) else None),
         "labels": parse_labels(label, log, selection.over or "auto") or None,
     }
 
     drawn, left_out = save_kinds(log, run, kind, out, style=style, width=width, **choices)
-    _name_damaged(log)
+    _note_damaged_files(log)
     _print_run_notes(log, remark)
     for figure in drawn:
         say(figure.path)
@@ -371,7 +371,7 @@ def report(runs: RunPaths, skip_damaged: SkipDamaged = False, over: Over = None)
 
     log = load(runs, skip_damaged=skip_damaged)
     written = write_report_of(log, " ".join(runs), over=over or "auto")
-    _name_damaged(log)
+    _note_damaged_files(log)
     _print_run_notes(log, remark)
     say(written)
 
@@ -391,12 +391,12 @@ def watch(
     follow(run, pause=pause)
 
 
-def _note_stopped(log: Log | NeuralLog, at: int | None) -> None:
+def _note_stopped_trials(log: Log | NeuralLog, at: int | None) -> None:
     """Say on stderr how many trials of a search are left out."""
     from ..analysis.results.log import Log
-    from .neural_compare import note_on_stopped
+    from .neural_compare import describe_stopped_trials
 
-    if not isinstance(log, Log) and (line := note_on_stopped(log, at)):
+    if not isinstance(log, Log) and (line := describe_stopped_trials(log, at)):
         remark(line)
 
 
@@ -419,7 +419,7 @@ def _print_run_notes(log: Log | NeuralLog, write: Callable[[str], None]) -> None
             write(line)
 
 
-def _name_damaged(log: Log | NeuralLog) -> None:
+def _note_damaged_files(log: Log | NeuralLog) -> None:
     """List the skipped files on stderr. Call this after reading the log, which is when damage is detected."""
     for name in log.damaged:
         remark(f"skipped, damaged: {name}")

@@ -87,7 +87,7 @@ def conclude(
             say(f"report  {report}")
 
     if not finished.interrupted:
-        _name_outdated_figures(finished.place)
+        _note_outdated_figures(finished.place)
     if finished.failures:
         _print_failures(finished, remedy, is_search=is_search)
     if finished.interrupted and finished.lost is None:
@@ -109,7 +109,7 @@ def _print_results(run: Run, *, is_search: bool) -> None:
         say(f"log     {run.place}/log/  (Parquet)")
 
 
-def _name_outdated_figures(run_path: str) -> None:
+def _note_outdated_figures(run_path: str) -> None:
     """Say which of the run's report and figures are older than its results."""
     folder = Path(run_path)
     figure_files = [file for file in (folder / "report.html", *sorted(folder.glob("figures/*"))) if file.is_file()]

@@ -135,7 +135,7 @@ def run(
     """
     from ..runs.held_out import tune_and_run
     from ..runs.update import Request, update
-    from .experiments import find_experiment, from_options, read_tuning, study_files, with_changes
+    from .experiments import declare_from_options, find_experiment, list_study_files, read_tuning, with_changes
     from .run_end import conclude, say_left_out
 
     settings = replace(execution.settings(), debug=pdb)
@@ -143,19 +143,25 @@ def run(
         if experiment is not None:
             original, pending_changes = find_experiment(experiment), changes
         else:
-            original, pending_changes = from_options(changes)
+            original, pending_changes = declare_from_options(changes)
         declared, remarks = with_changes(original, pending_changes, settings)
         for line in remarks:
             remark(line)
 
         stopping.check(declared)
-        _check_together(declared, stopping, part=part, tune=tune, dry_run=dry_run)
+        _check_option_conflicts(declared, stopping, part=part, tune=tune, dry_run=dry_run)
         if part is not None:
-            settings = replace(settings, part=_part(part))
-        request = Request(settings, _progress(display, declared, settings), batch, study_files(experiment), rerun=rerun)
+            settings = replace(settings, part=_parse_part(part))
+        request = Request(
+            settings,
+            _make_progress_factory(display, declared, settings),
+            batch,
+            list_study_files(experiment),
+            rerun=rerun,
+        )
         request.check(declared)
         if dry_run:
-            _say_costs(declared, out, request, display)
+            _print_costs(declared, out, request, display)
             return
 
         if stopping.until_separated:
@@ -173,7 +179,7 @@ def run(
     conclude(finished, display, figures=getattr(declared, "figures", None))
 
 
-def _check_together(
+def _check_option_conflicts(
     declared: Declaration, stopping: Stopping, *, part: str | None, tune: str | None, dry_run: bool
 ) -> None:
     """Refuse options of ``run`` that exclude each other, or that a neural experiment does not support."""
@@ -194,7 +200,7 @@ def _check_together(
         raise BadParameter("use either --dry-run or --until-separated, not both: its length is not known in advance")
 
 
-def _progress(display: Display, declared: Declaration, settings: Settings) -> Callable[[], Progress]:
+def _make_progress_factory(display: Display, declared: Declaration, settings: Settings) -> Callable[[], Progress]:
     """Return a function that makes a progress display. Live bars would draw over the prompt of a debugger."""
     from ..scheduler.progress import PlainProgress
 
@@ -203,7 +209,7 @@ def _progress(display: Display, declared: Declaration, settings: Settings) -> Ca
     return partial(display.progress, declared)
 
 
-def _say_costs(declared: Declaration, out: str | None, request: Request, display: Display) -> None:
+def _print_costs(declared: Declaration, out: str | None, request: Request, display: Display) -> None:
     """Print what a run would keep, and the predicted time and size of the rest."""
     from ..io.store.run_folder import RunFolder
     from ..runs.costs import predict
@@ -257,7 +263,7 @@ def resume(
 
     _, metadata, declared = reopen(folder)
     settings = replace(execution.settings(), debug=pdb)
-    progress = _progress(display, declared, settings)
+    progress = _make_progress_factory(display, declared, settings)
     stopping.check(declared)
 
     if "space" in metadata.get("tuned", {}):
@@ -292,7 +298,7 @@ def resume(
     conclude(finished, display, figures=getattr(entry and entry.target, "figures", None))
 
 
-def _part(text: str) -> tuple[int, int]:
+def _parse_part(text: str) -> tuple[int, int]:
     """Parse a part such as 3/10."""
     k, _, n = text.partition("/")
     if not (k.strip().isdecimal() and n.strip().isdecimal() and 1 <= int(k) <= int(n)):

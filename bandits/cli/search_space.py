@@ -10,10 +10,10 @@ from typing import Any
 from ..errors import BadParameter
 from .experiments import parse_assignment
 
-_BETWEEN = re.compile(r"\s*[\[,]\s*")
+_SEPARATOR = re.compile(r"\s*[\[,]\s*")
 
 
-def search_space(sweeps: Iterable[str]) -> tuple[dict[str, Any], dict[str, list[str]]]:
+def parse_search_space(sweeps: Iterable[str]) -> tuple[dict[str, Any], dict[str, list[str]]]:
     """Parse sweeps such as ``rank=1..64:log`` and ``v=[3.9,3.10]``.
 
     Returns:
@@ -30,12 +30,12 @@ def search_space(sweeps: Iterable[str]) -> tuple[dict[str, Any], dict[str, list[
             ends = [parse_assignment(f"{name}={end}")[1] for end in interval.split("..", 1)]
             values = (*ends, *scale)
         elif isinstance(values, list):
-            typed[name] = _as_typed(sweep.partition("=")[2], len(values))
+            typed[name] = _split_list_verbatim(sweep.partition("=")[2], len(values))
         space[name] = values
     return space, typed
 
 
-def _as_typed(text: str, n: int) -> list[str]:
+def _split_list_verbatim(text: str, n: int) -> list[str]:
     """Return the original text of the n items of a list, without quotation marks. The list need not be JSON."""
     try:
         json.loads(text)
@@ -44,7 +44,7 @@ def _as_typed(text: str, n: int) -> list[str]:
 
     items: list[str] = []
     end = 0
-    while len(items) < n and (separator := _BETWEEN.match(text, end)):
+    while len(items) < n and (separator := _SEPARATOR.match(text, end)):
         value, end = json.JSONDecoder().raw_decode(text, separator.end())
         items.append(value if isinstance(value, str) else text[separator.end() : end])
     return items

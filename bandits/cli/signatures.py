@@ -22,9 +22,11 @@ def for_typer(command: Callable[..., None]) -> Callable[..., None]:
         if is_dataclass(group):
             groups[name] = group
             types = get_type_hints(group, include_extras=True)
-            options += [_option(field, types[field], default) for field, default in vars(groups[name]()).items()]
+            options += [
+                _make_parameter(field, types[field], default) for field, default in vars(groups[name]()).items()
+            ]
         else:
-            options.append(_option(name, parameter.annotation, parameter.default))
+            options.append(_make_parameter(name, parameter.annotation, parameter.default))
 
     def call(**values: Any) -> None:
         for name, group in groups.items():
@@ -37,7 +39,7 @@ def for_typer(command: Callable[..., None]) -> Callable[..., None]:
     return call
 
 
-def _option(name: str, annotation: Any, default: Any) -> Parameter:
+def _make_parameter(name: str, annotation: Any, default: Any) -> Parameter:
     """Build the parameter ``name: Annotated[kind, typer.Option(...)]``. Integers are parsed by `whole_number`."""
     kind, option = get_args(annotation)
     if int in (kind, *get_args(kind)) and isinstance(option, OptionInfo):

@@ -38,7 +38,7 @@ Features = Annotated[
 
 
 @dataclass(frozen=True)
-class Playing:
+class SimulationOptions:
     """Options of the studies that play agents, and keep the run."""
 
     agents: Annotated[
@@ -75,7 +75,7 @@ class Playing:
         return run.place, load_regret(run.place)
 
 
-def _print(data: dict[str, Any], parts: Parts, as_json: bool) -> None:
+def _print_result(data: dict[str, Any], parts: Parts, as_json: bool) -> None:
     """Print a result as JSON or as text.
 
     Unlike `print_json`, this keeps Infinity, which tells scripts that no number of replications separates two agents.
@@ -86,14 +86,14 @@ def _print(data: dict[str, Any], parts: Parts, as_json: bool) -> None:
         print_parts(parts)
 
 
-def _columns(text: str | None) -> list[str] | None:
+def _parse_columns(text: str | None) -> list[str] | None:
     """Split a comma-separated list of column names."""
     if text is None:
         return None
     return [name.strip() for name in text.split(",")]
 
 
-def _roles(text: str | None) -> dict[str, str]:
+def _parse_roles(text: str | None) -> dict[str, str]:
     """Parse a text such as ``variant=page,conversions=bought`` into column names by role."""
     pairs = [pair.partition("=") for pair in text.split(",")] if text else []
     if not all(name.strip() for _, _, name in pairs):
@@ -167,7 +167,7 @@ def abtest(
             )
         verdict = judge(
             [data, *more] if more else data,
-            _roles(columns),
+            _parse_roles(columns),
             split=split,
             days=days,
             alpha=alpha,
@@ -176,7 +176,7 @@ def abtest(
             missing=missing,
             cumulative=cumulative,
         )
-        _print(verdict.as_dict(), verdict.parts(), as_json)
+        _print_result(verdict.as_dict(), verdict.parts(), as_json)
         return
 
     if rates is None or daily_visitors is None or days is None:
@@ -190,7 +190,7 @@ def abtest(
     if not as_json:
         remark(f"simulating {replications:,} tests of {count(days, 'day')}")
     forecast = forecast_of(plan, replications, seed)
-    _print(forecast, forecast_parts(forecast), as_json)
+    _print_result(forecast, forecast_parts(forecast), as_json)
 
 
 def choose(
@@ -201,7 +201,7 @@ def choose(
     batch_every: Annotated[int, Option(min=1, help="Count clicks only after so many visitors, such as a day's.")] = 1,
     replications: Annotated[int, Option(min=2, help="Number of random problems.")] = 500,
     *,
-    playing: Playing,
+    playing: SimulationOptions,
 ) -> None:
     """Select an algorithm: rank agents on random instances of your problem.
 
@@ -212,7 +212,7 @@ def choose(
     situation = Situation(arms, read_rates(rates), visitors, mean_delay, batch_every)
     run, log = playing.play(situation.experiment(playing.specs(), replications, playing.seed))
     ranking = situation.ranking(log)
-    _print(ranking | {"run": run}, [*ranking_parts(ranking), f"run     {run}"], playing.as_json)
+    _print_result(ranking | {"run": run}, [*ranking_parts(ranking), f"run     {run}"], playing.as_json)
 
 
 def clicks(
@@ -250,7 +250,7 @@ def clicks(
         str | None, Option(metavar="ROLE=COLUMN,...", help="Where values leave a doubt: unit, date, stratum.")
     ] = None,
     *,
-    playing: Playing,
+    playing: SimulationOptions,
 ) -> None:
     """Evaluate arms and policies offline, on a log of clicks.
 
@@ -262,12 +262,12 @@ def clicks(
     study = ClickStudy(
         data,
         {"action": action, "reward": reward, "propensity": propensity, "position": position, "decimal": decimal},
-        features=[] if features == "none" else _columns(features),
+        features=[] if features == "none" else _parse_columns(features),
         agents=playing.specs(),
         visitors=visitors,
         replications=replications,
         seed=playing.seed,
-        reading=Reading(_roles(columns), goal),
+        reading=Reading(_parse_roles(columns), goal),
     )
 
     if not playing.as_json:  # the arms' results need no simulation, so print them first
@@ -281,7 +281,7 @@ def clicks(
     parts = [*result.policy_parts()]
     if run:
         parts.append(f"run     {run}")
-    _print(result.as_json() | {"run": run}, parts, playing.as_json)
+    _print_result(result.as_json() | {"run": run}, parts, playing.as_json)
 
 
 def bound(
@@ -324,7 +324,7 @@ def bound(
     graph_options = {"directed": directed or None, "weights": weights, "self_loops": self_loops}
     given = {name: value for name, value in graph_options.items() if value is not None}
     if graph is not None:
-        environment = _on_graph(graph, means, sigma, given)
+        environment = _build_graph_environment(graph, means, sigma, given)
         result = InstanceBound(
             environment.means.tolist(), environment.graphs[0], program, horizon, environment.problem.arm_names
         )
@@ -333,10 +333,10 @@ def bound(
     else:
         arms = read_means(means)
         result = InstanceBound(arms, read_sigma(sigma, len(arms)), program, horizon)
-    _print(for_json(result.as_json()), result.parts(), as_json)
+    _print_result(for_json(result.as_json()), result.parts(), as_json)
 
 
-def _on_graph(graph: str, means: str, sigma: str, graph_options: dict[str, Any]) -> Any:
+def _build_graph_environment(graph: str, means: str, sigma: str, graph_options: dict[str, Any]) -> Any:
     """Build the environment for ``bound --graph``. ``graph_options`` say how to read the graph."""
     from ..io.tables.matrices import names_file
     from ..numerics.streams import Streams
@@ -374,9 +374,9 @@ def failures(
     """
     from ..applications.active_learning.failures import failures as study
 
-    names = _columns(features)
+    names = _parse_columns(features)
     result = study(data, label=label, guess=guess, right=right, features=names, next=next_, decimal=decimal)
-    _print(result.as_json(), result.parts(), as_json)
+    _print_result(result.as_json(), result.parts(), as_json)
 
 
 def predict(
@@ -402,14 +402,14 @@ def predict(
     from ..applications.active_learning.predict import predict as study
     from .export import as_csv
 
-    result = study(data, label=label, count=count, degree=degree, features=_columns(features), decimal=decimal)
+    result = study(data, label=label, count=count, degree=degree, features=_parse_columns(features), decimal=decimal)
     if out is not None and result.predicted is not None:
         try:
             out.write_text(as_csv(result.frame), encoding="utf-8")
         except OSError as error:
             raise RunFolderError(f"cannot write {out}: {error.strerror}. Choose another --out.") from error
 
-    _print(result.as_json(), result.lines, as_json)
+    _print_result(result.as_json(), result.lines, as_json)
     if out is not None and not as_json:
         if result.predicted is None:
             say(f"{out} is not written: no predictions.")

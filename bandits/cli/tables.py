@@ -27,9 +27,9 @@ if TYPE_CHECKING:
     from ..runs import Finding
 
 WIDTH = 110  # characters per line in a table of trials
-MOST_ROWS = 20  # rows printed per environment
-MOST_PAIRS = 10  # with more pairs in an environment, only the best agent's pairs are printed
-MOST_METRICS = 8  # with more metrics over all tasks, only the most important metrics are printed
+MAX_ROWS = 20  # rows printed per environment
+MAX_PAIRS = 10  # with more pairs in an environment, only the best agent's pairs are printed
+MAX_METRICS = 8  # with more metrics over all tasks, only the most important metrics are printed
 
 
 def print_summary(
@@ -79,12 +79,12 @@ def print_metrics(summary: pd.DataFrame, order: Sequence[str] = (), headline: Se
     logged = list(summary["metric"].unique())
     order = [*(name for name in order if name in logged), *(name for name in logged if name not in order)]
     summary = summary.assign(rank=summary["metric"].map(order.index)).sort_values("rank", kind="stable")
-    if summary.groupby(["task", "metric"]).ngroups > MOST_METRICS:
+    if summary.groupby(["task", "metric"]).ngroups > MAX_METRICS:
         is_leading = summary["rank"] == summary.groupby("task")["rank"].transform("min")
         summary = summary[is_leading | summary["metric"].isin(headline)]
     omitted = [name for name in order if name not in set(summary["metric"])]
 
-    short_labels = _shortened(list(summary["trial"].unique()))
+    short_labels = _shorten_labels(list(summary["trial"].unique()))
     has_several_networks = bool((summary["networks"] > 1).any())
     has_candidates = "candidates" in summary.columns
     for (metric, task), rows in summary[~summary["count"].astype(bool)].groupby(["metric", "task"], sort=False):
@@ -121,7 +121,7 @@ def print_metrics(summary: pd.DataFrame, order: Sequence[str] = (), headline: Se
 def print_judged(scores: pd.DataFrame) -> None:
     """Print the KID or LPIPS of each trial's images, the best trial first."""
     scores = scores.sort_values("mean", kind="stable")
-    short_labels = _shortened(list(scores["trial"]))
+    short_labels = _shorten_labels(list(scores["trial"]))
     body = [
         [short_labels[row.trial], number(row.mean), interval(row.low, row.high), str(row.pictures)]
         for row in scores.itertuples()
@@ -155,7 +155,7 @@ def print_comparisons(
             rows = best[best["environment"] == environment]
             rows = rows.sort_values("mean", ascending=pairs[0].column not in LARGER_IS_BETTER)
             if not every:
-                rows = rows.head(MOST_ROWS)
+                rows = rows.head(MAX_ROWS)
             body = [
                 [r.agent, number(r.mean), number(100 * r.share_best, 3), number(100 * r.chance_best_mean, 3)]
                 for r in rows.itertuples()
@@ -169,13 +169,13 @@ def print_comparisons(
             print_table("", columns, body)
 
         shown = pairs
-        if not every and len(pairs) > MOST_PAIRS:
-            shown = [pair for pair in pairs if pairs[0].agent in (pair.agent, pair.other)][:MOST_ROWS]
+        if not every and len(pairs) > MAX_PAIRS:
+            shown = [pair for pair in pairs if pairs[0].agent in (pair.agent, pair.other)][:MAX_ROWS]
         for pair in shown:
             say(f"  {pair.line}")
         hidden += len(pairs) - len(shown)
         if hidden:
-            which = "" if len(shown) == MOST_ROWS else f" without {pairs[0].agent}"
+            which = "" if len(shown) == MAX_ROWS else f" without {pairs[0].agent}"
             say(f"  {hidden:,} pairs{which} are not shown: --all prints them")
 
     if len(by_environment) == 1:
@@ -239,7 +239,7 @@ def print_finding(finding: Finding) -> None:
         say(f"same     {finding.label}: {sample}, {how}{gaps_note}")
 
 
-def _shortened(labels: Sequence[str]) -> dict[str, str]:
+def _shorten_labels(labels: Sequence[str]) -> dict[str, str]:
     """Print the parameters that all trials share, and return the labels without these parameters."""
     rounded = round_labels(labels)
     short_labels, shared = tell_apart([rounded[label] for label in labels])

@@ -12,7 +12,7 @@ from ..text.numbers import number
 
 COLOURS = ["bright_blue", "bright_red", "green", "magenta", "yellow", "cyan", "white", "bright_magenta", "bright_green"]
 _DOTS = np.array([[0x01, 0x08], [0x02, 0x10], [0x04, 0x20], [0x40, 0x80]])  # Unicode's Braille patterns, row by column
-_LABEL = 9  # characters left of the axis
+_LABEL_WIDTH = 9  # characters left of the axis
 
 
 def plot(
@@ -34,14 +34,14 @@ def plot(
         height: Lines of curves; two more hold the axis of time.
         log_t: Whether that axis is logarithmic.
     """
-    columns = max(8, width - _LABEL - 1)
+    columns = max(8, width - _LABEL_WIDTH - 1)
     dots = np.zeros((height, columns), dtype=np.int64)
     colour = np.full((height, columns), "", dtype=object)
     first = min(t[0] for t, _ in curves.values())
     last = max(t[-1] for t, _ in curves.values())
 
     for name, (t, values) in curves.items():
-        x, y = _path(t, values, first, last, columns, log_t)
+        x, y = _interpolate_curve(t, values, first, last, columns, log_t)
         level = np.round((1 - y / top) * (4 * height - 1)).astype(np.int64)
         for i, from_, to in zip(x, level, np.append(level[1:], level[-1:]), strict=True):
             step = 1 if from_ < to else -1
@@ -54,19 +54,19 @@ def plot(
     labels = {height - 1: "0", 0: number(top, 3)}
     for row in range(height):
         label = labels.get(row, "")
-        text.append(f"{label:>{_LABEL}}│", style="dim")
+        text.append(f"{label:>{_LABEL_WIDTH}}│", style="dim")
         for pattern, style in zip(dots[row], colour[row], strict=True):
             text.append(chr(0x2800 + pattern) if pattern else " ", style=style)
         text.append("\n")
 
-    text.append(" " * _LABEL + "└" + "─" * columns + "\n", style="dim")
+    text.append(" " * _LABEL_WIDTH + "└" + "─" * columns + "\n", style="dim")
     unit = "rounds, log" if log_t else "rounds"
     ends = f"{first:,}", f"{last:,} {unit}"
-    text.append(" " * (_LABEL + 1) + ends[0] + " " + ends[1].rjust(columns - len(ends[0]) - 1), style="dim")
+    text.append(" " * (_LABEL_WIDTH + 1) + ends[0] + " " + ends[1].rjust(columns - len(ends[0]) - 1), style="dim")
     return text
 
 
-def _path(
+def _interpolate_curve(
     t: IntArray, values: FloatArray, first: int, last: int, columns: int, log_t: bool
 ) -> tuple[IntArray, FloatArray]:
     """Return the dot columns that a curve crosses, and the linearly interpolated value in each column."""

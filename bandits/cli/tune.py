@@ -98,7 +98,7 @@ def tune(
     """
     metrics = names_in(metric or [])
     goals = _read_goals(goal or [], metrics)
-    player = _agent(by) if by else None
+    player = _parse_agent(by) if by else None
 
     if "{" in target or ".py:" in target:  # a command, or a function in a file
         flags = {
@@ -111,7 +111,7 @@ def tune(
         for flag, given in flags.items():
             if given:
                 remark(f"warning: --{flag} is ignored: it works only with experiments")
-        _search(target, metrics, goals, _required(budget), player, changes, execution, out, display, items)
+        _run_search(target, metrics, goals, _require_budget(budget), player, changes, execution, out, display, items)
         return
 
     if items is not None:
@@ -133,7 +133,7 @@ def tune(
     if not metrics or len(goals) == 1:
         raise BadParameter("tuning an experiment needs --metric and takes no --goal: its trials declare the direction")
     objectives = dict(zip(metrics, goals, strict=True)) if goals else metrics
-    tune_experiment(experiment, objectives, _required(budget), player, changes, execution, display, out, batch)
+    tune_experiment(experiment, objectives, _require_budget(budget), player, changes, execution, display, out, batch)
 
 
 def _read_goals(typed: list[str], metrics: list[str]) -> list[Goal]:
@@ -146,13 +146,13 @@ def _read_goals(typed: list[str], metrics: list[str]) -> list[Goal]:
     return cast("list[Goal]", goals)
 
 
-def _required(budget: int | None) -> int:
+def _require_budget(budget: int | None) -> int:
     if budget is None:
         raise BadParameter("--budget is missing: give the number of evaluations, such as --budget 60")
     return budget
 
 
-def _agent(text: str) -> Spec:
+def _parse_agent(text: str) -> Spec:
     from .agent_names import read_agents
 
     first, *others = read_agents([text], "--by")
@@ -161,7 +161,7 @@ def _agent(text: str) -> Spec:
     return first
 
 
-def _search(
+def _run_search(
     target: str,
     metrics: list[str],
     goals: list[Goal],
@@ -176,13 +176,13 @@ def _search(
     """Tune the hyperparameters of a command or a function, and print the result."""
     from ..applications.tuning.command import Command
     from ..applications.tuning.former_folder import is_of_first_format
-    from ..applications.tuning.items import lines_in
+    from ..applications.tuning.items import read_item_lines
     from ..applications.tuning.pareto_result import ParetoResult
-    from ..applications.tuning.process import as_typed
+    from ..applications.tuning.process import join_command
     from ..applications.tuning.result import Evaluation
     from ..applications.tuning.search import goal_of, search
     from ..scheduler.processes import terminate_as_interrupt
-    from .search_space import search_space
+    from .search_space import parse_search_space
 
     settings = execution.settings()
     pareto_metrics = metrics if len(metrics) > 1 else []
@@ -191,14 +191,14 @@ def _search(
     if "{" in target:
         function = Command(target, pareto_metrics or metric, settings.task_timeout)
     else:
-        function = _function(target)
+        function = _load_function(target)
     for name in ("set_", "agents", "smoke", "full", "model", "images", "text"):
         if getattr(changes, name):
             raise BadParameter(
                 f"--{name.rstrip('_')} works only with experiments. Put a command's fixed arguments into its text"
             )
 
-    space, typed = search_space(changes.sweep)
+    space, typed = parse_search_space(changes.sweep)
     parsed: dict[str, dict[str, Any]] = {}  # the parsed values of the texts that a command receives
     if isinstance(function, Command):
         function.check(space, has_items=items is not None)
@@ -217,12 +217,12 @@ def _search(
 
     goal: Any  # one direction, or one for each metric; the result's type follows it
     if pareto_metrics:
-        goal = dict(zip(pareto_metrics, goals or map(_known_goal, pareto_metrics), strict=True))
+        goal = dict(zip(pareto_metrics, goals or map(_infer_goal, pareto_metrics), strict=True))
     else:
         goal = goals[0] if goals else goal_of(metric)
 
     seed = changes.seed or 0
-    lines = None if items is None else lines_in(items)
+    lines = None if items is None else read_item_lines(items)
     out = out or time.strftime("results/tune-%Y%m%dT%H%M%SZ", time.gmtime())
     at_once = settings.workers or _choose_width(settings, by, out)
 
@@ -256,13 +256,13 @@ def _search(
             )
     except (KeyboardInterrupt, BackendLost) as error:
         cause = str(error) or "interrupted"
-        raise BanditsError(f"{cause}. To continue, repeat the command with {as_typed(['--out', out])}") from None
+        raise BanditsError(f"{cause}. To continue, repeat the command with {join_command(['--out', out])}") from None
 
     if not isinstance(result, ParetoResult):
         if display.as_json:
             _print_json(result, out, function, parsed)
         else:
-            _print(result, out)
+            _print_result(result, out)
     elif display.as_json:
         _print_front_json(result, out, function, parsed)
     else:
@@ -287,7 +287,7 @@ def _choose_width(settings: Settings, by: Spec | None, out: str) -> int:
     return WIDTH if settings.ray_address else max(1, len(slots_of(settings.gpus_per_job or 0)))
 
 
-def _known_goal(metric: str) -> Goal:
+def _infer_goal(metric: str) -> Goal:
     from ..analysis.statistics.direction import metric_goal
 
     if (goal := metric_goal(metric)) is None:
@@ -298,20 +298,20 @@ def _known_goal(metric: str) -> Goal:
     return goal
 
 
-def _as_json(attempt: Try | Evaluation, function: object, parsed: dict[str, dict[str, Any]]) -> dict[str, Any]:
+def _describe_try(attempt: Try | Evaluation, function: object, parsed: dict[str, dict[str, Any]]) -> dict[str, Any]:
     """Return a try as plain data. ``parsed`` has, by hyperparameter, the values of the texts that a command got."""
     from ..applications.tuning.command import Command
-    from ..applications.tuning.process import as_typed
+    from ..applications.tuning.process import join_command
 
     row = asdict(attempt)
     if isinstance(function, Command):
-        row["command"] = as_typed(function.words(**attempt.settings))
+        row["command"] = join_command(function.words(**attempt.settings))
     row["settings"] |= {name: values[attempt.settings[name]] for name, values in parsed.items()}
     return row
 
 
 def _print_json(result: SearchResult, out: str, function: object, parsed: dict[str, dict[str, Any]]) -> None:
-    best = None if result.best is None else _as_json(result.best, function, parsed)
+    best = None if result.best is None else _describe_try(result.best, function, parsed)
     runner_up = {}
     if result.runner_up is not None:
         row = asdict(result.runner_up)
@@ -322,13 +322,13 @@ def _print_json(result: SearchResult, out: str, function: object, parsed: dict[s
 
 
 def _print_front_json(result: ParetoResult, out: str, function: object, parsed: dict[str, dict[str, Any]]) -> None:
-    front = [_as_json(member, function, parsed) | {"again": []} for member in result.front]
+    front = [_describe_try(member, function, parsed) | {"again": []} for member in result.front]
     for row, again in zip(front, result.again, strict=False):
         row["again"] = [attempt.values for attempt in again]
     print_json({"goal": result.goal, "front": front, "tries": len(result.tries), "run": out})
 
 
-def _function(target: str) -> Any:
+def _load_function(target: str) -> Any:
     """Load the function that a target such as ``train.py:loss`` names."""
     from ..io.plugins.files import load_plugin
 
@@ -340,7 +340,7 @@ def _function(target: str) -> Any:
     return function
 
 
-def _print(result: SearchResult, folder: str) -> None:
+def _print_result(result: SearchResult, folder: str) -> None:
     import pandas as pd
 
     summary = str(result).split("\n") if result.n_items else [str(result)]

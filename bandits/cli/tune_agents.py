@@ -10,7 +10,7 @@ from ..runs.held_out import Tuning, tune_and_run
 from ..runs.update import Request
 from ..simulation.experiment import Experiment
 from ..simulation.sweeps import in_step
-from .experiments import study_files, with_changes
+from .experiments import list_study_files, with_changes
 from .options import Changes, Display, Execution, TrialChanges
 from .run_end import conclude
 
@@ -31,12 +31,12 @@ def tune_agents(
     study, _ = with_changes(experiment, Changes(**vars(changes)), settings)
     tuning = Tuning(metric=metric)
     if budget is not None:
-        tuning = replace(tuning, replications=_equal_share(budget, tuning.experiment_for(study)))
-    request = Request(settings, partial(display.progress, study), batch, study_files(target))
+        tuning = replace(tuning, replications=_divide_budget(budget, tuning.experiment_for(study)))
+    request = Request(settings, partial(display.progress, study), batch, list_study_files(target))
     conclude(tune_and_run(study, tuning, out, request), display, figures=study.figures)
 
 
-def _equal_share(budget: int, experiment: Experiment) -> int:
+def _divide_budget(budget: int, experiment: Experiment) -> int:
     """Return the replications that a budget gives each setting on each environment."""
     pairs = sum(
         in_step(experiment.tied, environment, agent)

@@ -11,9 +11,9 @@ from ..analysis.results.trial_log import open_log
 from ..analysis.results.trials.front import scored_trials
 from ..analysis.results.trials.search import ranking
 from ..applications.tuning.objectives import Goals
-from ..applications.tuning.process import as_typed
+from ..applications.tuning.process import join_command
 from ..applications.tuning.trial_search import proposes_trials
-from ..applications.tuning.trial_space import from_stored
+from ..applications.tuning.trial_space import decode_space
 from ..applications.tuning.trials import Tuned, tune
 from ..errors import BadParameter
 from ..io.store.run_folder import RunFolder
@@ -24,7 +24,7 @@ from ..text.terminal import remark
 from .experiments import with_changes
 from .options import Changes, Display, Execution, TrialChanges
 from .run_end import conclude
-from .search_space import search_space
+from .search_space import parse_search_space
 
 
 def tune_experiment(
@@ -40,7 +40,7 @@ def tune_experiment(
 ) -> None:
     """Search among the trials of an experiment, or over ranges of their parameters, and print the result."""
     settings = execution.settings()
-    space = search_space(changes.sweep)[0]
+    space = parse_search_space(changes.sweep)[0]
     intervals = [name for name, values in space.items() if isinstance(values, tuple)]
     player = player or agent("tpe" if intervals or len(metrics) > 1 else "sequential_halving")
     if proposes_trials(player) or len(metrics) > 1:  # `tune` refuses several metrics for any other player
@@ -58,7 +58,7 @@ def tune_experiment(
     for line in remarks:
         remark(line)
     progress = partial(display.progress, declared)
-    _conclude(tune(declared, metrics, budget, player, out, settings, progress, batch, space=space), display)
+    _conclude_search(tune(declared, metrics, budget, player, out, settings, progress, batch, space=space), display)
 
 
 def resume_search(out: str, record: Mapping[str, Any], settings: Settings, display: Display, batch: int | None) -> None:
@@ -66,13 +66,13 @@ def resume_search(out: str, record: Mapping[str, Any], settings: Settings, displ
     declared = NeuralExperiment.from_json(record["declared"])
     player = Spec.from_json("agent", record["player"])
     progress = partial(display.progress, declared)
-    space = from_stored(record["space"])
+    space = decode_space(record["space"])
     metric = dict(record.get("objectives", ())) or record["metric"]
     tuned = tune(declared, metric, record["budget"], player, out, settings, progress, batch, space=space)
-    _conclude(tuned, display)
+    _conclude_search(tuned, display)
 
 
-def _conclude(tuned: Tuned, display: Display) -> None:
+def _conclude_search(tuned: Tuned, display: Display) -> None:
     log = open_log([RunFolder.open(tuned.run.place)])
     extra_json: dict[str, Any] = {}
     if display.as_json and log.objectives:
@@ -92,5 +92,5 @@ def _conclude(tuned: Tuned, display: Display) -> None:
 
     remedy = None
     if "space" not in log.search:  # `bandits resume` continues only a search over ranges
-        remedy = f"the same command, with {as_typed(['--out', tuned.run.place])}"
+        remedy = f"the same command, with {join_command(['--out', tuned.run.place])}"
     conclude(tuned.run, display, remedy, extra_json)

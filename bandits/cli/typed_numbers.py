@@ -59,10 +59,10 @@ def share(option: str) -> Callable[[Any], float]:
 def read_rates(text: str) -> tuple[float, ...]:
     """Parse rates from ``3%,3.3%`` or ``0.03,0.033``, or with decimal commas from ``3%;3,3%``."""
     words = text.replace(",", ".").split(";") if ";" in text else text.split(",")
-    return tuple(_rate(word.strip()) for word in words)
+    return tuple(_parse_rate(word.strip()) for word in words)
 
 
-def _rate(word: str) -> float:
+def _parse_rate(word: str) -> float:
     value = share("--rates")(word)
     if not 0 < value < 1:
         raise BadParameter(f"--rates: {word} is not between 0 % and 100 %; write 3% or 0.03")
@@ -90,7 +90,7 @@ def read_sigma(text: str, n_arms: int) -> list[list[float]]:
 
     rows = [[math.inf if value is None else value for value in row] for row in _read_rows("--sigma", text, n_arms)]
     if len(rows) == 1 and len(rows[0]) in (1, n_arms):
-        return _diagonal(rows[0] * (n_arms // len(rows[0])))
+        return _make_diagonal_noise(rows[0] * (n_arms // len(rows[0])))
 
     for i, row in enumerate(rows, start=1):
         if len(row) != n_arms or len(rows) != n_arms:
@@ -102,7 +102,7 @@ def read_sigma(text: str, n_arms: int) -> list[list[float]]:
     return rows
 
 
-def _diagonal(noise_levels: list[float]) -> list[list[float]]:
+def _make_diagonal_noise(noise_levels: list[float]) -> list[list[float]]:
     """Return the noise matrix in which each arm observes only itself, at these levels."""
     rows = [[math.inf] * len(noise_levels) for _ in noise_levels]
     for arm, level in enumerate(noise_levels):
@@ -117,7 +117,7 @@ def _read_rows(option: str, text: str, size: int | None = None) -> list[list[flo
     try:
         if not names_file(text) and "/" not in text:
             try:
-                return _rows_in(text)
+                return _parse_rows(text)
             except ValueError:
                 if not os.path.isfile(text):  # noqa: PTH113 - Path raises where the text is too long for a name
                     raise
@@ -126,14 +126,14 @@ def _read_rows(option: str, text: str, size: int | None = None) -> list[list[flo
         raise BadParameter(f"{option}: {error}") from error
 
 
-def _rows_in(text: str) -> list[list[float | None]]:
+def _parse_rows(text: str) -> list[list[float | None]]:
     rows = [line.split(",") for line in text.split(";") if line.strip()]
     if not rows:
         raise ValueError(f"no numbers in '{text}'; expected some, such as 0.9,0.7")
-    return [[_entry(word, r, c) for c, word in enumerate(row, 1)] for r, row in enumerate(rows, 1)]
+    return [[_parse_entry(word, r, c) for c, word in enumerate(row, 1)] for r, row in enumerate(rows, 1)]
 
 
-def _entry(word: str, row: int, column: int) -> float:
+def _parse_entry(word: str, row: int, column: int) -> float:
     try:
         return float(word)
     except ValueError:

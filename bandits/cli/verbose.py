@@ -14,15 +14,15 @@ from ..numerics.compile_notice import notice
 from ..text.terminal import remark
 
 
-class _Stderr(logging.Handler):
+class _StderrHandler(logging.Handler):
     def emit(self, record: logging.LogRecord) -> None:
         remark(self.format(record))
 
 
-def _listen(context: Context, verbose: bool) -> bool:
+def _enable_logging(context: Context, verbose: bool) -> bool:
     logger = logging.getLogger("bandits")
-    if verbose and not any(isinstance(handler, _Stderr) for handler in logger.handlers):
-        handler = _Stderr()
+    if verbose and not any(isinstance(handler, _StderrHandler) for handler in logger.handlers):
+        handler = _StderrHandler()
         level = logger.level
         handler.setFormatter(logging.Formatter("%(asctime)s %(levelname)s %(name)s: %(message)s", "%H:%M:%S"))
         logger.addHandler(handler)
@@ -33,11 +33,11 @@ def _listen(context: Context, verbose: bool) -> bool:
 
 
 Verbose = Annotated[  # eager, so that it covers the plug-ins that another option loads
-    bool, Option("--verbose", callback=_listen, is_eager=True, help="Log the engine's steps on stderr.")
+    bool, Option("--verbose", callback=_enable_logging, is_eager=True, help="Log the engine's steps on stderr.")
 ]
 
 
-def with_verbose(command: Callable[..., None]) -> Callable[..., None]:
+def add_verbose_option(command: Callable[..., None]) -> Callable[..., None]:
     """Add --verbose to a command that is already adapted for typer."""
 
     def call(verbose: bool, **values: Any) -> None:

@@ -26,7 +26,7 @@ from ..text.wording import count
 from .tables import print_summary
 from .terminal_plot import COLOURS, plot
 
-_STILL_S = 10.0  # stop watching a run that has looked abandoned for this many seconds
+_ABANDONED_AFTER_S = 10.0  # stop watching a run that has looked abandoned for this many seconds
 
 
 @dataclass(frozen=True)
@@ -69,10 +69,10 @@ def watch(run: str | Path, *, pause: float = 2.0) -> None:
     last = None
     try:
         if can_draw:
-            snapshots = _drawn(console, snapshots)
+            snapshots = _draw_live(console, snapshots)
         for snapshot in snapshots:
             if not can_draw and (last is None or (snapshot.done, snapshot.status) != (last.done, last.status)):
-                _say(snapshot)
+                _print_progress(snapshot)
             last = snapshot
     except KeyboardInterrupt:
         return
@@ -106,12 +106,12 @@ def _poll(run: str | Path, pause: float) -> Iterator[Look]:
         yield snapshot
         if snapshot.done != done or snapshot.log.folder is None or not snapshot.log.folder.is_abandoned():
             done, last_active = snapshot.done, started  # the run is still active
-        if snapshot.status != "running" or started - last_active > _STILL_S:
+        if snapshot.status != "running" or started - last_active > _ABANDONED_AFTER_S:
             return
         time.sleep(max(pause, 4 * (time.monotonic() - started)))  # reading must not slow the run down
 
 
-def _drawn(console: Console, snapshots: Iterator[Look]) -> Iterator[Look]:
+def _draw_live(console: Console, snapshots: Iterator[Look]) -> Iterator[Look]:
     with Live(console=console, auto_refresh=False, transient=True) as live:
         for page, snapshot in enumerate(snapshots):
             live.update(render(snapshot, console.width, console.height, page), refresh=True)
@@ -140,11 +140,11 @@ def render(now: Look, width: int, height: int, page: int = 0) -> RenderableType:
         head += f"; environments page by page, {len(groups)} in all"
     parts: list[Text] = [Text(head)]
     for environment, cells in shown:
-        parts += [rich_line(environment, "bold"), *_panel(now, cells, min(width, 100), lines)]
+        parts += [rich_line(environment, "bold"), *_render_panel(now, cells, min(width, 100), lines)]
     return Group(*parts)
 
 
-def _panel(snapshot: Look, cells: list[CellInfo], width: int, height: int) -> Iterator[Text]:
+def _render_panel(snapshot: Look, cells: list[CellInfo], width: int, height: int) -> Iterator[Text]:
     known = {info.agent: snapshot.curves[info.cell] for info in cells if snapshot.curves[info.cell].replications}
     colours = {info.agent: COLOURS[i % len(COLOURS)] for i, info in enumerate(cells)}
     if known:
@@ -156,11 +156,11 @@ def _panel(snapshot: Look, cells: list[CellInfo], width: int, height: int) -> It
 
     for info in cells:
         yield Text.assemble(
-            ("━━ ", colours[info.agent]), rich_line(_state(info, snapshot.curves[info.cell])), no_wrap=True
+            ("━━ ", colours[info.agent]), rich_line(_describe_cell(info, snapshot.curves[info.cell])), no_wrap=True
         )
 
 
-def _state(info: CellInfo, curve: Curve) -> str:
+def _describe_cell(info: CellInfo, curve: Curve) -> str:
     reached = "no replication yet"
     if curve.replications:
         reached = number(float(curve.mean[-1]))
@@ -169,13 +169,15 @@ def _state(info: CellInfo, curve: Curve) -> str:
     return f"{info.agent}  {reached}  ({curve.replications:,} of {info.replications:,})"
 
 
-def _say(snapshot: Look) -> None:
+def _print_progress(snapshot: Look) -> None:
     """Print the progress of the run in plain lines."""
     say(snapshot.head())
     if snapshot.status == "running":
         for environment, cells in snapshot.environments.items():
             known = [
-                _state(info, snapshot.curves[info.cell]) for info in cells if snapshot.curves[info.cell].replications
+                _describe_cell(info, snapshot.curves[info.cell])
+                for info in cells
+                if snapshot.curves[info.cell].replications
             ]
             if known:
                 say(f"  {environment}: {'; '.join(known)}")

@@ -40,7 +40,7 @@ def test_this_numba_has_all_private_names(lost):
 
 def test_kernels_compile_without_them_and_the_doctor_says_so(lost, monkeypatch):
     assert compiles()  # numba itself has imported all that it needs
-    doctor._kernels()  # its kernels, which other tests use too, are compiled as usual
+    doctor._check_kernels()  # its kernels, which other tests use too, are compiled as usual
     monkeypatch.delattr(compiler.CompileResult, "_rebuild")
     monkeypatch.delattr(compiler.CompileResult, "_reduce")
     monkeypatch.delattr(Compiled, "_numba_type_")  # as if numba no longer looked for it
@@ -50,7 +50,7 @@ def test_kernels_compile_without_them_and_the_doctor_says_so(lost, monkeypatch):
     with _ended_after(None):
         assert compiles()
     assert {"caching kernels on disk", "the option _nrt", "stopping the clock of a task while it compiles"} <= lost
-    found = doctor._kernels()
+    found = doctor._check_kernels()
     assert (found["ok"], found["required"]) == (False, False)
     assert "caching kernels on disk" in found["found"]
 

@@ -25,7 +25,7 @@ from ... import checks
 from ...errors import BadParameter, did_you_mean
 from .loop import Costs
 
-SHORTEST = 16  # by default, the first rung is at 1 / 16 of a trial's steps
+FIRST_RUNG_DIVISOR = 16  # by default, the first rung is at 1 / 16 of a trial's steps
 
 
 @dataclass(frozen=True)
@@ -73,7 +73,7 @@ class AshaOptions:
         """
         last = logged[-1]
         rungs: set[int] = set()
-        step = self.grace or max(last, 1) / SHORTEST
+        step = self.grace or max(last, 1) / FIRST_RUNG_DIVISOR
         while step <= last / 2:
             rungs.add(next(at for at in logged if at >= step))
             step *= self.eta

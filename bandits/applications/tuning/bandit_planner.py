@@ -14,8 +14,8 @@ from ...protocol import Problem
 from ...registry import lookup
 from ...simulation.specs import Spec
 from ..serving.policy import Policy
-from .loop import LOST, WorstCost
-from .ranges import Ranges, grid_of, real_intervals, size_of
+from .loop import DEFAULT_FAILURE_COST, WorstCost
+from .ranges import Ranges, iterate_grid, list_real_intervals, size_of
 
 NOISE = 0.5  # standard deviation of a bandit's rewards: the largest in [0, 1], which agents' defaults expect
 
@@ -45,10 +45,10 @@ class BanditPlanner:
     exhausted = False  # a setting can always be repeated
 
     def __init__(self, spec: Spec, ranges: Ranges, seed: int, tries: int, at_once: int) -> None:
-        if continuous := real_intervals(ranges):
+        if continuous := list_real_intervals(ranges):
             raise BadParameter(
-                f"{spec.label} chooses among finitely many settings, but {continuous[0]} is an interval of real numbers: "
-                "list its values, or use tpe"
+                f"{spec.label} chooses among finitely many settings, but {continuous[0]} is an interval of real "
+                "numbers: list its values, or use tpe"
             )
         n = int(size_of(ranges))
         if tries < 2 * n:
@@ -57,7 +57,7 @@ class BanditPlanner:
                 "it, or use tpe"
             )
 
-        self._arms = list(grid_of(ranges, n))
+        self._arms = list(iterate_grid(ranges, n))
         self._tries = tries
         self._at_once = at_once
         self._policy = Policy(spec, Problem(n_arms=n, noise_sd=np.full(n, NOISE)), horizon=tries, seed=seed)
@@ -72,7 +72,7 @@ class BanditPlanner:
         self._unit = 1.0
 
     def ask(self) -> list[dict[str, Any]]:
-        """Return the settings of the next batch. A batch never crosses the end of a phase, where the agent needs costs."""
+        """Return the settings of the next batch, which never crosses the end of a phase, where the agent needs costs."""
         start = self._policy.t
         end = min(start + self._at_once, self._tries, *(end for end in self._phase_ends if end > start))
         self._batch = []
@@ -97,8 +97,8 @@ class BanditPlanner:
 
     def _set_scale(self) -> None:
         """Set the origin and unit of rewards. The unit is the median difference within an arm, robust to divergence."""
-        worst = max((play.cost for play in self._held if play.cost != LOST), default=0.0)
-        self._held = [play._replace(cost=worst) if play.cost == LOST else play for play in self._held]
+        worst = max((play.cost for play in self._held if play.cost != DEFAULT_FAILURE_COST), default=0.0)
+        self._held = [play._replace(cost=worst) if play.cost == DEFAULT_FAILURE_COST else play for play in self._held]
         costs = [play.cost for play in self._held]
 
         by_arm: list[list[float]] = [[] for _ in self._arms]

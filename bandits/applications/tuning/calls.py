@@ -25,7 +25,7 @@ from ...scheduler.settings import Settings
 from ...scheduler.task_queue import TASK_SECONDS, TaskQueue
 from ...text.terminal import remark
 from .command import Command
-from .objectives import values_of
+from .objectives import read_values
 from .process import end_children_with_worker
 
 Calls = Mapping[int, dict[str, Any]]  # the arguments of the objective, by the number of the try
@@ -57,7 +57,7 @@ def call_objective(function: Callable[..., Any], metrics: Sequence[str], argumen
     values = []
     error = ""
     try:
-        values = list(values_of(function(**arguments), metrics).values())
+        values = list(read_values(function(**arguments), metrics).values())
     except Exception as raised:
         error = in_one_line(raised)
     units = dict(function.units) if isinstance(function, Command) else {}

@@ -13,7 +13,7 @@ from typing import Any
 
 from ...errors import BadParameter, did_you_mean
 from .output import value_in
-from .process import output_of, words_of
+from .process import run_program, words_of
 
 PLACEHOLDER = re.compile(r"\{(\w+)\}")
 
@@ -70,7 +70,7 @@ class Command:
         words = self.words(**{name: settings[name] for name in self.settings})
         if words[0] == "python" and shutil.which("python") is None:  # some systems call it python3
             words[0] = sys.executable
-        printed = output_of(words, self.timeout, self.stop)
+        printed = run_program(words, self.timeout, self.stop)
         if isinstance(self.metric, list):
             return {name: self._read(printed, name) for name in self.metric}
         return self._read(printed, self.metric)

@@ -11,11 +11,11 @@ from .calls import Caller, Outcome
 from .command import compare_unit
 from .folder import SearchFolder
 from .items import ITEM
-from .loop import Costs, sign_of
-from .objectives import Goals, costs_of
+from .loop import Costs, get_cost_sign
+from .objectives import Goals, convert_to_costs
 from .result import Evaluation
 
-AGAIN = 2**31  # seeds from here on are for trying the winners again
+FRESH_SEED_OFFSET = 2**31  # seeds from here on are for trying the winners again
 
 
 @dataclass
@@ -69,11 +69,13 @@ class Evaluator:
 
         if len(self.tries) >= self.patience and all(attempt.error for attempt in self.tries):
             return []
-        return [costs_of(self.tries[number].values.values(), self.goals) for number in requests]
+        return [convert_to_costs(self.tries[number].values.values(), self.goals) for number in requests]
 
     def try_new_seeds(self, winners: Sequence[dict[str, Any]], n: int) -> list[list[Evaluation]]:
         """Evaluate each winner n times, with seeds that the search has not used."""
-        calls = [self._make_arguments(settings, AGAIN + self.seed + j) for settings in winners for j in range(n)]
+        calls = [
+            self._make_arguments(settings, FRESH_SEED_OFFSET + self.seed + j) for settings in winners for j in range(n)
+        ]
         outcomes = dict(self.make_calls(dict(enumerate(calls))))
         return [
             [self._as_evaluation(settings, self._check_outcome(outcomes[i * n + j])) for j in range(n)]
@@ -90,9 +92,9 @@ class Evaluator:
         return arguments
 
     def _check_outcome(self, outcome: Outcome) -> Outcome:
-        """Turn an outcome into a failure if a value is NaN, infinitely good, or in another unit than the first try's."""
+        """Mark an outcome as failed if a value is NaN, infinitely good, or in another unit than the first try's."""
         for (name, goal), value in zip(self.goals.items(), outcome.values, strict=False):
-            if not sign_of(goal) * value > -math.inf:
+            if not get_cost_sign(goal) * value > -math.inf:
                 return replace(outcome, values=[], error=f"{name} is {value}" if len(self.goals) > 1 else str(value))
         for (name, unit), value in zip(outcome.units.items(), outcome.values, strict=False):
             if error := compare_unit(self._units, name, value, unit):

@@ -113,11 +113,11 @@ class SearchFolder:
 
     def holds(self, number: int, settings: Mapping[str, Any]) -> bool:
         """Whether the try with this number, from 0, is stored and has these settings."""
-        return self._texts.get(number) == _as_texts(settings.values())
+        return self._texts.get(number) == _format_values(settings.values())
 
     def reserve_slot(self, number: int, settings: Iterable[object]) -> Slot:
         """Return the slot of the next try, from the values of its settings."""
-        texts = _as_texts(settings)
+        texts = _format_values(settings)
         cell = self._make_key(texts)
         self._counts[cell] += 1
         return Slot(number, texts, cell, self._counts[cell] - 1)
@@ -161,7 +161,7 @@ class SearchFolder:
     def name_winners(self, winners: Sequence[Mapping[str, Any]], note: str) -> None:
         """Record the best settings, or the front, and a note on their bias, unless the folder had a larger budget."""
         tuned = self._facts["tuned"]
-        keys = [self._make_key(_as_texts(settings.values())) for settings in winners]
+        keys = [self._make_key(_format_values(settings.values())) for settings in winners]
         if keys and self._budget >= max(tuned["budget"], len(self._texts)):
             selection = {"front": keys} if len(self._goals) > 1 else {"best": keys[0]}
             tuned.update(selection, note=note, budget=self._budget)
@@ -175,7 +175,8 @@ class SearchFolder:
             previous = stored.get(name, current)
             if previous != current:
                 raise RunFolderError(
-                    f"{place} holds another search, with {name} {previous!r} instead of {current!r}: choose a new folder"
+                    f"{place} holds another search, with {name} {previous!r} instead of {current!r}: "
+                    "choose a new folder"
                 )
 
     def _make_facts(self, declared: Mapping[str, Any], player: Mapping[str, Any]) -> dict[str, Any]:
@@ -243,7 +244,7 @@ class SearchFolder:
         for slot, outcome in tries:
             lines.append([*slot.texts, *(outcome.values or [math.nan] * len(metrics)), outcome.seconds, outcome.error])
         text = io.StringIO()
-        csv.writer(text).writerows(map(_as_texts, lines))
+        csv.writer(text).writerows(map(_format_values, lines))
         self._folder.write(TRIES, text.getvalue().encode())
         self._refreshed = time.monotonic()
 
@@ -274,7 +275,7 @@ def read_stored_width(out: str | Path) -> int | None:
     return (declared or {}).get("at_once")
 
 
-def _as_texts(values: Iterable[object]) -> list[str]:
+def _format_values(values: Iterable[object]) -> list[str]:
     return [str(csv_cell(str(value))) for value in values]
 
 

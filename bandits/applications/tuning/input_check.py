@@ -16,7 +16,7 @@ from ...io.store.run_folder import RunFolder
 from .mentions import Mentions, list_matches, parse_python
 
 INPUTS = "inputs.json"  # not a part of run.json, so that a user can remove it after a harmless change
-_MOST_FOLDERS = 100  # folders compared per directory tree
+_MAX_FOLDERS = 100  # folders compared per directory tree
 
 
 class InputCheck:
@@ -105,7 +105,7 @@ def _list_stamps(pattern: str) -> list[object]:
 def _describe_path(path: Path) -> object:
     """Return the state of a folder or a file. For Python source, ignore comments and layout."""
     if path.is_dir():
-        folders = sorted(folder for folder, _, _ in islice(os.walk(path), _MOST_FOLDERS) if "__pycache__" not in folder)
+        folders = sorted(folder for folder, _, _ in islice(os.walk(path), _MAX_FOLDERS) if "__pycache__" not in folder)
         return [read_state("folder", folder) for folder in folders]
     if path.suffix == ".py" and (tree := parse_python(path.read_bytes())):
         return ast.unparse(tree)

@@ -20,7 +20,7 @@ from ...numerics.streams import Streams
 from ...protocol import Feedback, Problem
 from ...registry import lookup
 from ...simulation.specs import Spec
-from .ranges import Ranges, grid_of, key_of, real_intervals, size_of
+from .ranges import Ranges, iterate_grid, key_of, list_real_intervals, size_of
 from .result import SearchResult, Try, summarised
 from .runner_up import runner_up
 
@@ -39,7 +39,7 @@ def listed(items: Any) -> list[Any]:
     return item_list
 
 
-def lines_in(file: str) -> list[str]:
+def read_item_lines(file: str) -> list[str]:
     """Read the items of a text file, one per non-blank line."""
     try:
         return [line for line in Path(file).read_text(encoding="utf-8-sig").split("\n") if line.strip()]
@@ -50,11 +50,11 @@ def lines_in(file: str) -> list[str]:
 
 def described(items: Sequence[Any]) -> str:
     """Return the number of items and a hash, by which a folder recognises them in another process."""
-    text = json.dumps(items, default=_plain, skipkeys=True)
+    text = json.dumps(items, default=_make_serialisable, skipkeys=True)
     return f"{len(items)} items, hash {hashlib.sha256(text.encode()).hexdigest()[:12]}"
 
 
-def _plain(value: Any) -> Any:
+def _make_serialisable(value: Any) -> Any:
     """Convert an object for JSON, without memory addresses and the order of sets, which vary between processes."""
     if hasattr(value, "tolist"):  # arrays and tensors
         return value.tolist()
@@ -89,7 +89,7 @@ class ItemPlanner:
     def __init__(self, spec: Spec, ranges: Ranges, seed: int, tries: int, at_once: int, n_items: int) -> None:
         if not lookup("agent", spec.name).abilities.shares_items:
             raise BadParameter(f"{spec.label} does not compare settings on shared items: use correlated_halving")
-        if real := real_intervals(ranges):
+        if real := list_real_intervals(ranges):
             raise BadParameter(
                 f"a search on items needs finitely many settings, but {real[0]} is an interval of real numbers: list "
                 "its values"
@@ -98,7 +98,7 @@ class ItemPlanner:
         if tries < n:
             raise BadParameter(f"a budget of {tries:,} is too small for {n:,} settings: give at least one try for each")
 
-        distinct = {key_of(ranges, settings): settings for settings in grid_of(ranges, n)}
+        distinct = {key_of(ranges, settings): settings for settings in iterate_grid(ranges, n)}
         self._arms = list(distinct.values())
         if len(self._arms) < 2:
             raise BadParameter(f"there is only one setting to choose from, {self._arms[0]}: list different values")

@@ -26,7 +26,7 @@ Cost = TypeVar("Cost")
 Cost_contra = TypeVar("Cost_contra", contravariant=True)
 Costs = tuple[float, ...]  # the costs of one evaluation, one per objective
 
-LOST = 1e9  # the cost of a failure while no evaluation has worked
+DEFAULT_FAILURE_COST = 1e9  # the cost of a failure while no evaluation has worked
 FAILED: Costs = (math.inf,)  # the costs of a failure, for any number of objectives
 
 
@@ -54,12 +54,12 @@ def ask_and_tell(planner: Planner[Request, Cost], evaluate: Callable[[Sequence[R
         planner.tell(costs)
 
 
-def as_numbers(costs: Sequence[Costs]) -> list[float]:
+def unpack_single_costs(costs: Sequence[Costs]) -> list[float]:
     """Unpack costs of length one, for a single-objective planner."""
     return [cost for (cost,) in costs]
 
 
-def sign_of(goal: Goal) -> float:
+def get_cost_sign(goal: Goal) -> float:
     """Return the factor that turns a value into a cost."""
     return 1.0 if goal == "min" else -1.0
 
@@ -78,4 +78,4 @@ class WorstCost:
         """Return the cost if it is finite, otherwise the worst cost so far."""
         if math.isfinite(cost):
             return cost
-        return self._worst if math.isfinite(self._worst) else LOST
+        return self._worst if math.isfinite(self._worst) else DEFAULT_FAILURE_COST

@@ -27,9 +27,9 @@ from ...io.plugins.sources import is_installed
 from .command import Command
 
 # Files of these types may name other files
-_SCRIPTS = (".py", ".sh", ".bash", ".R", ".jl", ".yaml", ".yml", ".toml", ".json", ".ini", "")
+_SCRIPT_SUFFIXES = (".py", ".sh", ".bash", ".R", ".jl", ".yaml", ".yml", ".toml", ".json", ".ini", "")
 _LARGEST_SCRIPT = 2**18  # bytes; a larger file is data
-_BLANK = re.compile(r"(\$?\{[^{}]*\}|\$\w+|%[sd]|\*)+")  # the part of a name that is filled in at run time
+_PLACEHOLDER = re.compile(r"(\$?\{[^{}]*\}|\$\w+|%[sd]|\*)+")  # the part of a name that is filled in at run time
 _VARIABLE = re.compile(r"\$?\{?([A-Z][A-Z0-9_]+)(\W|$)")
 # Variables that describe the machine or the account, and do not affect results
 _INCIDENTAL = re.compile(
@@ -121,14 +121,14 @@ class Mentions:
             self._add_object(f"{name} of {code.co_name}()", value)
 
     def _add_texts(self, texts: Iterable[str], source_folder: Path = Path()) -> None:
-        """Add the variables and paths among the texts. Paths are relative to the current folder or ``source_folder``."""
+        """Add the variables and paths in the texts. Paths are relative to the current folder or ``source_folder``."""
         for text in texts:
             variable = _VARIABLE.match(text)
             if variable and not _INCIDENTAL.fullmatch(variable[1]):
                 self.variables.add(variable[1])
                 text = os.environ.get(variable[1], variable[1]) + text[variable.end(1) :].removeprefix("}")
 
-            pattern = _BLANK.sub("*", text).removeprefix("*/").replace("[", "[[]")
+            pattern = _PLACEHOLDER.sub("*", text).removeprefix("*/").replace("[", "[[]")
             if re.search(r"\w" if "*" not in pattern else r"\w/|\.\w+$", pattern):
                 for folder in {Path(), source_folder}:
                     with suppress(OSError, ValueError, RuntimeError):  # the text is not a path
@@ -144,7 +144,7 @@ class Mentions:
             return
         self.paths.add(name)
 
-        if pattern.suffix in _SCRIPTS and pattern.is_file() and pattern.stat().st_size <= _LARGEST_SCRIPT:
+        if pattern.suffix in _SCRIPT_SUFFIXES and pattern.is_file() and pattern.stat().st_size <= _LARGEST_SCRIPT:
             text = pattern.read_text(encoding="utf-8-sig")
             self._add_texts(_list_python_texts(text) if pattern.suffix == ".py" else _list_words(text), pattern.parent)
 

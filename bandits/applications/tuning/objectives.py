@@ -11,12 +11,12 @@ import numpy as np
 from ...analysis.statistics.direction import Goal
 from ...analysis.statistics.intervals import pareto_mask
 from ...errors import BadParameter, did_you_mean
-from .loop import Costs, sign_of
+from .loop import Costs, get_cost_sign
 
 Goals = Mapping[str, Goal]  # by metric
 
 
-def checked_goals(goals: Any) -> dict[str, Goal]:
+def check_goals(goals: Any) -> dict[str, Goal]:
     """Check the directions that a user gave for several metrics, and return them as a dict.
 
     Raises:
@@ -31,12 +31,12 @@ def checked_goals(goals: Any) -> dict[str, Goal]:
     return dict(goals)
 
 
-def refuse_several(searcher: str) -> BadParameter:
+def make_single_objective_error(searcher: str) -> BadParameter:
     """Return the error for a method that cannot search a Pareto front."""
     return BadParameter(f"{searcher} ranks by one metric, got several: use tpe, nsga2 or random_search")
 
 
-def values_of(returned: Any, names: Sequence[str]) -> dict[str, float]:
+def read_values(returned: Any, names: Sequence[str]) -> dict[str, float]:
     """Read what an objective function has returned: a number, or for several metrics a mapping or a sequence.
 
     Raises:
@@ -61,9 +61,9 @@ def values_of(returned: Any, names: Sequence[str]) -> dict[str, float]:
     return {name: float(value) for name, value in zip(names, returned, strict=True)}
 
 
-def costs_of(values: Iterable[float], goals: Goals) -> Costs:
+def convert_to_costs(values: Iterable[float], goals: Goals) -> Costs:
     """Turn a value of each metric into costs, of which less is better."""
-    return tuple(sign_of(goal) * value for value, goal in zip(values, goals.values(), strict=True))
+    return tuple(get_cost_sign(goal) * value for value, goal in zip(values, goals.values(), strict=True))
 
 
 def is_finite(costs: Iterable[float]) -> bool:
@@ -71,7 +71,7 @@ def is_finite(costs: Iterable[float]) -> bool:
     return all(map(math.isfinite, costs))
 
 
-def front_of(costs: Sequence[Costs]) -> list[int]:
+def find_front_indices(costs: Sequence[Costs]) -> list[int]:
     """Return the indices of the finite, non-dominated costs, sorted by cost. Ties are all included."""
     finite = sorted((i for i, cost in enumerate(costs) if is_finite(cost)), key=costs.__getitem__)
     if not finite:

@@ -20,8 +20,8 @@ from ...runs.provenance import versions
 from ...simulation.specs import Spec
 from ...version import RELEASES
 from .loop import Costs, WorstCost
-from .objectives import is_finite, refuse_several
-from .ranges import Range, Ranges, grid_of, key_of, settings_at, size_of
+from .objectives import is_finite, make_single_objective_error
+from .ranges import Range, Ranges, decode_point, iterate_grid, key_of, size_of
 
 PATIENCE = 20  # proposals in a row that bring nothing new, after which an optimiser starts anew
 DRAWS = 100  # random draws in search of untried settings, before the grid is enumerated
@@ -92,7 +92,7 @@ class OptimiserPlanner:
         begun_with: Mapping[str, str],
         stored_by_0_2: Callable[[int, Mapping[str, Any]], bool] | None = None,
     ) -> None:
-        self._spec = _as_begun(spec, begun_with)
+        self._spec = _restore_original_defaults(spec, begun_with)
         self._is_typed = not began_before_0_6(begun_with)
         self._ranges = ranges
         self._seed = seed
@@ -196,7 +196,7 @@ class OptimiserPlanner:
             if supports(self._agent, SupportsObjectives):
                 self._agent.begin_objectives(len(self._worst))
             elif Abilities.of(self._agent).learns_from:
-                raise refuse_several(self._spec.name)
+                raise make_single_objective_error(self._spec.name)
 
         self._t = 0
         self._n_starts += 1
@@ -213,20 +213,22 @@ class OptimiserPlanner:
         self._t += 1
         self._agent.act(self._t)
         point = self._agent.point.copy()
-        settings = settings_at(self._ranges, point[:, 0])
-        return Proposal(settings, key_of(self._ranges, settings), partial(_update, self._agent, self._t, point))
+        settings = decode_point(self._ranges, point[:, 0])
+        return Proposal(
+            settings, key_of(self._ranges, settings), partial(_update_optimiser, self._agent, self._t, point)
+        )
 
     def _find_untried(self) -> Proposal | None:
         points = (self._streams.reward.uniforms(t + 1, len(self._ranges))[:, 0] for t in range(DRAWS))
-        drawn = (settings_at(self._ranges, point) for point in points)
-        for settings in chain(drawn, grid_of(self._ranges, len(self._costs) + 1)):
+        drawn = (decode_point(self._ranges, point) for point in points)
+        for settings in chain(drawn, iterate_grid(self._ranges, len(self._costs) + 1)):
             key = key_of(self._ranges, settings)
             if key not in self._costs:
                 return Proposal(settings, key, learn=lambda cost: None)  # not the agent's own proposal
         return None
 
 
-def _update(agent: Any, t: int, point: FloatArray, cost: Costs) -> None:
+def _update_optimiser(agent: Any, t: int, point: FloatArray, cost: Costs) -> None:
     agent.point = point
     if len(cost) == 1:
         agent.update(t, np.zeros(1, dtype=np.int64), Feedback(-np.array(cost), np.zeros(1)))
@@ -239,7 +241,7 @@ def began_before_0_6(begun_with: Mapping[str, str]) -> bool:
     return begun_with.get("bandits", "0.2.0") in RELEASES[: RELEASES.index("0.6.0")]
 
 
-def _as_begun(spec: Spec, begun_with: Mapping[str, str]) -> Spec:
+def _restore_original_defaults(spec: Spec, begun_with: Mapping[str, str]) -> Spec:
     """Return the optimiser with which a stored search goes on, given the versions of packages that it began with.
 
     Up to 0.3.0, ``tpe`` took the defaults of the installed Optuna, and Optuna 4's defaults differ from today's.

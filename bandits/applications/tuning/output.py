@@ -23,11 +23,11 @@ def value_in(printed: str, metric: str | None) -> tuple[float, str]:
     """
     text = "\n".join(_COLOURS.sub("", printed).replace("\N{MINUS SIGN}", "-").splitlines()).strip()
     if metric is None:
-        return _last_number(text.rpartition("\n")[2])
-    return _named_number(text, metric)
+        return _read_last_number(text.rpartition("\n")[2])
+    return _read_named_number(text, metric)
 
 
-def _last_number(line: str) -> tuple[float, str]:
+def _read_last_number(line: str) -> tuple[float, str]:
     tokens = list(re.finditer(rf"(?<![\w.]){_TOKEN}", line))
     if not tokens:
         raise RuntimeError(f"no number in the last line that it printed: {line!r:.80}")
@@ -45,8 +45,8 @@ def _last_number(line: str) -> tuple[float, str]:
     return _read(digits, unit)
 
 
-def _named_number(text: str, metric: str) -> tuple[float, str]:
-    """Read the last value of a metric. If that is not a number, such as None, raise instead of using an earlier value."""
+def _read_named_number(text: str, metric: str) -> tuple[float, str]:
+    """Read the last value of a metric. If that is not a number, such as None, raise: earlier values do not count."""
     name = rf"(?<![\w-])(?P<path>(?:\w+[/.])*){re.escape(metric)}(?!\w)[\"']?"
     sign = r"[ \t]*(?:[:=]+>?|->|\bis\b)[ \t]*"
     # A number in the next line counts only if it stands alone. Otherwise it is a cell of a table.
@@ -60,7 +60,7 @@ def _named_number(text: str, metric: str) -> tuple[float, str]:
     matches = [match for match in matches if not match["path"]] or matches
     last = matches[-1]
     line_start = text.rfind("\n", 0, matches[-1].start()) + 1
-    rivals = {_full_name(m, metric): m["digits"] for m in matches if m["path"] or m.start() >= line_start}
+    rivals = {_find_full_name(m, metric): m["digits"] for m in matches if m["path"] or m.start() >= line_start}
     if len(set(rivals.values())) > 1:
         names = " and ".join(f"'{rival}'" for rival in rivals)
         raise RuntimeError(f"it printed {names}: give --metric a name that only one of them has")
@@ -73,7 +73,7 @@ def _named_number(text: str, metric: str) -> tuple[float, str]:
     return value, unit
 
 
-def _full_name(match: re.Match[str], metric: str) -> str:
+def _find_full_name(match: re.Match[str], metric: str) -> str:
     """Return the metric with its path, as in ``val/loss``, or else with the preceding word, as in ``val loss``."""
     word = re.search(r"\b[^\W\d]+ \Z", match.string[max(0, match.start() - 40) : match.start()])
     word_before = word[0] if word else ""

@@ -14,7 +14,7 @@ from ...analysis.statistics.direction import Goal, described_goals
 from ...analysis.statistics.intervals import mean_interval
 from ...errors import UsageError
 from ...text.wording import count
-from .objectives import Goals, costs_of, front_of, is_finite
+from .objectives import Goals, convert_to_costs, find_front_indices, is_finite
 from .ranges import Ranges, key_of
 from .result import Evaluation
 
@@ -76,7 +76,9 @@ class ParetoResult:
         """Return a line on the selection bias of the front, with its values on new seeds if there are some."""
         if not self.again:
             return "If values have an error, the front looks too good: measure your choice once on held-out data."
-        values = [", ".join(f"{name} {_estimate(repeats, name)}" for name in self.goal) for repeats in self.again]
+        values = [
+            ", ".join(f"{name} {_format_estimate(repeats, name)}" for name in self.goal) for repeats in self.again
+        ]
         numbered = "; ".join(f"({n}) {text}" for n, text in enumerate(values, 1))
         return f"The front is biased by selection. Report its values with new seeds (95 % intervals): {numbered}."
 
@@ -88,11 +90,13 @@ class ParetoResult:
         if any(entry.n > 1 for entry in self.front):
             columns.append(("tries", [entry.n for entry in self.front]))
         if self.again:
-            columns += [(f"new {name}", [_estimate(repeats, name) for repeats in self.again]) for name in self.goal]
+            columns += [
+                (f"new {name}", [_format_estimate(repeats, name) for repeats in self.again]) for name in self.goal
+            ]
         return pd.concat([pd.Series(cells, name=head) for head, cells in columns], axis=1)
 
 
-def _estimate(evaluations: Sequence[Evaluation], name: str) -> str:
+def _format_estimate(evaluations: Sequence[Evaluation], name: str) -> str:
     """Return the mean of a metric with its interval, and how many evaluations have failed."""
     values = [entry.values[name] for entry in evaluations if is_finite(entry.values.values())]
     parts = []
@@ -106,11 +110,12 @@ def _estimate(evaluations: Sequence[Evaluation], name: str) -> str:
     return " ".join(parts)
 
 
-def pareto_front(tries: Sequence[Evaluation], ranges: Ranges, goals: Goals) -> list[Evaluation]:
+def find_pareto_front(tries: Sequence[Evaluation], ranges: Ranges, goals: Goals) -> list[Evaluation]:
     """Return the settings whose mean values are not dominated, each with the means of its successful tries."""
     all_successes = [attempt for attempt in tries if is_finite(attempt.values.values())]
     worst = [
-        max(column) for column in zip(*(costs_of(entry.values.values(), goals) for entry in all_successes), strict=True)
+        max(column)
+        for column in zip(*(convert_to_costs(entry.values.values(), goals) for entry in all_successes), strict=True)
     ]
 
     by_setting = grouped(tries, lambda attempt: key_of(ranges, attempt.settings))
@@ -124,7 +129,7 @@ def pareto_front(tries: Sequence[Evaluation], ranges: Ranges, goals: Goals) -> l
         means.append(
             replace(successes[0], values=values, seconds=mean(entry.seconds for entry in successes), n=len(successes))
         )
-        rows = [costs_of(entry.values.values(), goals) for entry in successes]
+        rows = [convert_to_costs(entry.values.values(), goals) for entry in successes]
         rows += [tuple(worst)] * (len(group) - len(successes))
         costs.append(tuple(map(mean, zip(*rows, strict=True))))
-    return [means[i] for i in front_of(costs)]
+    return [means[i] for i in find_front_indices(costs)]

@@ -13,7 +13,7 @@ from contextlib import contextmanager
 from threading import Event
 from typing import IO, cast
 
-LOOK_S = 0.1  # between checks of the deadline and the stop event
+POLL_INTERVAL_S = 0.1  # between checks of the deadline and the stop event
 # Waits for a line. If stdin closes first, ends a process group: by SIGTERM, and after two seconds by SIGKILL.
 _GUARD = """
 read line && exit
@@ -39,12 +39,12 @@ def words_of(command: str) -> list[str]:
     return list(lexer)
 
 
-def as_typed(words: Sequence[str]) -> str:
+def join_command(words: Sequence[str]) -> str:
     """Join words into a command line, quoted for the user's shell."""
     return subprocess.list2cmdline(words) if sys.platform == "win32" else shlex.join(words)
 
 
-def output_of(words: Sequence[str], timeout: float | None, stop: Event) -> str:
+def run_program(words: Sequence[str], timeout: float | None, stop: Event) -> str:
     """Run a program and return what it printed.
 
     Raises:
@@ -57,11 +57,11 @@ def output_of(words: Sequence[str], timeout: float | None, stop: Event) -> str:
         subprocess.Popen(
             words, stdout=pipe, stderr=pipe, text=True, errors="replace", start_new_session=new_session
         ) as process,
-        _guarded(process),
+        _guard_process(process),
     ):
         while True:
             try:
-                printed, errors = process.communicate(timeout=LOOK_S)
+                printed, errors = process.communicate(timeout=POLL_INTERVAL_S)
                 break
             except subprocess.TimeoutExpired:
                 if stop.is_set():
@@ -85,7 +85,7 @@ def end_children_with_worker() -> None:
 
 
 @contextmanager
-def _guarded(process: subprocess.Popen[str]) -> Iterator[None]:
+def _guard_process(process: subprocess.Popen[str]) -> Iterator[None]:
     """End a process and its children if the block raises. Except on Windows, also if this process is killed."""
     if sys.platform == "win32":
         try:

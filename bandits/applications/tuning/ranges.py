@@ -11,7 +11,7 @@ from typing import Any
 
 from ...errors import BadParameter
 
-WIDE = 100.0  # an interval that covers this factor is searched on a logarithmic scale
+LOG_SCALE_RATIO = 100.0  # an interval that covers this factor is searched on a logarithmic scale
 SCALES = ("log", "linear")
 DIGITS = 6  # significant digits of a real value
 
@@ -39,7 +39,7 @@ class Range:
         """Whether the range is searched on a logarithmic scale."""
         if self.scale is not None:
             return self.scale == "log"
-        return self.low > 0 and not self.values and round(self.high / self.low, 9) >= WIDE
+        return self.low > 0 and not self.values and round(self.high / self.low, 9) >= LOG_SCALE_RATIO
 
     def at(self, share: float) -> Any:
         """Return the value at the position ``share`` in [0, 1]."""
@@ -96,12 +96,14 @@ def ranges_of(settings: Mapping[str, Any]) -> dict[str, Range]:
     """
     if not settings:
         raise BadParameter("the search space is empty: give a range for each hyperparameter, such as lr=0.0001..0.1")
-    return {name: _range(name, values) for name, values in settings.items()}
+    return {name: _parse_range(name, values) for name, values in settings.items()}
 
 
-def with_former_scales(ranges: Ranges) -> dict[str, Range]:
+def restore_former_scales(ranges: Ranges) -> dict[str, Range]:
     """Return the ranges as versions up to 0.5.0 took them: by a rounding error, 3e-6..3e-4 was linear."""
-    narrow = [name for name, values in ranges.items() if values.scale is None and values.high < WIDE * values.low]
+    narrow = [
+        name for name, values in ranges.items() if values.scale is None and values.high < LOG_SCALE_RATIO * values.low
+    ]
     return {**ranges, **{name: replace(ranges[name], scale="linear") for name in narrow}}
 
 
@@ -110,17 +112,17 @@ def size_of(ranges: Ranges) -> float:
     return math.prod(float(values.size) for values in ranges.values())
 
 
-def real_intervals(ranges: Ranges) -> list[str]:
+def list_real_intervals(ranges: Ranges) -> list[str]:
     """Return the hyperparameters that have infinitely many values."""
     return [name for name, values in ranges.items() if values.size == math.inf]
 
 
-def settings_at(ranges: Ranges, shares: Iterable[float]) -> dict[str, Any]:
+def decode_point(ranges: Ranges, shares: Iterable[float]) -> dict[str, Any]:
     """Return the settings at a point of the unit cube."""
     return {name: values.at(float(share)) for (name, values), share in zip(ranges.items(), shares, strict=True)}
 
 
-def grid_of(ranges: Ranges, limit: int) -> Iterator[dict[str, Any]]:
+def iterate_grid(ranges: Ranges, limit: int) -> Iterator[dict[str, Any]]:
     """Return the first ``limit`` settings of the grid."""
     rows = product(*(values.grid[:limit] for values in ranges.values()))
     return (dict(zip(ranges, row, strict=True)) for row in islice(rows, limit))
@@ -131,12 +133,12 @@ def key_of(ranges: Ranges, settings: Mapping[str, Any]) -> Hashable:
     return tuple(id(value) if ranges[name].values else value for name, value in settings.items())
 
 
-def _range(name: str, values: Any) -> Range:
+def _parse_range(name: str, values: Any) -> Range:
     if isinstance(values, list) and len(values) > 1:
         return Range(values=tuple(values))
     if isinstance(values, tuple) and len(values) == 3 and isinstance(values[2], str):
         scale = values[2]
-        interval = _range(name, values[:2])
+        interval = _parse_range(name, values[:2])
         if scale not in SCALES:
             raise BadParameter(f"the scale of {name} must be log or linear, got '{scale}'")
         if scale == "log" and interval.low <= 0:

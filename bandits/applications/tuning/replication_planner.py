@@ -14,7 +14,7 @@ from ...protocol import Problem
 from ...simulation.specs import Spec
 from ..serving.policy import Policy
 
-LOOKS = 10  # how often an agent without phases sees new results
+N_BATCHES = 10  # how often an agent without phases sees new results
 
 
 class Replication(NamedTuple):
@@ -27,7 +27,7 @@ class Replication(NamedTuple):
 class ReplicationPlanner:
     """A `Planner` that spends a budget of replications. The agent's rewards are in units of their noise.
 
-    An agent with phases asks for one phase at a time. Any other agent runs every trial twice, and then has `LOOKS`
+    An agent with phases asks for one phase at a time. Any other agent runs every trial twice, and then has `N_BATCHES`
     batches.
 
     Args:
@@ -66,7 +66,7 @@ class ReplicationPlanner:
         if self._policy.t == 0:
             choices = [self._policy.act(arm=i % len(self._pulls)) for i in range(self._first)]
         else:
-            size = next(self._later, math.ceil(self._budget / LOOKS))
+            size = next(self._later, math.ceil(self._budget / N_BATCHES))
             choices = [self._policy.act() for _ in range(min(size, self._budget - self._policy.t))]
 
         self._batch = {}
@@ -97,7 +97,7 @@ class ReplicationPlanner:
         """
         by_trial = [-np.array(costs) for costs in self._costs]
         finite = np.concatenate([values[np.isfinite(values)] for values in by_trial])
-        self._noise = self._noise or _noise(by_trial) or float(finite.std()) or 1.0
+        self._noise = self._noise or _estimate_noise(by_trial) or float(finite.std()) or 1.0
 
         lowest = finite.min()
         rewards = []
@@ -108,7 +108,7 @@ class ReplicationPlanner:
         return rewards
 
 
-def _noise(by_trial: Sequence[FloatArray]) -> float:
+def _estimate_noise(by_trial: Sequence[FloatArray]) -> float:
     """Estimate a standard deviation, as the median difference between the first two replications of a trial.
 
     A diverging trial would dominate the mean.

@@ -130,8 +130,8 @@ class SearchResult:
         if (n := len(self.again)) > 1:
             half_width = stdtrit(n - 1, 0.975) * np.std(self.again, ddof=1) / math.sqrt(n)
             summary += (
-                f" With {n} new seeds it has {np.mean(self.again):.4g} ± {half_width:.2g}. Report this figure: the best of "
-                "many tries is biased by selection."
+                f" With {n} new seeds it has {np.mean(self.again):.4g} ± {half_width:.2g}. Report this figure: the "
+                "best of many tries is biased by selection."
             )
         elif (n := len(self.ranking or self.tries)) > 1:
             summary += (

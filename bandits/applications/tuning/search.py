@@ -32,16 +32,16 @@ from .evaluator import Evaluator
 from .folder import COLUMNS, VALUE, SearchFolder
 from .former_folder import is_of_first_format, warn_of_former_edits
 from .items import ITEM, ItemPlanner, described, listed
-from .loop import as_numbers, ask_and_tell, sign_of
+from .loop import ask_and_tell, get_cost_sign, unpack_single_costs
 from .mentions import Mentions
-from .objectives import Goals, checked_goals, refuse_several
+from .objectives import Goals, check_goals, make_single_objective_error
 from .optimiser_planner import OptimiserPlanner, began_before_0_6
-from .pareto_result import ParetoResult, pareto_front
-from .process import as_typed
-from .ranges import Ranges, ranges_of, with_former_scales
+from .pareto_result import ParetoResult, find_pareto_front
+from .process import join_command
+from .ranges import Ranges, ranges_of, restore_former_scales
 from .result import Evaluation, SearchResult, Try, summarised
 
-FIRST = 5  # tries that may all fail before the search gives up
+MAX_INITIAL_FAILURES = 5  # tries that may all fail before the search gives up
 WIDTH = 0.3  # as a fraction of each range, for optimisers without a default
 
 
@@ -150,11 +150,11 @@ def search(
     """
     if tries < 1 or at_once < 1:
         raise BadParameter(f"tries and at_once must be at least 1, got tries={tries} and at_once={at_once}")
-    goals = {VALUE: goal} if goal in ("min", "max") else checked_goals(goal)
+    goals = {VALUE: goal} if goal in ("min", "max") else check_goals(goal)
     _check_names(settings, goals, has_items=items is not None)
-    spec = _agent(by or ("tpe" if items is None else "correlated_halving"))
+    spec = _resolve_agent(by or ("tpe" if items is None else "correlated_halving"))
     ranges = ranges_of(settings)
-    seeded = "seed" not in settings and _takes(function, "seed")
+    seeded = "seed" not in settings and _takes_argument(function, "seed")
     if execution is not None:
         stop_workers_here()
 
@@ -164,19 +164,19 @@ def search(
     folder = None if out is None else SearchFolder(out, list(ranges), logged_goals)
     begun_with = folder.begun_with if folder else versions()
     if began_before_0_6(begun_with):
-        ranges = with_former_scales(ranges)
+        ranges = restore_former_scales(ranges)
 
     columns = {name: str(values) for name, values in ranges.items()}
     declared = {"settings": columns, "by": spec.label, "goal": goal, "seed": seed, **objective}
     if len(goals) > 1:
-        _check_several(spec, has_items=items is not None)
+        _check_multi_objective(spec, has_items=items is not None)
         declared["goal"] = described_goals(goals)  # as text, to keep the order of the columns
     test_set = []
-    patience = FIRST
+    patience = MAX_INITIAL_FAILURES
 
     planner: OptimiserPlanner | BanditPlanner | ItemPlanner
     if items is not None:
-        test_set = _test_set(items, function)
+        test_set = _make_test_set(items, function)
         planner = ItemPlanner(spec, ranges, seed, tries, at_once, len(test_set))
         patience += planner.n_settings  # one item may fail with all settings
     elif not lookup("agent", spec.name).abilities.chooses_points:
@@ -184,7 +184,7 @@ def search(
     else:
         stored_by_0_2 = folder.holds if folder and is_of_first_format(out) else None
         if stored_by_0_2 is None:
-            spec = _with_wide_steps(spec, ranges)
+            spec = _widen_first_steps(spec, ranges)
         planner = OptimiserPlanner(
             spec,
             ranges,
@@ -221,7 +221,7 @@ def search(
         if isinstance(planner, OptimiserPlanner):
             ask_and_tell(planner, evaluator.costs)
         else:
-            ask_and_tell(planner, lambda batch: as_numbers(evaluator.costs(batch)))
+            ask_and_tell(planner, lambda batch: unpack_single_costs(evaluator.costs(batch)))
 
         result: SearchResult | ParetoResult
         if isinstance(planner, ItemPlanner):
@@ -245,7 +245,7 @@ def search(
 def _describe_objective(function: Callable[..., Any]) -> dict[str, Any]:
     """Return the entries by which a folder knows its objective: a command and its metric, or a function's name."""
     if isinstance(function, Command):
-        return {"objective": as_typed(function.words()), "metric": function.metric}
+        return {"objective": join_command(function.words()), "metric": function.metric}
 
     fixed: list[str] = []
     function = inspect.unwrap(function)
@@ -260,7 +260,7 @@ def _find_winner(evaluator: Evaluator, ranges: Ranges, repeats: int, *, exhauste
     """Rank the settings that were tried, and evaluate the first with new seeds."""
     goal = evaluator.goals[VALUE]
     tries = [attempt.as_try() for attempt in evaluator.tries]
-    ranking = summarised(tries, ranges, sign_of(goal))
+    ranking = summarised(tries, ranges, get_cost_sign(goal))
     best = ranking[0] if ranking else None
 
     again = []
@@ -272,7 +272,7 @@ def _find_winner(evaluator: Evaluator, ranges: Ranges, repeats: int, *, exhauste
 
 def _find_front(evaluator: Evaluator, ranges: Ranges, repeats: int, *, exhausted: bool) -> ParetoResult:
     """Select the Pareto front, and evaluate it with new seeds, which at most doubles the cost of the search."""
-    front = pareto_front(evaluator.tries, ranges, evaluator.goals)
+    front = find_pareto_front(evaluator.tries, ranges, evaluator.goals)
     again = []
     if front and evaluator.seeded and repeats > 0:
         n_repeats = min(repeats, len(evaluator.tries) // len(front))
@@ -292,15 +292,15 @@ def _check_names(settings: Mapping[str, Any], goals: Goals, *, has_items: bool) 
         )
 
 
-def _check_several(spec: Spec, *, has_items: bool) -> None:
+def _check_multi_objective(spec: Spec, *, has_items: bool) -> None:
     """Refuse several objectives where the search is for one winner."""
     if has_items:
         raise BadParameter("a search on items ranks by one metric, got several: give one, or leave out the items")
     if not lookup("agent", spec.name).abilities.chooses_points:
-        raise refuse_several(spec.name)
+        raise make_single_objective_error(spec.name)
 
 
-def _agent(by: Spec | str) -> Spec:
+def _resolve_agent(by: Spec | str) -> Spec:
     spec = agent(by) if isinstance(by, str) else by
     if spec.name == "asha":
         raise BadParameter(
@@ -311,7 +311,7 @@ def _agent(by: Spec | str) -> Spec:
     return spec
 
 
-def _with_wide_steps(spec: Spec, ranges: Ranges) -> Spec:
+def _widen_first_steps(spec: Spec, ranges: Ranges) -> Spec:
     """Widen a local optimiser's first steps if a range is discrete: small steps would not leave the first value."""
     is_discrete = any(values.size < math.inf for values in ranges.values())
     if is_discrete and spec.built_in and spec.takes("width"):
@@ -319,15 +319,15 @@ def _with_wide_steps(spec: Spec, ranges: Ranges) -> Spec:
     return spec
 
 
-def _test_set(items: Iterable[Any], function: Callable[..., float]) -> list[Any]:
-    if not _takes(function, ITEM, by_keywords=True):
+def _make_test_set(items: Iterable[Any], function: Callable[..., float]) -> list[Any]:
+    if not _takes_argument(function, ITEM, by_keywords=True):
         raise BadParameter(
             "items are given, but the objective takes none: add the argument item, or {item} to a command"
         )
     return listed(items)
 
 
-def _takes(function: Callable[..., float], name: str, *, by_keywords: bool = False) -> bool:
+def _takes_argument(function: Callable[..., float], name: str, *, by_keywords: bool = False) -> bool:
     """Whether a function has an argument of this name; with ``by_keywords``, ``**settings`` will do."""
     placeholders = getattr(function, "settings", None)
     if isinstance(placeholders, set):

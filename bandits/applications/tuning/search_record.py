@@ -24,7 +24,7 @@ from ...runs.run import create, note_resumed
 from ...scheduler.progress import Progress
 from ...scheduler.settings import Settings
 from ...simulation.specs import alike
-from .objectives import Goals, costs_of, front_of
+from .objectives import Goals, convert_to_costs, find_front_indices
 
 _OPTIONS = {
     "metric": "--metric",
@@ -212,8 +212,8 @@ class SearchRecord:
         """Name the best of the trials that have reached their end, or for several metrics their Pareto front."""
         trials = [key for key, cell in self.cells.items() if isinstance(cell, TrialCell) and key not in failed]
         ended = [key for key in trials if (curves := self._load_curves(key)) and not curves[0].stopped]
-        costs = [costs_of((curve.mean() for curve in self._load_curves(key)), self._goals) for key in ended]
-        front = [ended[i] for i in front_of(costs)]
+        costs = [convert_to_costs((curve.mean() for curve in self._load_curves(key)), self._goals) for key in ended]
+        front = [ended[i] for i in find_front_indices(costs)]
         if front and len(self._goals) > 1:
             self.tuned["front"] = front
         elif front:

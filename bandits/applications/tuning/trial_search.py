@@ -25,13 +25,13 @@ from ...scheduler.tasks import Result
 from ...simulation.specs import Spec, agent
 from ...simulation.values import read_call
 from .asha import Asha, AshaOptions, Leg, WholeTrials
-from .loop import FAILED, Costs, as_numbers, ask_and_tell
-from .objectives import Goals, costs_of, is_finite
+from .loop import FAILED, Costs, ask_and_tell, unpack_single_costs
+from .objectives import Goals, convert_to_costs, is_finite
 from .search_record import SearchRecord
-from .trial_space import Candidate, TrialSpace, as_stored
+from .trial_space import Candidate, TrialSpace, encode_space
 
 WIDTH = 4  # parallel trials, unless there are more workers; any number of workers up to this gives the same search
-MOST_FAILURES = 8  # if so many trials fail before any works, the fault is not in their settings
+MAX_INITIAL_FAILURES = 8  # if so many trials fail before any works, the fault is not in their settings
 
 
 def proposes_trials(player: Spec) -> bool:
@@ -53,7 +53,7 @@ def search_trials(
     """Run a search, or resume the search in ``out``. The arguments are those of `tune`."""
     if player.name == "asha":
         options = AshaOptions.of(player.given)
-        sampler = _sampler(options.sampler)
+        sampler = _parse_sampler(options.sampler)
         experiment = experiment.replace(replications=options.replications)
     else:
         options = None
@@ -66,7 +66,7 @@ def search_trials(
     definition: dict[str, Any] = {
         "metric": ", ".join(goals),
         "player": {"name": player.name, "parameters": player.as_json()["parameters"]},
-        "space": as_stored(space),
+        "space": encode_space(space),
         "declared": experiment.as_json(),
     }
     if len(goals) > 1:
@@ -86,7 +86,7 @@ def search_trials(
     first = experiment.replace(trials=[trials.candidates[0].cell.trial], against=(), about=())
     search = _Search(trials, goals, options, record, settings, progress, batch)
     with record.opened(first, settings):
-        run = follow(search, record.folder, record.facts, settings, _LinesOnly(progress))
+        run = follow(search, record.folder, record.facts, settings, _LineProgress(progress))
 
     if not run.interrupted:
         from ...neural.trials.checkpoints import remove_checkpoints
@@ -95,7 +95,7 @@ def search_trials(
     return replace(run, cells=list(record.cells.values()))
 
 
-def _sampler(text: Any) -> Spec:
+def _parse_sampler(text: Any) -> Spec:
     try:
         name, parameters = read_call(str(text))
     except ValueError:
@@ -105,7 +105,7 @@ def _sampler(text: Any) -> Spec:
     return agent(name, **parameters)
 
 
-class _LinesOnly(SilentProgress):
+class _LineProgress(SilentProgress):
     """A display without bars: the search has a line of its own for each result."""
 
     def __init__(self, progress: Progress) -> None:
@@ -157,7 +157,7 @@ class _Search:
         """Take a result, and return the jobs that can start now."""
         if result is not None:
             self._record_result(result)
-        if len(self._failed) < MOST_FAILURES or self._record.values:
+        if len(self._failed) < MAX_INITIAL_FAILURES or self._record.values:
             self._advance()
         if not self._running:
             self._record.finish(self._failed)
@@ -191,7 +191,7 @@ class _Search:
                 self._planner = Asha(rungs, self._options.eta, tuned["width"], self._space)
 
         if isinstance(self._planner, Asha):
-            ask_and_tell(self._planner, lambda legs: as_numbers(self._evaluate(legs)))
+            ask_and_tell(self._planner, lambda legs: unpack_single_costs(self._evaluate(legs)))
         else:
             ask_and_tell(self._planner, self._evaluate)
 
@@ -244,7 +244,7 @@ class _Search:
         key = trial.cell.key
         self._record.declare(trial.cell)
         if key not in self._running and (values := self._record.values_at(key, step)) is not None:
-            return costs_of(values, self._goals) if is_finite(values) else FAILED
+            return convert_to_costs(values, self._goals) if is_finite(values) else FAILED
         if key in self._failed:
             return FAILED
 

@@ -14,21 +14,21 @@ from ...simulation.sweeps import rows_of, versions
 from ...text.wording import one_line
 from .loop import FAILED, Costs
 from .optimiser_planner import OptimiserPlanner, Proposal, began_before_0_6
-from .ranges import Range, ranges_of, with_former_scales
+from .ranges import Range, ranges_of, restore_former_scales
 
-HOPELESS = 200  # settings in a row that give no new trial, after which a space counts as exhausted
+MAX_FAILED_PROPOSALS = 200  # settings in a row that give no new trial, after which a space counts as exhausted
 _TRIAL = "trial"  # the choice among an experiment's trials; the name of any other range has a dot
 
 
-def as_stored(space: Mapping[str, Any]) -> dict[str, Any]:
+def encode_space(space: Mapping[str, Any]) -> dict[str, Any]:
     """Convert a search space to plain data. Intervals become dicts, to differ from lists."""
     intervals = {name: values for name, values in space.items() if isinstance(values, tuple)}
     ends = {name: dict(zip(("low", "high", "scale"), values, strict=False)) for name, values in intervals.items()}
     return dict(written({**space, **ends}))
 
 
-def from_stored(space: Mapping[str, Any]) -> dict[str, Any]:
-    """Read back what `as_stored` wrote."""
+def decode_space(space: Mapping[str, Any]) -> dict[str, Any]:
+    """Read back what `encode_space` wrote."""
     return {name: tuple(values.values()) if isinstance(values, dict) else values for name, values in space.items()}
 
 
@@ -83,7 +83,7 @@ class TrialSpace:
         self._say = say
         self._ranges = {target: self._make_range(target, values) for target, values in space.items()}
         if began_before_0_6(begun_with):
-            self._ranges = with_former_scales(self._ranges)
+            self._ranges = restore_former_scales(self._ranges)
         for target, values in self._ranges.items():
             self._experiment = self._experiment.sweep(target, [values.grid[0]])  # merges trials that become equal
         if len(self._experiment.trials) > 1:
@@ -133,7 +133,7 @@ class TrialSpace:
 
     def _propose(self) -> Candidate | None:
         """Return a trial that was not proposed before; None if there is none."""
-        for _ in range(HOPELESS):
+        for _ in range(MAX_FAILED_PROPOSALS):
             if self._optimiser.exhausted or (proposal := self._optimiser.propose()) is None:
                 break
             candidate = self._make_candidate(proposal)

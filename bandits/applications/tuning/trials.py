@@ -27,8 +27,8 @@ from ...scheduler.progress import Progress, SilentProgress
 from ...scheduler.settings import Settings
 from ...scheduler.worker import IdleWorkers
 from ...simulation.specs import Spec, agent, alike, written
-from .loop import ask_and_tell, sign_of
-from .objectives import Goals, checked_goals, refuse_several
+from .loop import ask_and_tell, get_cost_sign
+from .objectives import Goals, check_goals, make_single_objective_error
 from .replication_planner import Replication, ReplicationPlanner
 from .search_record import cover_categories
 from .trial_search import proposes_trials, search_trials
@@ -91,11 +91,11 @@ def tune(
         UsageError: There is nothing to choose, the budget is too small, or the metric has no direction.
         NotLogged: The trials have no such metric, or it is never finite.
     """
-    goals = _goals(metric, experiment.trials)
+    goals = _resolve_goals(metric, experiment.trials)
     player = player or agent("tpe" if space or len(goals) > 1 else "sequential_halving")
     settings = settings or Settings()
     if len(goals) > 1 and (player.name == "asha" or not proposes_trials(player)):
-        raise refuse_several(player.name)
+        raise make_single_objective_error(player.name)
 
     front = []
     if proposes_trials(player):
@@ -111,7 +111,7 @@ def tune(
     elif space:
         raise BadParameter(f"{player.label} chooses among given trials, and takes no ranges: use asha or tpe")
     else:
-        run, best = _allocate(experiment, goals, budget, player, out, settings, progress, batch)
+        run, best = _allocate_replications(experiment, goals, budget, player, out, settings, progress, batch)
 
     if best is not None:
         _copy_files(run.place, "best", {"": best})
@@ -120,10 +120,10 @@ def tune(
         _copy_files(run.place, "front", {f"{n}/": trial for n, trial in enumerate(front, 1)})
     for n, trial in enumerate(front, 1):
         _warn_of_divergence(run.place, trial, f"front trial {n}")
-    return Tuned(run, best, _spent(run.place), front)
+    return Tuned(run, best, _count_replications(run.place), front)
 
 
-def _allocate(
+def _allocate_replications(
     experiment: NeuralExperiment,
     goals: Goals,
     budget: int,
@@ -151,18 +151,20 @@ def _allocate(
         is_first = run is None
         totals = {trials[trial].key: number + 1 for trial, number in replications}
         if run is None:
-            run = _begin(experiment.replace(replications=min(totals.values())), out, settings, progress(), batch)
+            run = _start_or_resume(
+                experiment.replace(replications=min(totals.values())), out, settings, progress(), batch
+            )
             if not run.interrupted:
                 _check_code(run.place, experiment, search, settings, progress())
-            _record(run.place, search)
+            _record_search(run.place, search)
         else:
-            failed = _failed(run, trials)
+            failed = _find_failed_trials(run, trials)
             new_totals = {key: totals[key] for trial in trials if (key := trial.key) in totals and key not in failed}
             run = extend(run, new_totals, settings, progress(), batch)
 
-        if run.interrupted or len(_failed(run, trials)) == len(trials):
+        if run.interrupted or len(_find_failed_trials(run, trials)) == len(trials):
             return []
-        costs = _costs(run.place, metric, goal, replications)
+        costs = _read_costs(run.place, metric, goal, replications)
         if is_first and not any(map(math.isfinite, costs)):
             raise NotLogged(f"{metric} is NaN or infinite in all replications of {run.place}: no trial is the best")
         return costs
@@ -175,15 +177,15 @@ def _allocate(
     if planner.best is None:
         return run, None
     best = trials[planner.best]
-    _record(run.place, search | {"best": best.key})
+    _record_search(run.place, search | {"best": best.key})
     return run, best
 
 
-def _costs(path: str, metric: str, goal: Goal, replications: Sequence[Replication]) -> list[float]:
+def _read_costs(path: str, metric: str, goal: Goal, replications: Sequence[Replication]) -> list[float]:
     """Read the costs of replications from the log: their last values, or NaN where they have failed."""
     log = load(path)
     last = [log.last(info, metric) if log.rows(info).num_rows else {} for info in log.trials]
-    return [sign_of(goal) * last[trial].get(number, math.nan) for trial, number in replications]
+    return [get_cost_sign(goal) * last[trial].get(number, math.nan) for trial, number in replications]
 
 
 def _copy_files(path: str, target: str, winners: Mapping[str, TrialCell]) -> None:
@@ -221,7 +223,7 @@ def _warn_of_divergence(path: str, best: TrialCell, title: str) -> None:
             return
 
 
-def _begin(experiment: NeuralExperiment, out: str | Path | None, *run_arguments: Any) -> Run:
+def _start_or_resume(experiment: NeuralExperiment, out: str | Path | None, *run_arguments: Any) -> Run:
     """Start a run, or resume a stored run of the same trials."""
     try:
         return start(experiment, out, *run_arguments)
@@ -251,29 +253,29 @@ def _check_code(
         check_sample(folder, metadata, experiment.jobs(cover_categories(logged), settings, None), settings, progress)
 
 
-def _record(path: str, search: Mapping[str, Any]) -> None:
+def _record_search(path: str, search: Mapping[str, Any]) -> None:
     """Record the search in run.json, which explains why trials have more replications than the experiment declares."""
     folder = RunFolder.open(path)
     folder.write_facts(folder.facts() | {"tuned": dict(search)})
 
 
-def _failed(run: Run, trials: Sequence[TrialCell]) -> set[str]:
+def _find_failed_trials(run: Run, trials: Sequence[TrialCell]) -> set[str]:
     """Return the keys of trials that failed, or wait for a model that could not be trained."""
     return {trial.key for trial in trials} & {*run.waiting, *(failure.cell for failure in run.failures)}
 
 
-def _spent(path: str) -> list[int]:
+def _count_replications(path: str) -> list[int]:
     """Count the replications that each trial has in the log."""
     log = load(path)
     return [len(set(log.rows(info)["replication"].to_pylist())) for info in log.trials]
 
 
-def _goals(metric: str | Sequence[str] | Goals, trials: Sequence[Spec]) -> dict[str, Goal]:
+def _resolve_goals(metric: str | Sequence[str] | Goals, trials: Sequence[Spec]) -> dict[str, Goal]:
     """Return the metrics with their directions: as the classes of the trials declare them, or else as given."""
     names = [metric] if isinstance(metric, str) else list(metric)
     if not names or len(set(names)) < len(names):
         raise BadParameter(f"the metrics of a search must be one or more different names, got {names}")
-    given = checked_goals(metric) if isinstance(metric, Mapping) else {}
+    given = check_goals(metric) if isinstance(metric, Mapping) else {}
 
     properties = [properties_of(trial) for trial in trials]
     larger = {name for declared in properties for name in declared["larger_is_better"]}

@@ -11,7 +11,7 @@ from ...simulation.specs import agent, environment
 from ...text.tables import print_table
 from .rounds import median_nanoseconds, one_batch
 
-_USUAL = ("ucb1", "kl_ucb", "bayes_ucb", "thompson_beta", "imed", "moss")
+_DEFAULT_AGENTS = ("ucb1", "kl_ucb", "bayes_ucb", "thompson_beta", "imed", "moss")
 _ARMS = (250, 1000, 4000)
 _BATCH = 4
 
@@ -26,13 +26,18 @@ def measure_arms(only: Sequence[str] = (), *, arms: Sequence[int] = _ARMS, repea
         UnknownName: ``only`` names no agent.
     """
     return [
-        {"agent": name, "arms": n_arms, "us_per_round": _microseconds(name, n_arms, repeats), "repeats": repeats}
-        for name in only or _USUAL
+        {
+            "agent": name,
+            "arms": n_arms,
+            "us_per_round": _measure_microseconds(name, n_arms, repeats),
+            "repeats": repeats,
+        }
+        for name in only or _DEFAULT_AGENTS
         for n_arms in arms
     ]
 
 
-def _microseconds(name: str, n_arms: int, repeats: int) -> float:
+def _measure_microseconds(name: str, n_arms: int, repeats: int) -> float:
     arms = environment("bernoulli", means=np.linspace(0.01, 0.2, n_arms).tolist())
     (nanoseconds,) = median_nanoseconds([one_batch(arms, agent(name), _BATCH, 2 * n_arms + 200)], repeats)
     return round(nanoseconds / 1000, 3)

@@ -13,7 +13,7 @@ from ...simulation.specs import Spec, agent, environment
 from ...text.tables import print_table
 from .rounds import median_nanoseconds, one_batch
 
-_USUAL = ("information_index",)
+_DEFAULT_AGENTS = ("information_index",)
 _ARMS = (5000, 50_000)
 _MEMORY_ROUNDS = 16
 
@@ -37,11 +37,11 @@ def measure_graphs(
         UnsupportedProblem: An agent cannot play so many arms.
     """
     rows = []
-    for name in only or _USUAL:
+    for name in only or _DEFAULT_AGENTS:
         for n_arms in arms:
             graph = environment("gaussian_side_observations", graph="barabasi_albert", n_arms=n_arms, sigma=0.5)
             (nanoseconds,) = median_nanoseconds([one_batch(graph, agent(name), replications, horizon)], repeats)
-            extra_bytes = _bytes_held(graph, agent(name), 2 * replications) - _bytes_held(
+            extra_bytes = _measure_memory(graph, agent(name), 2 * replications) - _measure_memory(
                 graph, agent(name), replications
             )
             rows.append(
@@ -58,7 +58,7 @@ def measure_graphs(
     return rows
 
 
-def _bytes_held(graph: Spec, player: Spec, size: int) -> int:
+def _measure_memory(graph: Spec, player: Spec, size: int) -> int:
     """Return the memory that the environment and the agent of a batch hold after some rounds."""
     cell = Cell(graph, player, seed=0, checkpoints=(_MEMORY_ROUNDS,), replications=size)
     tracemalloc.start()

@@ -32,7 +32,7 @@ from ...text.terminal import say
 RATIO_TARGET, BUSY_TARGET = 5.0, 0.8
 SIZES = {"cpu": (64, 20), "cuda": (1024, 200)}  # seeds and steps: the smoke size, and the full one
 _NO_GPU = "GPU use was not measured, because this ran on the CPU."
-_ALONE = 16
+_MAX_UNBATCHED_SEEDS = 16
 _BUSY_S = 5.0  # a driver reports the busy share of its last second or less
 
 
@@ -67,7 +67,7 @@ def measure_neural(*, device: str = "auto", replications: int | None = None, rep
     gpus = 1.0 if kind == "cuda" else 0.0
     batched_job = TrialJob(cell, kind, gpus, batch=size)
     single_job = replace(batched_job, batch=1)
-    n_single = min(size, _ALONE)
+    n_single = min(size, _MAX_UNBATCHED_SEEDS)
     clock = time.process_time if kind == "cpu" else time.perf_counter
 
     def seconds_per_seed(job: TrialJob, seeds: int) -> float:
@@ -80,7 +80,7 @@ def measure_neural(*, device: str = "auto", replications: int | None = None, rep
     fast, slow = (statistics.median(column) for column in zip(*timings, strict=True))
     busy, note = None, _NO_GPU
     if kind == "cuda":
-        busy, note = _gpu_busy(lambda: batched_job.run(0, size))
+        busy, note = _measure_gpu_utilisation(lambda: batched_job.run(0, size))
 
     return {
         "what": f"digit UNet in float32, DDIM with {steps} steps",
@@ -95,20 +95,20 @@ def measure_neural(*, device: str = "auto", replications: int | None = None, rep
         "alone_seeds_per_s": round(1 / slow, 3),
         "ratio": round(slow / fast, 3),
         "ratio_target": RATIO_TARGET,
-        "largest_difference": _largest_difference(batched.rows, single.rows),
+        "largest_difference": _find_largest_difference(batched.rows, single.rows),
         "gpu_busy": busy,
         "gpu_busy_target": BUSY_TARGET,
         "gpu_note": note,
     }
 
 
-def _largest_difference(batched: pa.Table, single: pa.Table) -> float:
+def _find_largest_difference(batched: pa.Table, single: pa.Table) -> float:
     """Return the largest relative difference between the values of two logs, both sorted by replication."""
     a, b = (table["value"].to_numpy()[: len(single)] for table in (batched, single))
     return float(np.max(np.abs(a - b) / np.maximum(1.0, np.abs(b))))
 
 
-def _gpu_busy(work: Callable[[], Any]) -> tuple[float | None, str]:
+def _measure_gpu_utilisation(work: Callable[[], Any]) -> tuple[float | None, str]:
     """Return the GPU's utilisation during the work and an empty note, or None and the reason why it is unknown."""
     import torch
 

@@ -30,7 +30,7 @@ from .workloads import MANY_ARMS, WORKLOADS, Workload
 Work = tuple[Callable[[], Any], int]  # a function to time, and its number of run-steps
 
 _FLOOR_ROUNDS = 1024
-_FEW = 8  # replications of a quick experiment, where the fixed cost of a round dominates
+_SMALL_BATCH = 8  # replications of a quick experiment, where the fixed cost of a round dominates
 
 
 def measure(
@@ -54,10 +54,10 @@ def measure(
             )
 
     chosen = [workload for workload in WORKLOADS if not only or workload.name in only]
-    return [_measure(workload, replications, horizon, repeats) for workload in chosen]
+    return [_measure_workload(workload, replications, horizon, repeats) for workload in chosen]
 
 
-def _measure(workload: Workload, replications: int, horizon: int, repeats: int) -> dict[str, Any]:
+def _measure_workload(workload: Workload, replications: int, horizon: int, repeats: int) -> dict[str, Any]:
     n_learners = workload.environment.parameters.get("n_learners", 1)
     if n_learners > 1:
         replications = max(2, min(64, replications // 4))  # the engine's own batch size
@@ -68,11 +68,11 @@ def _measure(workload: Workload, replications: int, horizon: int, repeats: int) 
         "ns_per_run_step": one_batch(workload.environment, workload.agent, replications, horizon),
     }
     if workload.with_blas is not None:
-        works["floor_ns"] = partial(_on_one_thread, workload.with_blas, horizon), horizon
+        works["floor_ns"] = partial(_run_on_one_thread, workload.with_blas, horizon), horizon
         workload.with_blas(1)  # imports SciPy
     else:
-        works["floor_ns"] = _floor(workload, replications * n_learners)
-        works["ns_of_few"] = one_batch(workload.environment, workload.agent, _FEW, horizon)
+        works["floor_ns"] = _prepare_floor(workload, replications * n_learners)
+        works["ns_of_few"] = one_batch(workload.environment, workload.agent, _SMALL_BATCH, horizon)
     if workload.with_many_arms is not None:
         tenth = max(2, replications // 10)
         works["ns_of_many_arms"] = one_batch(workload.with_many_arms, workload.agent, tenth, horizon)
@@ -92,7 +92,7 @@ def _measure(workload: Workload, replications: int, horizon: int, repeats: int) 
 
 
 def one_batch(environment: Spec, agent: Spec, size: int, horizon: int) -> Work:
-    """Compile the play of one batch, and return it as `Work`. With several learners, each step of each learner counts."""
+    """Compile the play of one batch, and return it as `Work`. With several learners, every learner's step counts."""
     experiment = Experiment(
         name="bench", environments=[environment], agents=[agent], horizon=horizon, replications=size
     )
@@ -113,7 +113,7 @@ def median_nanoseconds(works: Sequence[Work], repeats: int) -> list[float]:
     return [round(statistics.median(nanoseconds), 3) for nanoseconds in timings]
 
 
-def _on_one_thread(play: Callable[[int], object], horizon: int) -> None:
+def _run_on_one_thread(play: Callable[[int], object], horizon: int) -> None:
     """Limit BLAS to one thread: idle threads count as CPU time. Without threadpoolctl, set ``OMP_NUM_THREADS=1``."""
     with ExitStack() as stack:
         with suppress(ImportError):
@@ -123,7 +123,7 @@ def _on_one_thread(play: Callable[[int], object], horizon: int) -> None:
         play(horizon)
 
 
-def _floor(workload: Workload, size: int) -> Work:
+def _prepare_floor(workload: Workload, size: int) -> Work:
     """Return a function that draws the random numbers of `_FLOOR_ROUNDS` rounds, as fast as the generator can."""
     key = Streams(0, size).reward.key
     block = np.empty((16, size))
@@ -146,7 +146,7 @@ def print_bench(rows: Sequence[dict[str, Any]]) -> None:
         "floor_ns": ("floor", 1),
         "ratio": ("ratio", 1),
         "batch": ("batch", 0),
-        "ns_of_few": (f"ns, batch of {_FEW}", 0),
+        "ns_of_few": (f"ns, batch of {_SMALL_BATCH}", 0),
         "ns_of_many_arms": (f"ns, K = {MANY_ARMS}", 0),
     }
     body = [

@@ -12,18 +12,18 @@ from ...numerics.arrays import FloatArray
 
 
 def linucb(d: int, n_arms: int, horizon: int, *, disjoint: bool = False) -> float:
-    """Return the regret of LinUCB with alpha = 1; with ``disjoint``, all arms have the same features and a model each."""
+    """Return LinUCB's regret with alpha = 1; with ``disjoint``, all arms share features and have a model each."""
     from scipy.linalg.blas import dger
 
     rng = np.random.default_rng(0)
     n_models = n_arms if disjoint else 1
     inverse = np.tile(np.eye(d), (n_models, 1, 1))
     theta = np.zeros((n_models, d))
-    true_theta = _sphere(rng, n_models, d)
+    true_theta = _draw_unit_vectors(rng, n_models, d)
     regret = 0.0
 
     for _ in range(horizon):
-        x = _sphere(rng, 1 if disjoint else n_arms, d)
+        x = _draw_unit_vectors(rng, 1 if disjoint else n_arms, d)
         u = (inverse.reshape(-1, d) @ x[0]).reshape(n_arms, d) if disjoint else x @ inverse[0]
         square = (u * x).sum(axis=1)
         prediction = (theta @ x.T).ravel()
@@ -45,11 +45,11 @@ def lin_ts(d: int, n_arms: int, horizon: int) -> float:
     rng = np.random.default_rng(0)
     root = np.eye(d)
     theta = np.zeros(d)
-    true_theta = _sphere(rng, 1, d)[0]
+    true_theta = _draw_unit_vectors(rng, 1, d)[0]
     regret = 0.0
 
     for _ in range(horizon):
-        x = _sphere(rng, n_arms, d)
+        x = _draw_unit_vectors(rng, n_arms, d)
         arm = (x @ (theta + root @ rng.standard_normal(d))).argmax()
         means = x @ true_theta
 
@@ -62,7 +62,7 @@ def lin_ts(d: int, n_arms: int, horizon: int) -> float:
     return regret
 
 
-def _sphere(rng: np.random.Generator, n: int, d: int) -> FloatArray:
+def _draw_unit_vectors(rng: np.random.Generator, n: int, d: int) -> FloatArray:
     x = rng.standard_normal((n, d))
     x /= np.sqrt((x * x).sum(axis=1, keepdims=True))
     return x

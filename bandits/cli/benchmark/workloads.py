@@ -41,15 +41,15 @@ class Workload:
     with_blas: Callable[[int], object] | None = None
 
 
-def _evenly_spaced(low: float, high: float, n_arms: int = 10) -> list[float]:
+def _space_evenly(low: float, high: float, n_arms: int = 10) -> list[float]:
     return [float(value) for value in np.linspace(low, high, n_arms)]
 
 
-def _few_and_many_arms(with_arms: Callable[[int], Spec], n_arms: int = 10) -> tuple[Spec, Spec]:
+def _make_few_and_many_arms(with_arms: Callable[[int], Spec], n_arms: int = 10) -> tuple[Spec, Spec]:
     return with_arms(n_arms), with_arms(MANY_ARMS)
 
 
-def _noise(i: int, j: int) -> float:
+def _compute_noise(i: int, j: int) -> float:
     """Return the noise level from arm i to j: the variances are the 100 quantiles of exp(N(0, 1/2)), scattered."""
     return math.exp(0.25 * statistics.NormalDist().inv_cdf((37 * (10 * i + j) % 100 + 0.5) / 100))
 
@@ -57,10 +57,10 @@ def _noise(i: int, j: int) -> float:
 def _side_observations(percent: int) -> Spec:
     """Return an instance of ten arms, each of which observes itself and this percentage of the others."""
     sigma = [
-        [_noise(i, j) if i == j or (53 * (10 * i + j) + 7) % 100 < percent else math.inf for j in range(10)]
+        [_compute_noise(i, j) if i == j or (53 * (10 * i + j) + 7) % 100 < percent else math.inf for j in range(10)]
         for i in range(10)
     ]
-    return environment("gaussian_side_observations", means=_evenly_spaced(0.0, 0.9), sigma=sigma)
+    return environment("gaussian_side_observations", means=_space_evenly(0.0, 0.9), sigma=sigma)
 
 
 def many_features(name: str, what: str, agent_name: str, d: int = 384) -> Workload:
@@ -76,15 +76,15 @@ def many_features(name: str, what: str, agent_name: str, d: int = 384) -> Worklo
     )
 
 
-_GAUSSIAN = _few_and_many_arms(
-    lambda n: environment("gaussian", means=_evenly_spaced(0.0, 0.9, n), sd=_evenly_spaced(0.8, 1.2, n))
+_GAUSSIAN = _make_few_and_many_arms(
+    lambda n: environment("gaussian", means=_space_evenly(0.0, 0.9, n), sd=_space_evenly(0.8, 1.2, n))
 )
-_BERNOULLI = _few_and_many_arms(lambda n: environment("bernoulli", means=_evenly_spaced(0.1, 0.6, n)))
-_LINEAR = _few_and_many_arms(lambda n: environment("linear", n_arms=n, n_features=10))
-_POPULATION = _few_and_many_arms(lambda n: environment("collaborative", n_learners=24, n_bandits=4, n_arms=n), 40)
+_BERNOULLI = _make_few_and_many_arms(lambda n: environment("bernoulli", means=_space_evenly(0.1, 0.6, n)))
+_LINEAR = _make_few_and_many_arms(lambda n: environment("linear", n_arms=n, n_features=10))
+_POPULATION = _make_few_and_many_arms(lambda n: environment("collaborative", n_learners=24, n_bandits=4, n_arms=n), 40)
 _SPARSE = _side_observations(30)  # so that the LP has something to solve
 _LARGE = environment(
-    "gaussian_side_observations", means=_evenly_spaced(0, 0.9, 200), graph="random", density=0.3, sigma=[0.5, 2]
+    "gaussian_side_observations", means=_space_evenly(0, 0.9, 200), graph="random", density=0.3, sigma=[0.5, 2]
 )
 
 WORKLOADS = (

@@ -19,7 +19,7 @@ import pytest
 from bandits import search
 from bandits.applications.tuning import process
 from bandits.applications.tuning.command import Command
-from bandits.cli.search_space import search_space
+from bandits.cli.search_space import parse_search_space
 from bandits.errors import BadParameter, RunFolderError
 
 posix = pytest.mark.skipif(sys.platform == "win32", reason="needs sh")
@@ -110,12 +110,12 @@ def test_values_in_two_units_are_not_compared():
     ],
 )
 def test_values_of_a_list_keep_their_spelling(text, typed):
-    assert search_space([f"v={text}"])[1] == {"v": typed}
+    assert parse_search_space([f"v={text}"])[1] == {"v": typed}
 
 
 def test_a_hyperparameter_has_one_range():
     with pytest.raises(BadParameter, match="two ranges"):
-        search_space(["v=1..2", "v=3..4"])
+        parse_search_space(["v=1..2", "v=3..4"])
 
 
 @posix
@@ -200,7 +200,7 @@ def test_windows_keeps_backslashes_and_ends_children_by_taskkill(monkeypatch):
     monkeypatch.setattr(process, "sys", SimpleNamespace(platform="win32"))
     words = Command(r'"C:\My tools\train.exe" \\server\a.csv C:\runs\{lr}').words(lr=1)
     assert words == [r"C:\My tools\train.exe", r"\\server\a.csv", r"C:\runs\1"]
-    assert process.as_typed(words) == r'"C:\My tools\train.exe" \\server\a.csv C:\runs\1'
+    assert process.join_command(words) == r'"C:\My tools\train.exe" \\server\a.csv C:\runs\1'
 
     def never_ends(timeout):
         raise subprocess.TimeoutExpired("train", timeout)

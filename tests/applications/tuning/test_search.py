@@ -13,10 +13,10 @@ import pytest
 
 from bandits import search
 from bandits.applications.tuning.command import Command
-from bandits.applications.tuning.objectives import values_of
+from bandits.applications.tuning.objectives import read_values
 from bandits.applications.tuning.ranges import ranges_of
 from bandits.applications.tuning.search import luck
-from bandits.cli.search_space import search_space
+from bandits.cli.search_space import parse_search_space
 from bandits.errors import BadParameter, RunFolderError
 
 
@@ -46,7 +46,7 @@ def test_what_is_no_range_is_refused(settings):
     ("text", "middle"), [("3e-6..3e-4", 3e-5), ("0.001..1:linear", 0.5005), ("1.0..9:log", 3), ("1..64:log", 6)]
 )
 def test_the_middle_of_a_range_follows_its_scale(text, middle):
-    assert ranges_of(search_space([f"x={text}"])[0])["x"].at(0.5) == pytest.approx(middle)
+    assert ranges_of(parse_search_space([f"x={text}"])[0])["x"].at(0.5) == pytest.approx(middle)
 
 
 @pytest.mark.parametrize(("values", "why"), [((0, 1, "log"), "above 0"), ((1, 2, "ln"), "log or linear, got 'ln'")])
@@ -72,10 +72,10 @@ def test_tpe_proposes_what_optuna_proposes_for_typed_ranges(monkeypatch):
 
 def test_a_named_tuple_is_read_by_name():
     scores = namedtuple("Scores", "size loss")(8, 1)
-    assert values_of(scores, ["loss", "size"]) == {"loss": 1, "size": 8}
-    assert values_of(scores, ["bytes", "loss"]) == {"bytes": 8, "loss": 1}
+    assert read_values(scores, ["loss", "size"]) == {"loss": 1, "size": 8}
+    assert read_values(scores, ["bytes", "loss"]) == {"bytes": 8, "loss": 1}
     with pytest.raises(ValueError, match="no 'bytes'"):
-        values_of(scores, ["loss", "bytes"])
+        read_values(scores, ["loss", "bytes"])
 
 
 @pytest.mark.parametrize(("goal", "sign"), [("min", 1), ("max", -1)])
