@@ -72,7 +72,7 @@ class BanditPlanner:
         self._unit = 1.0
 
     def ask(self) -> list[dict[str, Any]]:
-        """Return the settings of the next batch, which never crosses the end of a phase, where the agent needs costs."""
+        """Return the settings of the next batch, which never crosses a phase's end, where the agent needs costs."""
         start = self._policy.t
         end = min(start + self._at_once, self._tries, *(end for end in self._phase_ends if end > start))
         self._batch = []
