@@ -9,32 +9,32 @@ from ..text.search import search
 from ..text.tables import print_table
 from ..text.terminal import say
 
-# The folders that lead every list: the core settings. experiments/ has the first under its other name.
-_FIRST = ("side_observations", "side_information", "multi_agent", "contextual", "stochastic")
+# The core settings lead every list. In experiments/, side_observations is called side_information.
+_LEADING_FOLDERS = ("side_observations", "side_information", "multi_agent", "contextual", "stochastic")
 _COLUMN_WIDTH = 40  # of a list of names, so that the overview fits 100 columns
 
 
-def setting_of(entry: Entry) -> str:
-    """The setting that an entry belongs to, such as "Bandits with knapsacks"; empty if it has none."""
+def get_setting(entry: Entry) -> str:
+    """Return the setting that an entry belongs to, such as "Bandits with knapsacks"; empty if it has none."""
     if not entry.built_in:
         return "Plug-ins"
     return entry.setting.partition(":")[0].rstrip(".")
 
 
 def by_setting(entries: Iterable[Entry]) -> dict[str, list[Entry]]:
-    """Group entries by `setting_of`: no setting first, then the core settings, others by name, and plug-ins."""
-    order = {folder: i for i, folder in enumerate(("", *_FIRST))}
+    """Group entries by `get_setting`: no setting first, then the core settings, others by name, and plug-ins."""
+    order = {folder: i for i, folder in enumerate(("", *_LEADING_FOLDERS))}
     groups: dict[str, list[Entry]] = {}
-    for entry in sorted(entries, key=lambda e: (not e.built_in, order.get(e.folder, len(order)), setting_of(e))):
-        groups.setdefault(setting_of(entry), []).append(entry)
+    for entry in sorted(entries, key=lambda e: (not e.built_in, order.get(e.folder, len(order)), get_setting(e))):
+        groups.setdefault(get_setting(entry), []).append(entry)
     return groups
 
 
-def matching(entries: Iterable[Entry], query: str) -> list[Entry]:
-    """Entries of one kind that have every word of the query in their name, summary, source or setting."""
+def search_entries(entries: Iterable[Entry], query: str) -> list[Entry]:
+    """Return entries of one kind that have every word of the query in their name, summary, source or setting."""
     entries = list(entries)
-    found = set(search(query, describe(entries)))
-    return [entry for entry in entries if entry.name in found]
+    names = set(search(query, describe(entries)))
+    return [entry for entry in entries if entry.name in names]
 
 
 def print_overview(groups: Mapping[str, Sequence[Entry]]) -> None:
@@ -42,12 +42,14 @@ def print_overview(groups: Mapping[str, Sequence[Entry]]) -> None:
     environments = [entry for entry in groups["environments"] if entry.built_in]
     rows = []
     for setting, agents in by_setting(entry for entry in groups["agents"] if entry.built_in).items():
-        own = [e.name for e in environments if e.folder == agents[0].folder or setting_of(e) == setting]
-        rows.append([setting, str(len(agents)), _abridge(own)])
+        environment_names = [e.name for e in environments if e.folder == agents[0].folder or get_setting(e) == setting]
+        rows.append([setting, str(len(agents)), _abridge(environment_names)])
     print_table("", ["setting", "agents", "environments"], rows, right=(1,))
+
     for group, listed in groups.items():
         if names := [entry.name for entry in listed if not entry.built_in]:
             say(f"Your {group}: {_abridge(names)}")
+
     say(f"bandits list KIND           list the {', '.join(groups)}, or all")
     say("bandits list KIND WORDS     search, as in: bandits list agents 'side information'")
     say("bandits list KIND NAME      explain one, as in: bandits list experiments tour")

@@ -1,4 +1,4 @@
-"""Look at what is installed and what the machine has, and say what to do about what is missing."""
+"""Checks of ``bandits doctor``: packages, cores, kernels and solvers, with a remedy for each problem."""
 
 from __future__ import annotations
 
@@ -14,52 +14,53 @@ from ..text.tables import print_table
 
 _PACKAGES = ("numpy", "scipy", "numba", "cvxpy", "ray", "pandas", "pyarrow", "matplotlib", "typer", "rich")
 _OPTIONAL = {"ray": "--backend ray needs it: pip install ray (there is none for Intel Macs or Python 3.15)"}
-if sys.version_info >= (3, 15):  # its solver OSQP has no wheels there
+if sys.version_info >= (3, 15):  # cvxpy's solver OSQP has no wheels there
     _OPTIONAL["cvxpy"] = "constrained diffusion sampling needs it: pip install cvxpy"
 
 
 def examine() -> list[dict[str, Any]]:
     """Run all checks, and return a record for each: name, found, ok, required, remedy (empty if all is well)."""
     return [
-        _python(),
+        _check_python(),
         *(
             package(name, _OPTIONAL.get(name, f"pip install {name}"), required=name not in _OPTIONAL)
             for name in _PACKAGES
         ),
-        _cores(),
-        _kernels(),
-        _solvers(),
+        _check_cores(),
+        _check_kernels(),
+        _check_solvers(),
     ]
 
 
 def check(name: str, found: str, ok: bool, remedy: str = "", *, required: bool = True) -> dict[str, Any]:
-    """The record of one check; ``found`` is what the machine has."""
+    """Return the record of one check; ``found`` is what the machine has."""
     return {"name": name, "found": found, "ok": ok, "required": required, "remedy": "" if ok else remedy}
 
 
-def _python() -> dict[str, Any]:
+def _check_python() -> dict[str, Any]:
     return check("Python", platform.python_version(), sys.version_info >= (3, 11), "install Python 3.11 or newer")
 
 
 def package(name: str, remedy: str, *, required: bool = True) -> dict[str, Any]:
-    """The record of an installed package, or of one that is missing."""
+    """Check whether a package is installed, and record the version."""
     try:
         return check(name, metadata.version(name), True, required=required)
     except metadata.PackageNotFoundError:
         return check(name, "not installed", False, remedy, required=required)
 
 
-def _cores() -> dict[str, Any]:
+def _check_cores() -> dict[str, Any]:
     return check("cores", f"{Settings().worker_count} usable, {platform.machine()}", True)
 
 
-def _kernels() -> dict[str, Any]:
+def _check_kernels() -> dict[str, Any]:
     try:
         from ..numerics.streams import Streams
 
         drawn = float(Streams(0, 2).agent.uniform(1)[0])
-    except Exception as error:  # whatever keeps compiled code from running is what the user came to learn
+    except Exception as error:  # report any failure of compiled code
         return check("compiled kernels", f"{type(error).__name__}: {error}", False, "reinstall numba and llvmlite")
+
     from ..numerics.kernel_cache import cache_folder, why_not_kept
     from ..numerics.numba_internals import lost
 
@@ -71,29 +72,31 @@ def _kernels() -> dict[str, Any]:
         return check(
             "compiled kernels", state, False, "make that folder writable, or set NUMBA_CACHE_DIR to another one"
         )
+
     state = f"work, stored in {cache_folder()}"
     return check("compiled kernels", state, 0.0 < drawn < 1.0, "reinstall numba and llvmlite")
 
 
-def _solvers() -> dict[str, Any]:
+def _check_solvers() -> dict[str, Any]:
     if "cvxpy" in _OPTIONAL and find_spec("cvxpy") is None:
         return check("convex solvers", "none", False, _OPTIONAL["cvxpy"], required=False)
+
     try:
         cvxpy: Any = import_module("cvxpy")  # most of its functions are not declared for type checkers
         x = cvxpy.Variable()
-        least = cvxpy.Problem(cvxpy.Minimize(x), [x >= 1]).solve()
-        return check("convex solvers", ", ".join(sorted(cvxpy.installed_solvers())), abs(least - 1) < 1e-3)
+        minimum = cvxpy.Problem(cvxpy.Minimize(x), [x >= 1]).solve()
+        return check("convex solvers", ", ".join(sorted(cvxpy.installed_solvers())), abs(minimum - 1) < 1e-3)
     except Exception as error:
         return check("convex solvers", f"{type(error).__name__}: {error}", False, "reinstall cvxpy")
 
 
 def print_checks(checks: Sequence[dict[str, Any]]) -> None:
     """Print the records as a table."""
-    body = [[_mark(record), record["name"], record["found"], record["remedy"]] for record in checks]
+    body = [[_format_status(record), record["name"], record["found"], record["remedy"]] for record in checks]
     print_table("", ["", "what", "found", "what to do"], body, right=())
 
 
-def _mark(record: dict[str, Any]) -> str:
+def _format_status(record: dict[str, Any]) -> str:
     if record["ok"]:
         return "ok"
     return "missing" if record["required"] else "-"

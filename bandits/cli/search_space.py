@@ -10,11 +10,15 @@ from typing import Any
 from ..errors import BadParameter
 from .experiments import parse_assignment
 
-_BETWEEN = re.compile(r"\s*[\[,]\s*")
+_SEPARATOR = re.compile(r"\s*[\[,]\s*")
 
 
-def search_space(sweeps: Iterable[str]) -> tuple[dict[str, Any], dict[str, list[str]]]:
-    """``rank=1..64:log`` and ``v=[3.9,3.10]`` as `search` takes them; and each list's values as typed."""
+def parse_search_space(sweeps: Iterable[str]) -> tuple[dict[str, Any], dict[str, list[str]]]:
+    """Parse sweeps such as ``rank=1..64:log`` and ``v=[3.9,3.10]``.
+
+    Returns:
+        The search space for `search`, and the original text of each list's values, in which 3.10 is not 3.1.
+    """
     space: dict[str, Any] = {}
     typed: dict[str, list[str]] = {}
     for sweep in sweeps:
@@ -26,20 +30,21 @@ def search_space(sweeps: Iterable[str]) -> tuple[dict[str, Any], dict[str, list[
             ends = [parse_assignment(f"{name}={end}")[1] for end in interval.split("..", 1)]
             values = (*ends, *scale)
         elif isinstance(values, list):
-            typed[name] = _as_typed(sweep.partition("=")[2], len(values))
+            typed[name] = _split_list_verbatim(sweep.partition("=")[2], len(values))
         space[name] = values
     return space, typed
 
 
-def _as_typed(text: str, n: int) -> list[str]:
-    """The n items of a list, of JSON or of words, without their quotation marks."""
+def _split_list_verbatim(text: str, n: int) -> list[str]:
+    """Return the original text of the n items of a list, without quotation marks. The list need not be JSON."""
     try:
         json.loads(text)
     except (ValueError, RecursionError):
         return [word.strip(" '") for word in text[1:-1].split(",")]
+
     items: list[str] = []
     end = 0
-    while len(items) < n and (between := _BETWEEN.match(text, end)):
-        value, end = json.JSONDecoder().raw_decode(text, between.end())
-        items.append(value if isinstance(value, str) else text[between.end() : end])
+    while len(items) < n and (separator := _SEPARATOR.match(text, end)):
+        value, end = json.JSONDecoder().raw_decode(text, separator.end())
+        items.append(value if isinstance(value, str) else text[separator.end() : end])
     return items

@@ -1,6 +1,6 @@
 """Commands of the applications: ``abtest``, ``choose``, ``clicks``, ``bound``, ``failures``, ``predict``.
 
-The studies lie below `cli`. Each gives its result as plain data for ``--json``, and as lines and tables for people.
+The layers below compute the results, as plain data for ``--json`` and as lines and tables for the terminal.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ Features = Annotated[
 
 
 @dataclass(frozen=True)
-class Playing:
+class SimulationOptions:
     """Options of the studies that play agents, and keep the run."""
 
     agents: Annotated[
@@ -53,13 +53,13 @@ class Playing:
     as_json: AsJson = False
 
     def specs(self) -> list[Spec] | None:
-        """The agents that were named, or None."""
+        """Return the agents of --agents, or None if there are none."""
         from .agent_names import read_agents
 
         return read_agents([text for text in self.agents if text]) or None
 
     def play(self, experiment: Experiment) -> tuple[str, Log]:
-        """The path of the run, and its log. If something fails, the command ends as `bandits run` does."""
+        """Run an experiment and return the run's path and log. On failure, exit as `bandits run` does."""
         from ..analysis.results.log import load_regret
         from ..runs import start
         from .run_end import conclude, say_left_out
@@ -75,20 +75,26 @@ class Playing:
         return run.place, load_regret(run.place)
 
 
-def _print(data: dict[str, Any], parts: Parts, as_json: bool) -> None:
-    """Not by `print_json`: scripts read Infinity where no number of replications would separate two agents."""
-    hand_over(json.dumps(data)) if as_json else print_parts(parts)
+def _print_result(data: dict[str, Any], parts: Parts, as_json: bool) -> None:
+    """Print a result as JSON or as text.
+
+    Unlike `print_json`, this keeps Infinity, which tells scripts that no number of replications separates two agents.
+    """
+    if as_json:
+        hand_over(json.dumps(data))
+    else:
+        print_parts(parts)
 
 
-def _columns(text: str | None) -> list[str] | None:
-    """Names of columns, which commas separate."""
+def _parse_columns(text: str | None) -> list[str] | None:
+    """Split a comma-separated list of column names."""
     if text is None:
         return None
     return [name.strip() for name in text.split(",")]
 
 
-def _roles(text: str | None) -> dict[str, str]:
-    """Names of columns by their role, from ``variant=page,conversions=bought``."""
+def _parse_roles(text: str | None) -> dict[str, str]:
+    """Parse a text such as ``variant=page,conversions=bought`` into column names by role."""
     pairs = [pair.partition("=") for pair in text.split(",")] if text else []
     if not all(name.strip() for _, _, name in pairs):
         raise BadParameter(f"--columns is ROLE=COLUMN, such as variant=page,conversions=bought; got '{text}'")
@@ -161,7 +167,7 @@ def abtest(
             )
         verdict = judge(
             [data, *more] if more else data,
-            _roles(columns),
+            _parse_roles(columns),
             split=split,
             days=days,
             alpha=alpha,
@@ -170,8 +176,9 @@ def abtest(
             missing=missing,
             cumulative=cumulative,
         )
-        _print(verdict.as_dict(), verdict.parts(), as_json)
+        _print_result(verdict.as_dict(), verdict.parts(), as_json)
         return
+
     if rates is None or daily_visitors is None or days is None:
         raise BadParameter(
             "name a file with the results of a test, or plan one with --rates, --daily-visitors and --days"
@@ -183,7 +190,7 @@ def abtest(
     if not as_json:
         remark(f"simulating {replications:,} tests of {count(days, 'day')}")
     forecast = forecast_of(plan, replications, seed)
-    _print(forecast, forecast_parts(forecast), as_json)
+    _print_result(forecast, forecast_parts(forecast), as_json)
 
 
 def choose(
@@ -194,7 +201,7 @@ def choose(
     batch_every: Annotated[int, Option(min=1, help="Count clicks only after so many visitors, such as a day's.")] = 1,
     replications: Annotated[int, Option(min=2, help="Number of random problems.")] = 500,
     *,
-    playing: Playing,
+    playing: SimulationOptions,
 ) -> None:
     """Select an algorithm: rank agents on random instances of your problem.
 
@@ -205,7 +212,7 @@ def choose(
     situation = Situation(arms, read_rates(rates), visitors, mean_delay, batch_every)
     run, log = playing.play(situation.experiment(playing.specs(), replications, playing.seed))
     ranking = situation.ranking(log)
-    _print(ranking | {"run": run}, [*ranking_parts(ranking), f"run     {run}"], playing.as_json)
+    _print_result(ranking | {"run": run}, [*ranking_parts(ranking), f"run     {run}"], playing.as_json)
 
 
 def clicks(
@@ -243,7 +250,7 @@ def clicks(
         str | None, Option(metavar="ROLE=COLUMN,...", help="Where values leave a doubt: unit, date, stratum.")
     ] = None,
     *,
-    playing: Playing,
+    playing: SimulationOptions,
 ) -> None:
     """Evaluate arms and policies offline, on a log of clicks.
 
@@ -255,24 +262,26 @@ def clicks(
     study = ClickStudy(
         data,
         {"action": action, "reward": reward, "propensity": propensity, "position": position, "decimal": decimal},
-        features=[] if features == "none" else _columns(features),
+        features=[] if features == "none" else _parse_columns(features),
         agents=playing.specs(),
         visitors=visitors,
         replications=replications,
         seed=playing.seed,
-        reading=Reading(_roles(columns), goal),
+        reading=Reading(_parse_roles(columns), goal),
     )
-    if not playing.as_json:  # how the arms did needs no policy, so nobody waits for it
+
+    if not playing.as_json:  # the arms' results need no simulation, so print them first
         design = [study.about["design"]["words"]] if "design" in study.about else []
         print_parts([*design, *study.result(None).arm_parts()])
     run = log = None
     if study.experiment is not None:
         run, log = playing.play(study.experiment)
+
     result = study.result(log)
     parts = [*result.policy_parts()]
     if run:
         parts.append(f"run     {run}")
-    _print(result.as_json() | {"run": run}, parts, playing.as_json)
+    _print_result(result.as_json() | {"run": run}, parts, playing.as_json)
 
 
 def bound(
@@ -312,21 +321,23 @@ def bound(
     """
     from ..theory.instance_bound import InstanceBound
 
-    reading = {"directed": directed or None, "weights": weights, "self_loops": self_loops}
-    given = {name: value for name, value in reading.items() if value is not None}
+    graph_options = {"directed": directed or None, "weights": weights, "self_loops": self_loops}
+    given = {name: value for name, value in graph_options.items() if value is not None}
     if graph is not None:
-        world = _on_graph(graph, means, sigma, given)
-        result = InstanceBound(world.means.tolist(), world.graphs[0], program, horizon, world.problem.arm_names)
+        environment = _build_graph_environment(graph, means, sigma, given)
+        result = InstanceBound(
+            environment.means.tolist(), environment.graphs[0], program, horizon, environment.problem.arm_names
+        )
     elif given:
         raise BadParameter(f"--{next(iter(given)).replace('_', '-')} works only with --graph")
     else:
         arms = read_means(means)
         result = InstanceBound(arms, read_sigma(sigma, len(arms)), program, horizon)
-    _print(for_json(result.as_json()), result.parts(), as_json)
+    _print_result(for_json(result.as_json()), result.parts(), as_json)
 
 
-def _on_graph(graph: str, means: str, sigma: str, reading: dict[str, Any]) -> Any:
-    """Build the environment whose bound is asked for; ``reading`` has its parameters that say how to read the graph."""
+def _build_graph_environment(graph: str, means: str, sigma: str, graph_options: dict[str, Any]) -> Any:
+    """Build the environment for ``bound --graph``. ``graph_options`` say how to read the graph."""
     from ..io.tables.matrices import names_file
     from ..numerics.streams import Streams
     from ..simulation.specs import environment
@@ -336,7 +347,9 @@ def _on_graph(graph: str, means: str, sigma: str, reading: dict[str, Any]) -> An
     except ValueError:
         raise BadParameter(f"--sigma must be one number beside --graph, got '{sigma:.80}'") from None
     values = means if names_file(means) else read_means(means)
-    return environment("gaussian_side_observations", graph=graph, means=values, sigma=level, **reading).build(Streams())
+    return environment("gaussian_side_observations", graph=graph, means=values, sigma=level, **graph_options).build(
+        Streams()
+    )
 
 
 def failures(
@@ -361,9 +374,9 @@ def failures(
     """
     from ..applications.active_learning.failures import failures as study
 
-    names = _columns(features)
+    names = _parse_columns(features)
     result = study(data, label=label, guess=guess, right=right, features=names, next=next_, decimal=decimal)
-    _print(result.as_json(), result.parts(), as_json)
+    _print_result(result.as_json(), result.parts(), as_json)
 
 
 def predict(
@@ -389,13 +402,14 @@ def predict(
     from ..applications.active_learning.predict import predict as study
     from .export import as_csv
 
-    result = study(data, label=label, count=count, degree=degree, features=_columns(features), decimal=decimal)
+    result = study(data, label=label, count=count, degree=degree, features=_parse_columns(features), decimal=decimal)
     if out is not None and result.predicted is not None:
         try:
             out.write_text(as_csv(result.frame), encoding="utf-8")
         except OSError as error:
             raise RunFolderError(f"cannot write {out}: {error.strerror}. Choose another --out.") from error
-    _print(result.as_json(), result.lines, as_json)
+
+    _print_result(result.as_json(), result.lines, as_json)
     if out is not None and not as_json:
         if result.predicted is None:
             say(f"{out} is not written: no predictions.")

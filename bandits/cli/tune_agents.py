@@ -10,13 +10,13 @@ from ..runs.held_out import Tuning, tune_and_run
 from ..runs.update import Request
 from ..simulation.experiment import Experiment
 from ..simulation.sweeps import in_step
-from .experiments import study_files, with_changes
+from .experiments import list_study_files, with_changes
 from .options import Changes, Display, Execution, TrialChanges
 from .run_end import conclude
 
 
 def tune_agents(
-    found: Experiment,
+    experiment: Experiment,
     target: str,
     metric: str | None,
     budget: int | None,
@@ -28,17 +28,21 @@ def tune_agents(
 ) -> None:
     """Choose each agent's best setting, play these on fresh replications, and print the result."""
     settings = execution.settings()
-    study, _ = with_changes(found, Changes(**vars(changes)), settings)
+    study, _ = with_changes(experiment, Changes(**vars(changes)), settings)
     tuning = Tuning(metric=metric)
     if budget is not None:
-        tuning = replace(tuning, replications=_equal_share(budget, tuning.experiment_for(study)))
-    request = Request(settings, partial(display.progress, study), batch, study_files(target))
+        tuning = replace(tuning, replications=_divide_budget(budget, tuning.experiment_for(study)))
+    request = Request(settings, partial(display.progress, study), batch, list_study_files(target))
     conclude(tune_and_run(study, tuning, out, request), display, figures=study.figures)
 
 
-def _equal_share(budget: int, trial: Experiment) -> int:
+def _divide_budget(budget: int, experiment: Experiment) -> int:
     """Return the replications that a budget gives each setting on each environment."""
-    pairs = sum(in_step(trial.tied, environment, agent) for environment in trial.environments for agent in trial.agents)
+    pairs = sum(
+        in_step(experiment.tied, environment, agent)
+        for environment in experiment.environments
+        for agent in experiment.agents
+    )
     if budget < pairs:
         raise BadParameter(f"--budget {budget} is less than the {pairs} pairs of setting and environment: raise it")
     return budget // max(1, pairs)

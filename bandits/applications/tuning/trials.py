@@ -1,6 +1,6 @@
 """Hyperparameter tuning as best-arm identification: a bandit allocates a budget of replications to trials.
 
-Its arms are the trials of a neural experiment. To play one is to run its next replication, and the reward is a metric.
+The arms are the trials of a neural experiment. A pull runs a trial's next replication, and the reward is a metric.
 The result is an ordinary run folder, in which good trials have more replications than bad ones.
 An optimiser or ASHA instead proposes trials from ranges: see `trial_search`.
 """
@@ -27,8 +27,8 @@ from ...scheduler.progress import Progress, SilentProgress
 from ...scheduler.settings import Settings
 from ...scheduler.worker import IdleWorkers
 from ...simulation.specs import Spec, agent, alike, written
-from .loop import ask_and_tell, sign_of
-from .objectives import Goals, checked_goals, refuse_several
+from .loop import ask_and_tell, get_cost_sign
+from .objectives import Goals, check_goals, make_single_objective_error
 from .replication_planner import Replication, ReplicationPlanner
 from .search_record import cover_categories
 from .trial_search import proposes_trials, search_trials
@@ -66,9 +66,9 @@ def tune(
 ) -> Tuned:
     """Look for the best trial of an experiment with a limited number of replications in all.
 
-    An agent with phases, such as sequential halving, gets its results at their ends. Others run every trial twice, and
-    then get results ten times. A trial that fails, or whose metric is NaN or infinite in any replication, is worse than
-    all that do not. A trial that has failed does not run again.
+    An agent with phases, such as sequential halving, gets results at the end of each phase. Other agents run every
+    trial twice, and then get results ten times. A trial that fails, or whose metric is NaN or infinite in any
+    replication, ranks below all other trials. A trial that has failed does not run again.
 
     An optimiser, such as ``agent("tpe")``, draws trials from ``space`` and runs one replication of each.
     ``agent("asha")`` also stops them early. What the best trial wrote into ``batch.folder()`` is copied to the folder
@@ -80,8 +80,8 @@ def tune(
             less of it is better, unless its name is well known, such as "loss" or "accuracy". Several objectives are a
             list, or with their directions a dict, such as ``{"accuracy": "max", "parameters": "min"}``.
         budget: Replications in all.
-        player: The agent that spends them; by default sequential halving, or TPE with a space or several metrics.
-        out: As for `start`. A search for the same trials that is there goes on, also with a larger budget.
+        player: The agent that spends the budget; by default sequential halving, or TPE with a space or several metrics.
+        out: As for `start`. A stored search over the same trials is resumed, also with a larger budget.
         settings: As for `start`.
         progress: Returns a new progress display; called for each stretch of replications.
         batch: As for `start`.
@@ -91,11 +91,12 @@ def tune(
         UsageError: There is nothing to choose, the budget is too small, or the metric has no direction.
         NotLogged: The trials have no such metric, or it is never finite.
     """
-    goals = _goals(metric, experiment.trials)
+    goals = _resolve_goals(metric, experiment.trials)
     player = player or agent("tpe" if space or len(goals) > 1 else "sequential_halving")
     settings = settings or Settings()
     if len(goals) > 1 and (player.name == "asha" or not proposes_trials(player)):
-        raise refuse_several(player.name)
+        raise make_single_objective_error(player.name)
+
     front = []
     if proposes_trials(player):
         run = search_trials(experiment, space or {}, goals, budget, player, out, settings, progress(), batch)
@@ -110,7 +111,8 @@ def tune(
     elif space:
         raise BadParameter(f"{player.label} chooses among given trials, and takes no ranges: use asha or tpe")
     else:
-        run, best = _allocate(experiment, goals, budget, player, out, settings, progress, batch)
+        run, best = _allocate_replications(experiment, goals, budget, player, out, settings, progress, batch)
+
     if best is not None:
         _copy_files(run.place, "best", {"": best})
         _warn_of_divergence(run.place, best, "the winner")
@@ -118,10 +120,10 @@ def tune(
         _copy_files(run.place, "front", {f"{n}/": trial for n, trial in enumerate(front, 1)})
     for n, trial in enumerate(front, 1):
         _warn_of_divergence(run.place, trial, f"front trial {n}")
-    return Tuned(run, best, _spent(run.place), front)
+    return Tuned(run, best, _count_replications(run.place), front)
 
 
-def _allocate(
+def _allocate_replications(
     experiment: NeuralExperiment,
     goals: Goals,
     budget: int,
@@ -138,6 +140,7 @@ def _allocate(
         raise BadParameter(
             "there is only one trial to choose from: vary a hyperparameter with --sweep NAME.PARAM=[V,V]"
         )
+
     planner = ReplicationPlanner(player, len(trials), experiment.seed, budget)
     search = {"metric": metric, "budget": budget, "player": player.as_json()}
     run: Run | None = None
@@ -148,55 +151,61 @@ def _allocate(
         is_first = run is None
         totals = {trials[trial].key: number + 1 for trial, number in replications}
         if run is None:
-            run = _begin(experiment.replace(replications=min(totals.values())), out, settings, progress(), batch)
+            run = _start_or_resume(
+                experiment.replace(replications=min(totals.values())), out, settings, progress(), batch
+            )
             if not run.interrupted:
                 _check_code(run.place, experiment, search, settings, progress())
-            _record(run.place, search)
+            _record_search(run.place, search)
         else:
-            failed = _failed(run, trials)
-            longer = {key: totals[key] for trial in trials if (key := trial.key) in totals and key not in failed}
-            run = extend(run, longer, settings, progress(), batch)
-        if run.interrupted or len(_failed(run, trials)) == len(trials):
+            failed = _find_failed_trials(run, trials)
+            new_totals = {key: totals[key] for trial in trials if (key := trial.key) in totals and key not in failed}
+            run = extend(run, new_totals, settings, progress(), batch)
+
+        if run.interrupted or len(_find_failed_trials(run, trials)) == len(trials):
             return []
-        costs = _costs(run.place, metric, goal, replications)
+        costs = _read_costs(run.place, metric, goal, replications)
         if is_first and not any(map(math.isfinite, costs)):
             raise NotLogged(f"{metric} is NaN or infinite in all replications of {run.place}: no trial is the best")
         return costs
 
-    with IdleWorkers() as workers:  # which stay from one batch to the next
+    with IdleWorkers() as workers:  # the workers are reused between batches
         settings = replace(settings, crew=workers)
         ask_and_tell(planner, evaluate)
     assert run is not None
+
     if planner.best is None:
         return run, None
     best = trials[planner.best]
-    _record(run.place, search | {"best": best.key})
+    _record_search(run.place, search | {"best": best.key})
     return run, best
 
 
-def _costs(path: str, metric: str, goal: Goal, replications: Sequence[Replication]) -> list[float]:
+def _read_costs(path: str, metric: str, goal: Goal, replications: Sequence[Replication]) -> list[float]:
     """Read the costs of replications from the log: their last values, or NaN where they have failed."""
     log = load(path)
-    last = [log.last(facts, metric) if log.rows(facts).num_rows else {} for facts in log.trials]
-    return [sign_of(goal) * last[trial].get(number, math.nan) for trial, number in replications]
+    last = [log.last(info, metric) if log.rows(info).num_rows else {} for info in log.trials]
+    return [get_cost_sign(goal) * last[trial].get(number, math.nan) for trial, number in replications]
 
 
 def _copy_files(path: str, target: str, winners: Mapping[str, TrialCell]) -> None:
-    """Write the files of each winner's first replication, under its prefix, in place of those of earlier winners."""
+    """Copy the files of each winner's first replication to ``target``, replacing the files of earlier winners."""
     folder = RunFolder.open(path)
     log = load(path)
     files = {
         prefix + name: content for prefix, trial in winners.items() for name, content in log.files(trial.key).items()
     }
-    facts = folder.facts()
-    earlier = facts.get(f"{target}_files", [])
+
+    metadata = folder.facts()
+    earlier = metadata.get(f"{target}_files", [])
     for name in (*earlier, *files):
-        if ".." in PurePosixPath(name).parts or "\\" in name:  # a run may come from anybody
+        if ".." in PurePosixPath(name).parts or "\\" in name:  # a run folder is untrusted input
             raise RunFolderError(f"{path} has a file that lies outside its folder, {name}: start a new search")
+
     for name in set(earlier) - files.keys():
         folder.remove(f"{target}/{name}")
     if earlier != list(files):
-        folder.write_facts(facts | {f"{target}_files": list(files)})
+        folder.write_facts(metadata | {f"{target}_files": list(files)})
     for name, content in files.items():
         folder.write(f"{target}/{name}", content)
 
@@ -204,9 +213,9 @@ def _copy_files(path: str, target: str, winners: Mapping[str, TrialCell]) -> Non
 def _warn_of_divergence(path: str, best: TrialCell, title: str) -> None:
     """Warn if a winner's loss is not finite: a model that has diverged still has an accuracy."""
     log = load(path)
-    facts = next(facts for facts in log.trials if facts.cell == best.key)
-    for metric in log.metrics(facts):
-        if "loss" in metric and not all(map(math.isfinite, log.last(facts, metric).values())):
+    info = next(info for info in log.trials if info.cell == best.key)
+    for metric in log.metrics(info):
+        if "loss" in metric and not all(map(math.isfinite, log.last(info, metric).values())):
             warnings.warn(
                 f"{title}'s {metric} is NaN or infinite: if it has diverged, search by {metric}",
                 stacklevel=3,
@@ -214,65 +223,69 @@ def _warn_of_divergence(path: str, best: TrialCell, title: str) -> None:
             return
 
 
-def _begin(experiment: NeuralExperiment, out: str | Path | None, *how: Any) -> Run:
-    """Start a run, or go on with one of the same trials."""
+def _start_or_resume(experiment: NeuralExperiment, out: str | Path | None, *run_arguments: Any) -> Run:
+    """Start a run, or resume a stored run of the same trials."""
     try:
-        return start(experiment, out, *how)
+        return start(experiment, out, *run_arguments)
     except RunFolderError:
-        known: Any = None
+        stored: Any = None
         with suppress(RunFolderError):
-            known = None if out is None else RunFolder.open(out).facts()["experiment"]
-        if out is None or known is None:
+            stored = None if out is None else RunFolder.open(out).facts()["experiment"]
+        if out is None or stored is None:
             raise
-        first = {"replications": max(experiment.replications, known["replications"])}  # they differ with the budget
-        if not alike(written(experiment.as_json()) | first, known | first):
+        # The number of replications depends on the budget, so the comparison ignores it.
+        common_size = {"replications": max(experiment.replications, stored["replications"])}
+        if not alike(written(experiment.as_json()) | common_size, stored | common_size):
             raise
-    return resume(out, *how, **first)
+    return resume(out, *run_arguments, **common_size)
 
 
 def _check_code(
     path: str, experiment: NeuralExperiment, search: Mapping[str, Any], settings: Settings, progress: Progress
 ) -> None:
-    """See that a stored search has the same data, and if it has more to do, that edited code gives its values."""
+    """Check that a stored search has the same data and, unless it is over, that edited code reproduces its values."""
     folder = RunFolder.open(path)
-    facts = folder.facts()
-    stored = facts.get("tuned", {})
+    metadata = folder.facts()
+    stored = metadata.get("tuned", {})
     if stored:
         is_over = alike(stored, {**search, "best": stored.get("best")})
         logged = [] if is_over else [cell for cell in experiment.cells() if folder.parts(cell.key)]
-        check_sample(folder, facts, experiment.jobs(cover_categories(logged), settings, None), settings, progress)
+        check_sample(folder, metadata, experiment.jobs(cover_categories(logged), settings, None), settings, progress)
 
 
-def _record(path: str, search: Mapping[str, Any]) -> None:
-    """Write into run.json what the search is for: trials have more replications than the experiment declares."""
+def _record_search(path: str, search: Mapping[str, Any]) -> None:
+    """Record the search in run.json, which explains why trials have more replications than the experiment declares."""
     folder = RunFolder.open(path)
     folder.write_facts(folder.facts() | {"tuned": dict(search)})
 
 
-def _failed(run: Run, trials: Sequence[TrialCell]) -> set[str]:
-    """Keys of trials that failed, or wait for a model that could not be trained."""
+def _find_failed_trials(run: Run, trials: Sequence[TrialCell]) -> set[str]:
+    """Return the keys of trials that failed, or wait for a model that could not be trained."""
     return {trial.key for trial in trials} & {*run.waiting, *(failure.cell for failure in run.failures)}
 
 
-def _spent(path: str) -> list[int]:
-    """Replications that each trial has in the log."""
+def _count_replications(path: str) -> list[int]:
+    """Count the replications that each trial has in the log."""
     log = load(path)
-    return [len(set(log.rows(facts)["replication"].to_pylist())) for facts in log.trials]
+    return [len(set(log.rows(info)["replication"].to_pylist())) for info in log.trials]
 
 
-def _goals(metric: str | Sequence[str] | Goals, trials: Sequence[Spec]) -> dict[str, Goal]:
+def _resolve_goals(metric: str | Sequence[str] | Goals, trials: Sequence[Spec]) -> dict[str, Goal]:
     """Return the metrics with their directions: as the classes of the trials declare them, or else as given."""
     names = [metric] if isinstance(metric, str) else list(metric)
     if not names or len(set(names)) < len(names):
         raise BadParameter(f"the metrics of a search must be one or more different names, got {names}")
-    given = checked_goals(metric) if isinstance(metric, Mapping) else {}
+    given = check_goals(metric) if isinstance(metric, Mapping) else {}
+
     properties = [properties_of(trial) for trial in trials]
     larger = {name for declared in properties for name in declared["larger_is_better"]}
     smaller = {name for declared in properties for name in declared["smaller_is_better"]}
+
     goals = {}
     for name in names:
         known = metric_goal(name, larger, smaller)
-        if (goal := given.get(name, known)) is None:
+        goal = given.get(name, known)
+        if goal is None:
             otherwise = ", or give --goal for each metric" if len(names) > 1 else ""
             raise BadParameter(
                 f"cannot tell whether to minimise or maximise {name}: list it in either larger_is_better or "

@@ -22,12 +22,12 @@ class Workload:
 
     Attributes:
         name: Short name.
-        what: One line.
+        what: A description in one line.
         agent, environment: The cell to play.
-        with_many_arms: The same environment with `MANY_ARMS`; None where it has a matrix for ten.
+        with_many_arms: The same environment with `MANY_ARMS`; None if the number of arms is fixed.
         normals, uniforms: Random numbers that one run-step needs: the floor.
         at_most: Largest batch and horizon, where a round takes microseconds.
-        with_blas: Plays so many rounds of one replication in NumPy; if given, this is the floor.
+        with_blas: Plays a given number of rounds of one replication in NumPy; if given, this is the floor.
     """
 
     name: str
@@ -41,15 +41,15 @@ class Workload:
     with_blas: Callable[[int], object] | None = None
 
 
-def _evenly_spaced(low: float, high: float, n_arms: int = 10) -> list[float]:
+def _space_evenly(low: float, high: float, n_arms: int = 10) -> list[float]:
     return [float(value) for value in np.linspace(low, high, n_arms)]
 
 
-def _few_and_many_arms(with_arms: Callable[[int], Spec], n_arms: int = 10) -> tuple[Spec, Spec]:
+def _make_few_and_many_arms(with_arms: Callable[[int], Spec], n_arms: int = 10) -> tuple[Spec, Spec]:
     return with_arms(n_arms), with_arms(MANY_ARMS)
 
 
-def _noise(i: int, j: int) -> float:
+def _compute_noise(i: int, j: int) -> float:
     """Return the noise level from arm i to j: the variances are the 100 quantiles of exp(N(0, 1/2)), scattered."""
     return math.exp(0.25 * statistics.NormalDist().inv_cdf((37 * (10 * i + j) % 100 + 0.5) / 100))
 
@@ -57,32 +57,34 @@ def _noise(i: int, j: int) -> float:
 def _side_observations(percent: int) -> Spec:
     """Return an instance of ten arms, each of which observes itself and this percentage of the others."""
     sigma = [
-        [_noise(i, j) if i == j or (53 * (10 * i + j) + 7) % 100 < percent else math.inf for j in range(10)]
+        [_compute_noise(i, j) if i == j or (53 * (10 * i + j) + 7) % 100 < percent else math.inf for j in range(10)]
         for i in range(10)
     ]
-    return environment("gaussian_side_observations", means=_evenly_spaced(0.0, 0.9), sigma=sigma)
+    return environment("gaussian_side_observations", means=_space_evenly(0.0, 0.9), sigma=sigma)
 
 
 def many_features(name: str, what: str, agent_name: str, d: int = 384) -> Workload:
-    """A linear agent on ten arms, for one period between factorisations, beside the NumPy loop of its kind."""
+    """Return the workload of a linear agent on ten arms, for one period between factorisations, with a NumPy floor."""
     disjoint = agent_name == "linucb_disjoint"
-    world = environment("linear", n_arms=10, n_features=d, shared=disjoint)
+    linear_environment = environment("linear", n_arms=10, n_features=d, shared=disjoint)
     loop = partial(with_blas.lin_ts)
     if "ucb" in agent_name:
         loop = partial(with_blas.linucb, disjoint=disjoint)
     what = f"{what}, K = 10, d = {d}"
-    return Workload(name, what, agent(agent_name), world, at_most=(2, 1000), with_blas=partial(loop, d, 10))
+    return Workload(
+        name, what, agent(agent_name), linear_environment, at_most=(2, 1000), with_blas=partial(loop, d, 10)
+    )
 
 
-_GAUSSIAN = _few_and_many_arms(
-    lambda n: environment("gaussian", means=_evenly_spaced(0.0, 0.9, n), sd=_evenly_spaced(0.8, 1.2, n))
+_GAUSSIAN = _make_few_and_many_arms(
+    lambda n: environment("gaussian", means=_space_evenly(0.0, 0.9, n), sd=_space_evenly(0.8, 1.2, n))
 )
-_BERNOULLI = _few_and_many_arms(lambda n: environment("bernoulli", means=_evenly_spaced(0.1, 0.6, n)))
-_LINEAR = _few_and_many_arms(lambda n: environment("linear", n_arms=n, n_features=10))
-_POPULATION = _few_and_many_arms(lambda n: environment("collaborative", n_learners=24, n_bandits=4, n_arms=n), 40)
-_SPARSE = _side_observations(30)  # so that the program has something to solve
+_BERNOULLI = _make_few_and_many_arms(lambda n: environment("bernoulli", means=_space_evenly(0.1, 0.6, n)))
+_LINEAR = _make_few_and_many_arms(lambda n: environment("linear", n_arms=n, n_features=10))
+_POPULATION = _make_few_and_many_arms(lambda n: environment("collaborative", n_learners=24, n_bandits=4, n_arms=n), 40)
+_SPARSE = _side_observations(30)  # so that the LP has something to solve
 _LARGE = environment(
-    "gaussian_side_observations", means=_evenly_spaced(0, 0.9, 200), graph="random", density=0.3, sigma=[0.5, 2]
+    "gaussian_side_observations", means=_space_evenly(0, 0.9, 200), graph="random", density=0.3, sigma=[0.5, 2]
 )
 
 WORKLOADS = (
