@@ -25,7 +25,7 @@ from ..scheduler.declaration import Declaration
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell
 from ..simulation.definitions import Name, definitions_of, specs_of
-from .code_state import NOTEBOOK, CodeState, code_states_of, distinct, read_sources
+from .code_state import NOTEBOOK, CodeState, deduplicate_sources, read_code_states, read_sources
 
 
 @dataclass(frozen=True)
@@ -34,29 +34,29 @@ class PresentCode:
 
     Attributes:
         states: The state of each of the user's agents and environments in an experiment.
-        sources: Their files, the plug-ins, and the file of the study.
+        sources: The files that define them, the plug-ins, and the file of the study.
     """
 
     states: Mapping[Name, CodeState]
     sources: Sequence[Source]
 
     @classmethod
-    def of(cls, experiment: Declaration, apart: IsolatedCall, files: Sequence[Path] = ()) -> PresentCode:
-        """Take the fingerprints, in a process like those that will play. Call it before anything is constructed.
+    def of(cls, experiment: Declaration, call_isolated: IsolatedCall, files: Sequence[Path] = ()) -> PresentCode:
+        """Fingerprint the user's code in a worker process. Call this before any agent or environment is built.
 
         Args:
             experiment: The experiment.
-            apart: Runs user code in another process.
+            call_isolated: Runs user code in another process.
             files: Further files that declare the experiment.
         """
-        states = code_states_of(experiment, apart)
+        states = read_code_states(experiment, call_isolated)
         sources = [source for plugin in plugins() for source in plugin.sources]
         sources += [source for state in states.values() for source in state.sources]
         for file in files:
             sources += read_sources(file.resolve())
-        return cls(states, distinct(sources))
+        return cls(states, deduplicate_sources(sources))
 
-    def entries(self, cells: Sequence[AnyCell]) -> list[dict[str, Any]]:
+    def describe_definitions(self, cells: Sequence[AnyCell]) -> list[dict[str, Any]]:
         """Return the entries ``user_code`` of run.json for cells that this code plays."""
         keys = defaultdict(list)
         for cell in cells if self.states else ():
@@ -74,48 +74,53 @@ class PresentCode:
             if keys[kind, name]
         ]
 
-    def described(self, place: str | Path, known: Sequence[Mapping[str, Any]] = ()) -> list[dict[str, Any]]:
-        """Return the entries ``sources`` of run.json. Files that are all among the ``known`` ones keep their copies."""
+    def describe_sources(self, place: str | Path, known: Sequence[Mapping[str, Any]] = ()) -> list[dict[str, Any]]:
+        """Return the entry ``sources`` of run.json. If all files are ``known``, the existing copies are reused."""
         copies = {(entry["path"], entry["sha256"]): entry["copy"] for entry in known if _is_copy(entry["copy"])}
-        wanted = [(_path_of(source), source.sha256) for source in self.sources]
-        if not set(wanted) <= copies.keys():
-            copies = dict(zip(wanted, _copy_names(self.sources), strict=True))
-        commits = _commits(self.sources)
+        files = [(_get_path(source), source.sha256) for source in self.sources]
+        if not set(files) <= copies.keys():
+            copies = dict(zip(files, _name_copies(self.sources), strict=True))
+
+        commits = _read_commits(self.sources)
         return [
             {
                 "path": path,
-                "from_run": _from_run(path, place),
+                "from_run": _make_relative_to_run(path, place),
                 "sha256": sha256,
                 "copy": copies[path, sha256],
                 "commit": commits.get(source.folder),
             }
-            for source, (path, sha256) in zip(self.sources, wanted, strict=True)
+            for source, (path, sha256) in zip(self.sources, files, strict=True)
         ]
 
     def write_copies(self, folder: RunFolder, facts: Mapping[str, Any]) -> None:
-        """Write the copies that run.json names, as far as they are of this code."""
+        """Write the source copies that run.json lists, except for copies of earlier code."""
         texts = {source.sha256: source.text for source in self.sources}
         for entry in facts.get("sources", ()):
             if entry["sha256"] in texts and _is_copy(entry["copy"]):
                 folder.write(entry["copy"], texts[entry["sha256"]])
 
     def add_to(self, facts: dict[str, Any], folder: RunFolder, cells: Sequence[AnyCell]) -> None:
-        """Record that this code goes on with some cells of a run. Earlier code stays on record for what it has played.
+        """Record that this code resumes some cells of a run. Earlier code stays on record for the cells it played.
 
-        A run of a release that kept no record gets none: nothing is known of its finished replications.
+        A run from a release without code records gets no record: the code of its finished replications is unknown.
         """
         if "sources" not in facts:
             return
+
         logged = {key for key in folder.logged_cells() if folder.listed(key)}
         merged: dict[Any, dict[str, Any]] = {}
         earlier = [entry | {"cells": sorted(logged.intersection(entry["cells"]))} for entry in facts["user_code"]]
-        for entry in [*earlier, *self.entries(cells)]:
+        for entry in [*earlier, *self.describe_definitions(cells)]:
             if entry["cells"]:
-                same = merged.setdefault((entry["kind"], entry["name"], entry["fingerprint"], *entry["sources"]), entry)
-                same["cells"] = sorted({*same["cells"], *entry["cells"]})
-        unused = _hashes(facts["user_code"]) - _hashes(merged.values())
+                merged_entry = merged.setdefault(
+                    (entry["kind"], entry["name"], entry["fingerprint"], *entry["sources"]), entry
+                )
+                merged_entry["cells"] = sorted({*merged_entry["cells"], *entry["cells"]})
+
+        unused = _collect_hashes(facts["user_code"]) - _collect_hashes(merged.values())
         sources = [source for source in facts["sources"] if logged and source["sha256"] not in unused]
-        sources += self.described(folder.place, facts["sources"])
+        sources += self.describe_sources(folder.place, facts["sources"])
         facts["sources"] = list({(source["path"], source["sha256"]): source for source in sources}.values())
         facts["user_code"] = list(merged.values())
         self.write_copies(folder, facts)
@@ -125,20 +130,20 @@ class StoredCode:
     """The record of a run, for comparing with the present code.
 
     Args:
-        facts: The entries of its run.json.
+        facts: The entries of run.json.
     """
 
     def __init__(self, facts: Mapping[str, Any]) -> None:
         self._entries: dict[tuple[str, str, str], list[Mapping[str, Any]]] = defaultdict(list)
-        self._is_search = "tuned" in facts  # which adds cells as it goes: each entry then stands for all
+        self._is_search = "tuned" in facts  # a search adds cells as it goes, so each entry applies to all cells
         for entry in facts.get("user_code", ()):
             for key in [""] if self._is_search else entry["cells"]:
                 self._entries[key, entry["kind"], entry["name"]].append(entry)
 
-    def change(self, cell: AnyCell, present: PresentCode, *, resuming: bool = False) -> str | None:
+    def find_change(self, cell: AnyCell, present: PresentCode, *, resuming: bool = False) -> str | None:
         """Return the reason why other code may have played a cell; None if it was the present code.
 
-        For ``resuming``, it is enough that the present code has played some of the cell: a replay has admitted it.
+        With ``resuming``, the present code need only have played part of the cell: an earlier replay accepted it.
         """
         specs = specs_of(cell)
         registered = [(entry.kind, entry.name) for spec in specs for entry in spec.entries]
@@ -152,28 +157,30 @@ class StoredCode:
                 return f"no record of the code of {name}"
             elif state.fingerprint is None:
                 return f"{name} refers to an object that cannot be compared"
-            elif others := [entry for entry in entries if entry["fingerprint"] != state.fingerprint]:
-                if resuming and len(others) < len(entries):
+            elif differing := [entry for entry in entries if entry["fingerprint"] != state.fingerprint]:
+                if resuming and len(differing) < len(entries):
                     continue
-                then = others[0]["sources"]
-                files = [source.name for source in state.sources if source.folder and source.sha256 not in then]
+                recorded_hashes = differing[0]["sources"]
+                files = [
+                    source.name for source in state.sources if source.folder and source.sha256 not in recorded_hashes
+                ]
                 return f"{', '.join(files) or name} changed"
         return None
 
 
 def copy_sources(source: RunFolder, target: RunFolder) -> None:
-    """Copy the copies of the user's files from one run to another, as far as they are there."""
+    """Copy the stored source files from one run to another, skipping missing files."""
     for entry in source.facts().get("sources", ()):
         if _is_copy(entry["copy"]):
             with suppress(FileNotFoundError):
                 target.write(entry["copy"], source.read(entry["copy"]))
 
 
-def _path_of(source: Source) -> str | None:
+def _get_path(source: Source) -> str | None:
     return None if source.folder == NOTEBOOK else source.path
 
 
-def _from_run(path: str | None, place: str | Path) -> str | None:
+def _make_relative_to_run(path: str | None, place: str | Path) -> str | None:
     """Return the path of a file as seen from a local run folder."""
     if path is None or "://" in str(place):
         return None
@@ -182,8 +189,8 @@ def _from_run(path: str | None, place: str | Path) -> str | None:
     return None
 
 
-def _copy_names(sources: Sequence[Source]) -> list[str]:
-    """Name a new folder for copies, in which files lie side by side as they are imported."""
+def _name_copies(sources: Sequence[Source]) -> list[str]:
+    """Return a path in a new folder for the copy of each source, keeping the layout that imports need."""
     state = hashlib.sha256("".join(source.sha256 for source in sources).encode()).hexdigest()[:8]
     folder = f"sources/{datetime.now(UTC):%Y%m%dT%H%M%SZ}-{state}"
     names: dict[str, None] = {}
@@ -196,26 +203,26 @@ def _copy_names(sources: Sequence[Source]) -> list[str]:
 
 
 def _is_copy(name: str) -> bool:
-    """Whether a name from run.json, which may come from anybody, stays in the folder of copies."""
+    """Return whether an untrusted path from run.json stays inside the folder ``sources``."""
     return name.startswith("sources/") and ".." not in PurePosixPath(name.replace("\\", "/")).parts
 
 
-def _hashes(entries: Iterable[Mapping[str, Any]]) -> set[str]:
+def _collect_hashes(entries: Iterable[Mapping[str, Any]]) -> set[str]:
     return {sha256 for entry in entries for sha256 in entry["sources"]}
 
 
-def _commits(sources: Sequence[Source]) -> dict[str, str | None]:
+def _read_commits(sources: Sequence[Source]) -> dict[str, str | None]:
     """Return the commit of each folder from which files are imported."""
     names = defaultdict(list)
     for source in sources:
         if source.folder != NOTEBOOK:
             names[source.folder].append(source.name.partition("/")[0])
-    return {folder: _commit(Path(folder), set(files)) for folder, files in names.items()}
+    return {folder: _read_commit(Path(folder), set(files)) for folder, files in names.items()}
 
 
-def _commit(folder: Path, files: Collection[str]) -> str | None:
+def _read_commit(folder: Path, files: Collection[str]) -> str | None:
     """Return the commit of a folder, with "-dirty" if some of these files differ from it; None outside of git."""
-    if not any(above.joinpath(".git").exists() for above in (folder, *folder.parents)):
+    if not any(parent.joinpath(".git").exists() for parent in (folder, *folder.parents)):
         return None
 
     def git(*words: str) -> str:

@@ -15,7 +15,7 @@ from typing import cast
 from ..errors import PlayError, PluginError
 from ..io.plugins.files import plugins
 from ..io.plugins.fingerprint import Fingerprint, fingerprint
-from ..io.plugins.sources import Source, is_installed, loaded_modules, local_sources, module_sources
+from ..io.plugins.sources import Source, is_installed, loaded_modules, local_sources, read_module_sources
 from ..registry import Kind, find
 from ..scheduler.declaration import Declaration
 from ..scheduler.isolated_call import IsolatedCall
@@ -30,62 +30,81 @@ class CodeState:
     """The state of one of the user's definitions.
 
     Attributes:
-        fingerprint: Hash of its code; None if that is unknown, so that it never counts as unchanged.
-        sources: The files that define it, with their local imports.
+        fingerprint: Hash of the code; None if unknown, in which case the definition always counts as changed.
+        sources: The files that hold the definition, with their local imports.
     """
 
     fingerprint: str | None
     sources: Sequence[Source]
 
 
-def code_states_of(experiment: Declaration, apart: IsolatedCall) -> dict[Name, CodeState]:
-    """Return the state of each of the user's definitions in an experiment; registered ones as a worker finds them."""
+def read_code_states(experiment: Declaration, call_isolated: IsolatedCall) -> dict[Name, CodeState]:
+    """Return the state of each of the user's definitions in an experiment.
+
+    Registered definitions are fingerprinted in a worker.
+    """
     definitions = definitions_in(list_declared_specs(experiment))
-    prints = {name: fingerprint(found.target) for name, found in definitions.items() if name[0] == CLASS}
-    if registered := [name for name in definitions if name not in prints]:
-        with suppress(PlayError):  # planning says what ends the process
-            prints |= apart("reading the code of agents and environments", _fingerprints, registered)
-    return {name: _state(found.origin, prints.get(name, _UNKNOWN)) for name, found in definitions.items()}
+    fingerprints = {
+        name: fingerprint(definition.target) for name, definition in definitions.items() if name[0] == CLASS
+    }
+    if registered := [name for name in definitions if name not in fingerprints]:
+        with suppress(PlayError):  # planning will report the crash
+            fingerprints |= call_isolated("reading the code of agents and environments", _take_fingerprints, registered)
+    return {
+        name: _build_code_state(definition.origin, fingerprints.get(name, _UNKNOWN))
+        for name, definition in definitions.items()
+    }
 
 
-def modules_unlike_their_files(experiment: Declaration, apart: IsolatedCall) -> list[str]:
-    """Return the user's modules that an experiment needs, and that a worker would not find as they are here.
+def find_diverged_modules(experiment: Declaration, call_isolated: IsolatedCall) -> list[str]:
+    """Return the user's modules that an experiment needs and that differ between this process and a worker.
 
-    A worker imports a module from its file. So it sees an edit before a reload, and no variable that was set from
-    outside.
+    A worker imports a module from its file. So the worker sees edits that were not reloaded here, and misses variables
+    that were set from outside the module.
     """
     definitions = definitions_in(list_declared_specs(experiment)).values()
-    used = {module for found in definitions for module in fingerprint(found.target).modules}
+    used = {module for definition in definitions for module in fingerprint(definition.target).modules}
     modules = [source.module for source in loaded_modules() if source.module in used] if used else []
     if not modules:
         return []
-    there = apart("importing your modules", _module_digests, modules)
-    return [module for module, digest in _module_digests(modules).items() if digest != there[module]]
+
+    worker_digests = call_isolated("importing your modules", _hash_modules, modules)
+    return [module for module, digest in _hash_modules(modules).items() if digest != worker_digests[module]]
 
 
-def _fingerprints(names: Sequence[Name]) -> dict[Name, Fingerprint]:
-    """Take the fingerprints of registered classes, for the other process. An edit may have removed some."""
+def _take_fingerprints(names: Sequence[Name]) -> dict[Name, Fingerprint]:
+    """Fingerprint registered classes in the worker, skipping classes that an edit has removed."""
     entries = {(kind, name): find(cast(Kind, kind), name) for kind, name in names}
     return {name: fingerprint(entry.target) for name, entry in entries.items() if entry is not None}
 
 
-def _module_digests(modules: Sequence[str]) -> dict[str, str | None]:
+def _hash_modules(modules: Sequence[str]) -> dict[str, str | None]:
     return {module: fingerprint(importlib.import_module(module)).digest for module in modules}
 
 
-def _state(origin: str, found: Fingerprint) -> CodeState:
-    """Find the files of a definition. Where a plug-in's has no fingerprint, the hash of all plug-ins stands in."""
-    sources = [source for module in dict.fromkeys([origin, *found.modules]) for source in _sources_of(module)]
-    cells = [cell for file in found.files if (cell := _notebook_cell(file))]
-    digest = found.digest
-    is_plugin = any(origin in (plugin.module, *(each.module for each in plugin.sources)) for plugin in plugins())
+def _build_code_state(origin: str, code_fingerprint: Fingerprint) -> CodeState:
+    """Collect the files and the hash of a definition.
+
+    A plug-in's definition without a fingerprint gets the hash of all plug-ins.
+    """
+    sources = [
+        source
+        for module in dict.fromkeys([origin, *code_fingerprint.modules])
+        for source in _read_module_sources(module)
+    ]
+    cells = [cell for file in code_fingerprint.files if (cell := _read_notebook_cell(file))]
+
+    digest = code_fingerprint.digest
+    is_plugin = any(
+        origin in (plugin.module, *(file_source.module for file_source in plugin.sources)) for plugin in plugins()
+    )
     if digest is None and is_plugin:
         hashes = [source.sha256 for plugin in plugins() for source in plugin.sources]
         digest = hashlib.sha256("".join(sorted(hashes)).encode()).hexdigest()
-    return CodeState(digest, distinct([*sources, *cells]))
+    return CodeState(digest, deduplicate_sources([*sources, *cells]))
 
 
-def _sources_of(module: str) -> Sequence[Source]:
+def _read_module_sources(module: str) -> Sequence[Source]:
     """Return the file of a plug-in, a script or a local module, with its local imports."""
     for plugin in plugins():
         if plugin.module == module:
@@ -96,18 +115,18 @@ def _sources_of(module: str) -> Sequence[Source]:
     if not module or is_installed(module):
         return ()
     with suppress(OSError, PluginError):
-        return module_sources(module)
+        return read_module_sources(module)
     return ()
 
 
 def read_sources(file: Path) -> Sequence[Source]:
-    """Read a file with its local imports; nothing if it cannot be read, as a script from a pipe."""
+    """Read a file with its local imports. An unreadable file, such as a piped script, has no sources."""
     with suppress(OSError, PluginError):
         return local_sources(file)
     return ()
 
 
-def _notebook_cell(file: str) -> Source | None:
+def _read_notebook_cell(file: str) -> Source | None:
     """Return the text of a notebook's cell, which Python keeps for tracebacks; None for a file on disk."""
     text = "" if Path(file).is_file() else "".join(linecache.getlines(file))
     if not text:
@@ -115,6 +134,6 @@ def _notebook_cell(file: str) -> Source | None:
     return Source(NOTEBOOK, f"notebook_cell_{hashlib.sha256(text.encode()).hexdigest()[:8]}.py", text.encode())
 
 
-def distinct(sources: Iterable[Source]) -> list[Source]:
+def deduplicate_sources(sources: Iterable[Source]) -> list[Source]:
     """Return each file once, without compiled extensions."""
     return [source for source in {source.path: source for source in sources}.values() if b"\0" not in source.text]

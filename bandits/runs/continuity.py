@@ -30,7 +30,7 @@ class Continued(NamedTuple):
         cells: Cells that this version declares as they were recorded.
         others: Label of each cell that has changed, and the reason, by key.
         table: The new cells.parquet; rows of changed cells stay as they were.
-        described: Whether cells.parquet was there and whole.
+        described: Whether cells.parquet exists and is undamaged.
     """
 
     cells: Sequence[AnyCell]
@@ -40,40 +40,43 @@ class Continued(NamedTuple):
 
 
 def continued(folder: RunFolder, facts: Mapping[str, Any], plan: Planned) -> Continued:
-    """Compare the cells of a run with those that its declaration comes to here.
+    """Split the cells of a stored run by whether this version still plans them as recorded.
 
     Args:
         folder: The run folder.
-        facts: The entries of its run.json.
+        facts: The entries of run.json.
         plan: The plan of its declaration, made by this version.
 
     Raises:
-        RunFolderError: They differ, and cells.parquet, which would say in what, is lost. Or nothing can be played.
+        RunFolderError: No cell can be played, or cells differ and cells.parquet, which describes them, is lost.
     """
     if not plan.cells and plan.left_out:
         raise RunFolderError(f"{folder.place} cannot be resumed: {plan.left_out[0].reason}")
-    now = {cell.key for cell in plan.cells}
+
+    planned_keys = {cell.key for cell in plan.cells}
     if facts.get("cells_outdated"):  # an update was killed between run.json and cells.parquet
         return Continued(plan.cells, {}, plan.table, described=False)
     try:
         recorded = folder.cells()
     except RunFolderError as error:
-        if folder.logged_cells() - now:
+        if folder.logged_cells() - planned_keys:
             raise RunFolderError(f"{error}, but only with {begun_by(facts)}, which started the run") from error
         return Continued(plan.cells, {}, plan.table, described=False)
+
     rows = {row["cell"]: row for row in recorded.to_pylist()}
     reasons = {(pair.environment, pair.agent): pair.reason for pair in plan.left_out}
-    by_default = (
+    default_reason = (
         f"it has changed since {begun_by(facts)}, which started the run: resume with that version, or start a new run"
     )
     others = {}
     for key, row in rows.items():
-        if key not in now and row.get("kind") != "training":
+        if key not in planned_keys and row.get("kind") != "training":
             names = [row[kind] for kind in ("agent", "trial", "environment") if kind in row]
-            others[key] = " on ".join(names), reasons.get((row.get("environment", ""), names[0]), by_default)
+            others[key] = " on ".join(names), reasons.get((row.get("environment", ""), names[0]), default_reason)
+
     unchanged = plan.table.filter(pa.array([key in rows for key in plan.table["cell"].to_pylist()], pa.bool_()))
-    rest = recorded.filter(pa.array([key not in now for key in rows], pa.bool_()))
-    table = pa.concat_tables([unchanged, rest], promote_options="default")
+    changed_rows = recorded.filter(pa.array([key not in planned_keys for key in rows], pa.bool_()))
+    table = pa.concat_tables([unchanged, changed_rows], promote_options="default")
     return Continued([cell for cell in plan.cells if cell.key in rows], others, table, described=True)
 
 
@@ -85,16 +88,16 @@ def changed(
     apart: IsolatedCall,
     code: PresentCode | None = None,
 ) -> dict[str, tuple[str, str]]:
-    """Find the half-finished cells that cannot go on, because their further replications would not fit the others.
+    """Find the half-finished cells whose new replications would be inconsistent with their stored replications.
 
-    A cell whose code and inputs are as recorded goes on, and one with new data does not. After any other change, such
-    as the repair of a failure, a replay decides.
+    A cell whose code and inputs are as recorded can be resumed, and a cell with new data cannot. After any other
+    change, such as the repair of a failure, a replay decides.
 
     Args:
         folder: The run folder.
-        facts: The entries of its run.json.
-        jobs: The jobs of its cells.
-        progress: Is told of a replay.
+        facts: The entries of run.json.
+        jobs: The jobs of the run's cells.
+        progress: Gets a message before a replay.
         apart: Runs user code in another process.
         code: The user's code as it is now, if that is known already.
 
@@ -117,14 +120,14 @@ def changed(
 def check_sample(
     folder: RunFolder, facts: Mapping[str, Any], jobs: Sequence[Job], settings: Settings, progress: Progress
 ) -> None:
-    """Refuse to go on with a search whose further trials could not be ranked with the finished ones.
+    """Refuse to resume a search whose new trials would not be comparable with its finished trials.
 
     Args:
         folder: The run folder.
-        facts: The entries of its run.json.
-        jobs: The jobs of finished cells that stand for all in a replay, which is needed as for `changed`.
+        facts: The entries of run.json.
+        jobs: A sample of the finished jobs, replayed under the same conditions as in `changed`.
         settings: The time limit of a replay.
-        progress: Is told of a replay.
+        progress: Gets a message before a replay.
 
     Raises:
         RunFolderError: The data of any trial have changed, or a replay gives other results.
@@ -132,8 +135,10 @@ def check_sample(
     change = find_change(list_run_inputs(folder))
     reason = change.reason if change and change.is_new_data else None
     if reason is None:
-        with IsolatedCall.of(settings, progress) as apart:
-            check = StalenessCheck(folder, facts, PresentCode.of(read_declaration(facts["experiment"]), apart), apart)
+        with IsolatedCall.of(settings, progress) as call_isolated:
+            check = StalenessCheck(
+                folder, facts, PresentCode.of(read_declaration(facts["experiment"]), call_isolated), call_isolated
+            )
             reason = next((why for _, why in check.find_discontinued(jobs, progress)), None)
     if reason is not None:
         raise RunFolderError(
@@ -143,17 +148,17 @@ def check_sample(
 
 
 def lacking(folder: RunFolder, others: Mapping[str, tuple[str, str]], replications: int) -> list[Failure]:
-    """A failure for each cell that cannot go on and is not complete.
+    """Return a failure for each incomplete cell that cannot be resumed.
 
     Args:
         folder: The run folder.
-        others: Label and reason of the cells that cannot go on, by key.
+        others: Label and reason of the cells that cannot be resumed, by key.
         replications: Replications of a complete cell.
     """
     failures = []
-    for key, (label, why) in others.items():
+    for key, (label, reason) in others.items():
         if missing := missing_ranges(replications, folder.unopened_parts(key)):
             first = missing[0][0]
             last = sum(missing[-1]) - 1
-            failures.append(Failure(key, label, first, last - first + 1, f"replications {first}-{last}: {why}"))
+            failures.append(Failure(key, label, first, last - first + 1, f"replications {first}-{last}: {reason}"))
     return failures

@@ -24,13 +24,13 @@ from ..simulation.cell import Cell
 from ..text.wording import file_size
 from .declarations import planned
 
-MOST_MEASURED = 100  # cells; of more, some of each agent and environment stand for the others
+MOST_MEASURED = 100  # cells; in a larger run, a sample of each agent and environment is measured
 PATIENCE_S = 30.0  # for all cells together, and no more than a second for one
 START_S = 1.0  # to load the program and its compiled code
-TORCH_S = 3.0  # more, where it is a neural run
+TORCH_S = 3.0  # additional start-up time of a neural run
 CELL_S = 0.003  # to plan a cell, and to write its file
-FILE_BYTES = 1800  # of a file of the log, beside its rows
-ROW_BYTES = 5  # of a log of regret and reward, as it is on the disk
+FILE_BYTES = 1800  # overhead of a log file
+ROW_BYTES = 5  # on disk, in a log of regret and reward
 
 
 @dataclass(frozen=True)
@@ -39,9 +39,9 @@ class Costs:
 
     Attributes:
         cells: Number of cells.
-        measured: Number of those that were played for a moment.
+        measured: Number of cells that were timed.
         replications: Replications of all cells together.
-        core_seconds: Time of one core for all, with the start of the program.
+        core_seconds: Time of the whole run on one core, including start-up.
         wall_s: Time on ``workers`` cores.
         workers: Processes that play.
         tasks: Pieces that the work is cut into; each writes a file.
@@ -67,13 +67,13 @@ def predict(
 ) -> Costs:
     """Estimate the cost of calling `start` with the same arguments. Nothing is written.
 
-    Of a neural experiment, real batches are run. Models that these need are trained and stay in the cache, so their
-    training is not part of the costs.
+    For a neural experiment, real batches are run. Models that the batches need are trained and stay in the cache, so
+    their training is not part of the costs.
 
     Args:
         experiment: The experiment.
         settings: Backend and workers of the run.
-        progress: Is told of each measured cell; by default nothing is shown.
+        progress: Gets a message for each measured cell; by default nothing is shown.
         batch: Replications per batch.
         missing: For an update, the number of replications that each cell has to play, by key.
 
@@ -86,25 +86,29 @@ def predict(
     settings = settings or Settings()
     progress = progress or SilentProgress()
     neural = experiment.horizon is None
-    measure = measure_trials if neural else _measure
-    with IsolatedCall.of(settings, progress) as apart:
-        jobs = experiment.jobs(planned(experiment, apart).cells, settings, batch)
+    measure = measure_trials if neural else _measure_simulations
+
+    with IsolatedCall.of(settings, progress) as call_isolated:
+        jobs = experiment.jobs(planned(experiment, call_isolated).cells, settings, batch)
         jobs = [job for job in jobs if missing is None or missing[job.key]]
-        estimates, measured = measure(jobs, apart, progress)
+        estimates, measured = measure(jobs, call_isolated, progress)
     estimates = _measure_short_kinds_once(jobs, estimates)
+
     work = [(job, settings.share_of(job.cell), estimates[i]) for i, job in enumerate(jobs)]
     if missing is not None:
         work = [(job, share[-missing[job.key] :], estimate) for job, share, estimate in work]
     seconds = sum(CELL_S + estimate.once + len(share) * estimate.seconds for _, share, estimate in work)
+
     serial = choose_backend(settings, seconds) == "serial"
-    gpus = len(set(slots_of(max(job.gpus for job in jobs))))  # processes that share one take turns
+    gpus = len(set(slots_of(max(job.gpus for job in jobs))))  # processes that share a GPU take turns
     workers = 1 if serial else min(settings.worker_count, gpus or settings.worker_count)
-    tasks, longest = _tasks(work, seconds, workers)
+    tasks, longest = _predict_tasks(work, seconds, workers)
     warm_ups = [estimate.warm_up for estimate in measured]  # in each process that plays the environment or trial
     seconds += sum(warm_ups) * min(workers, math.ceil(tasks / len(getattr(experiment, "environments", jobs[:1]))))
     longest += max(warm_ups)
+
     start = START_S + TORCH_S if neural else START_S
-    playing_s = seconds if serial else _wall(seconds, longest, workers)
+    playing_s = seconds if serial else _predict_wall_time(seconds, longest, workers)
     return Costs(
         cells=len(jobs),
         measured=len(measured),
@@ -117,38 +121,42 @@ def predict(
     )
 
 
-def _measure(jobs: Sequence[Any], apart: IsolatedCall, progress: Progress) -> tuple[list[Estimate], list[Estimate]]:
-    """Play some rounds of simulations. Return an estimate for each job, and those of them that were measured."""
+def _measure_simulations(
+    jobs: Sequence[Any], call_isolated: IsolatedCall, progress: Progress
+) -> tuple[list[Estimate], list[Estimate]]:
+    """Time some rounds of simulations. Return an estimate for each job, and the estimates that were measured."""
     groups = grouped(range(len(jobs)), lambda i: (jobs[i].cell.agent.name, jobs[i].cell.environment.name))
-    chosen = _to_measure(groups, len(jobs))
+    chosen = _choose_cells_to_measure(groups, len(jobs))
     patience = min(1.0, PATIENCE_S / len(chosen))
+
     estimates = dict[int, Estimate]()
     for i in chosen:
-        estimates[i] = apart(f"measuring {jobs[i].label}", jobs[i].estimate, patience)
+        estimates[i] = call_isolated(f"measuring {jobs[i].label}", jobs[i].estimate, patience)
         progress.say(f"[{len(estimates)}/{len(chosen)}] measured {jobs[i].label}")
+
     for group in groups.values():
-        usual = _mean([estimates[i] for i in group if i in estimates])
-        estimates |= {i: usual for i in group if i not in estimates}
+        group_mean = _average_estimates([estimates[i] for i in group if i in estimates])
+        estimates |= {i: group_mean for i in group if i not in estimates}
     return [estimates[i] for i in range(len(jobs))], [estimates[i] for i in chosen]
 
 
 def _measure_short_kinds_once(jobs: Sequence[Job], estimates: Sequence[Estimate]) -> list[Estimate]:
-    """Take off the time of measuring a job if a short one of its kind comes before it, as `TaskQueue` does."""
+    """Drop the profiling time of each job that follows a short job of the same kind, as `TaskQueue` does."""
     short_kinds: set[str] = set()
-    kept = []
+    adjusted = []
     for job, estimate in zip(jobs, estimates, strict=True):
-        kept.append(replace(estimate, once=0.0) if job.kind in short_kinds else estimate)
+        adjusted.append(replace(estimate, once=0.0) if job.kind in short_kinds else estimate)
         if estimate.seconds * job.replications < SHORT_SECONDS:
             short_kinds.add(job.kind)
-    return kept
+    return adjusted
 
 
-def _tasks(work: Sequence[tuple[Job, range, Estimate]], left: float, workers: int) -> tuple[int, float]:
+def _predict_tasks(work: Sequence[tuple[Job, range, Estimate]], remaining_s: float, workers: int) -> tuple[int, float]:
     """Cut the work as the scheduler would. Return the number of tasks, and the seconds of the longest.
 
     Args:
         work: Each job, with the replications to play and their estimate.
-        left: Core seconds of all of it.
+        remaining_s: Core seconds of all the work.
         workers: Processes that play.
     """
     tasks, longest = 0, 0.0
@@ -158,38 +166,42 @@ def _tasks(work: Sequence[tuple[Job, range, Estimate]], left: float, workers: in
             tasks += 1
             longest = max(longest, len(share[: estimate.grain]) * estimate.seconds)
             share = share[estimate.grain :]
-        target = task_seconds(left - seconds / 2, workers)
+
+        target = task_seconds(remaining_s - seconds / 2, workers)
         if share:
             for task in cut(job, share.start, len(share), estimate, target):
                 tasks += 1
                 longest = max(longest, estimate.once + task.count * estimate.seconds)
-        left -= estimate.once + seconds
+        remaining_s -= estimate.once + seconds
     return tasks, longest
 
 
-def _wall(seconds: float, longest: float, workers: int) -> float:
-    """Time on several cores. Tasks of a long horizon cannot be cut small enough for any number of them.
+def _predict_wall_time(seconds: float, longest: float, workers: int) -> float:
+    """Predict the wall time on several cores, given that the longest task cannot be split.
 
-    It is at least that of an even share, and of the longest task. At most, that task begins when the others are all
-    but done. These bounds differ by less than a factor of 2, so their geometric mean is right within 1.42.
+    The lower bound is the larger of an even share of the work and the longest task. The upper bound is reached if the
+    longest task starts last. The bounds differ by less than a factor of 2, so their geometric mean is right within a
+    factor of 1.42.
     """
     return math.sqrt(max(seconds / workers, longest) * ((seconds - longest) / workers + longest))
 
 
-def _to_measure(groups: Mapping[Any, Sequence[int]], cells: int) -> list[int]:
-    """Indices of the cells to measure: all, or evenly spaced ones of each group."""
-    each = cells if cells <= MOST_MEASURED else max(1, MOST_MEASURED // len(groups))
-    return [i for group in groups.values() for i in group[:: -(-len(group) // each)]]
+def _choose_cells_to_measure(groups: Mapping[Any, Sequence[int]], cells: int) -> list[int]:
+    """Return the indices of the cells to measure: all cells, or an evenly spaced sample of each group."""
+    per_group = cells if cells <= MOST_MEASURED else max(1, MOST_MEASURED // len(groups))
+    return [i for group in groups.values() for i in group[:: -(-len(group) // per_group)]]
 
 
-def _mean(estimates: Sequence[Estimate]) -> Estimate:
+def _average_estimates(estimates: Sequence[Estimate]) -> Estimate:
     """Average the measured estimates of a group, for its cells that were not measured."""
-    seconds, once, size = (fmean(getattr(each, name) for each in estimates) for name in ("seconds", "once", "size"))
+    seconds, once, size = (
+        fmean(getattr(estimate, name) for estimate in estimates) for name in ("seconds", "once", "size")
+    )
     return replace(estimates[0], seconds=seconds, once=once, size=size)
 
 
 def check_room(cells: Sequence[object], settings: Settings, out: str | Path | None) -> None:
-    """Refuse a run whose log would need twice the room that there is on this machine's disk.
+    """Refuse a run whose log would need twice the free space of the local disk.
 
     Args:
         cells: The cells of the run.
@@ -197,15 +209,20 @@ def check_room(cells: Sequence[object], settings: Settings, out: str | Path | No
         out: Run folder or URI; None for one in ``results``.
 
     Raises:
-        UsageError: It would.
+        UsageError: The log is too large.
     """
     if "://" in str(out):
         return
-    played = [cell for cell in cells if isinstance(cell, Cell)]  # neural runs log little
-    rows = sum(len(settings.share_of(cell)) // cell.block * len(cell.checkpoints) for cell in played)
+
+    simulations = [cell for cell in cells if isinstance(cell, Cell)]  # neural runs log little
+    rows = sum(len(settings.share_of(cell)) // cell.block * len(cell.checkpoints) for cell in simulations)
     path = Path(out or "results").absolute()
     nearest = next((folder for folder in (path, *path.parents) if folder.is_dir()), None)
-    if nearest is None or rows * ROW_BYTES < 2 * (free := shutil.disk_usage(nearest).free):
+    if nearest is None:
+        return
+
+    free = shutil.disk_usage(nearest).free
+    if rows * ROW_BYTES < 2 * free:
         return
     raise UsageError(
         f"the log would take about {file_size(rows * ROW_BYTES)}, and {nearest} has room for {file_size(free)}: use "

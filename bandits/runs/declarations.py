@@ -31,7 +31,7 @@ class Planned:
     """The plan of an experiment.
 
     Attributes:
-        cells: Its cells.
+        cells: The cells to play.
         left_out: Pairs that an agent declines.
         table: The content of cells.parquet.
     """
@@ -44,35 +44,34 @@ class Planned:
 def planned(experiment: Declaration, apart: IsolatedCall, *, lenient: bool = False, workers: int = 1) -> Planned:
     """Plan an experiment, which constructs its agents and environments.
 
-    An agent whose constructor ends or blocks its process is planned all the same: it costs its own cells only, which
-    fail as they are played.
+    An agent whose constructor crashes or hangs is still planned. Only that agent's cells fail, when they are played.
 
     Args:
         experiment: The experiment.
         apart: Runs user code in another process.
-        lenient: Whether other errors cost only their own cells, too, which are then left out.
+        lenient: Whether to leave out the cells that have other errors, instead of raising.
         workers: Processes that will share this machine's memory.
 
     Raises:
-        UsageError: It cannot be run.
+        UsageError: The experiment cannot be run.
         PlayError: Another constructor ended its process, or takes too long.
     """
-    what = "constructing agents and environments"
+    activity = "constructing agents and environments"
     try:
-        cells, left_out, description = apart(what, _plan, experiment, lenient, workers)
+        cells, left_out, description = apart(activity, _plan_in_worker, experiment, lenient, workers)
     except PlayError:
         agents = getattr(experiment, "agents", ())
-        broken = [spec.full_label for spec in agents if _breaks(experiment.replace(agents=[spec]), apart)]
+        broken = [spec.full_label for spec in agents if _crashes_worker(experiment.replace(agents=[spec]), apart)]
         if len(broken) == len(agents):  # then the environment is to blame, or nothing is left to play
             raise
-        cells, left_out, description = apart(what, _plan, experiment, lenient, workers, broken)
+        cells, left_out, description = apart(activity, _plan_in_worker, experiment, lenient, workers, broken)
     return Planned(cells, left_out, pa.Table.from_pylist(*description))  # made here: it imports pandas
 
 
-def _breaks(experiment: Declaration, apart: IsolatedCall) -> bool:
-    """Whether constructing what it declares ends or blocks a process."""
+def _crashes_worker(experiment: Declaration, call_isolated: IsolatedCall) -> bool:
+    """Return whether constructing the experiment's agents and environments crashes or hangs a worker."""
     try:
-        apart("constructing agents one by one", _plan, experiment)
+        call_isolated("constructing agents one by one", _plan_in_worker, experiment)
     except PlayError:
         return True
     except UsageError:
@@ -80,8 +79,10 @@ def _breaks(experiment: Declaration, apart: IsolatedCall) -> bool:
     return False
 
 
-def _plan(experiment: Any, lenient: bool = False, workers: int = 1, unbuilt: Sequence[str] = ()) -> tuple[Any, ...]:
-    """Plan and describe in one call, for the other process. ``unbuilt`` names the agents that are not to be built."""
+def _plan_in_worker(
+    experiment: Any, lenient: bool = False, workers: int = 1, unbuilt: Sequence[str] = ()
+) -> tuple[Any, ...]:
+    """Return the cells, the pairs left out, and the cells' description. Agents in ``unbuilt`` are not constructed."""
     if unbuilt:  # neural experiments have no such argument
         cells, left_out = experiment.plan(unbuilt, lenient=lenient, workers=workers)
     else:
@@ -101,6 +102,7 @@ def read_declaration(data: Mapping[str, Any]) -> Declaration:
             f"this run is a search over {data['objective']}, which is never run from a folder: to continue it, repeat "
             "its command with the same --out"
         )
+
     if data.get("kind") == "neural":
         from ..neural.experiment import NeuralExperiment
 
@@ -122,10 +124,11 @@ def reopen(place: str | Path, progress: Progress | None = None) -> tuple[RunFold
     for line in load_plugins_of(facts, folder.place):
         if progress is not None:
             progress.say(line)
+
     try:
         _add_defaults(facts["experiment"], folder)
         release = facts["versions"].get("bandits", __version__)
-        experiment = _in_stored_versions(read_declaration(facts["experiment"]), folder, release)
+        experiment = _restore_versions(read_declaration(facts["experiment"]), folder, release)
     except (KeyError, TypeError, AttributeError) as error:
         raise RunFolderError(f"{place}/run.json has no valid experiment declaration: {in_one_line(error)}") from error
     except BadParameter as error:
@@ -135,7 +138,9 @@ def reopen(place: str | Path, progress: Progress | None = None) -> tuple[RunFold
         raise RunFolderError(
             f"{place} was last written by bandits {latest}, and this is {__version__}: {error}. Use that version"
         ) from error
-    if facts.get("streams") != (current := experiment.stream_version):
+
+    current = experiment.stream_version
+    if facts.get("streams") != current:
         raise RunFolderError(
             f"{place} was written with random streams of version {facts.get('streams')}, and bandits {__version__} has "
             f"version {current}: use {begun_by(facts)}"
@@ -144,59 +149,63 @@ def reopen(place: str | Path, progress: Progress | None = None) -> tuple[RunFold
 
 
 def begun_by(facts: Mapping[str, Any]) -> str:
-    """The version that began a run; its commit, too, if that alone tells it from this one."""
+    """Name the version that started a run, with the commit if the version number equals the present number."""
     version = facts["versions"].get("bandits", "of the time")
     if version == __version__ and facts.get("commit"):
         return f"bandits {version}, commit {facts['commit']}"
     return f"bandits {version}"
 
 
-def _in_stored_versions(experiment: Any, folder: RunFolder, release: str) -> Declaration:
-    """Give agents and environments the former version that their stored cells have. Only the keys of these tell it."""
+def _restore_versions(experiment: Any, folder: RunFolder, release: str) -> Declaration:
+    """Pin agents and environments to the versions of the stored cells, found by matching the cells' keys."""
     kinds = {
-        kind: [_versions(spec, release) for spec in getattr(experiment, kind, ())]
+        kind: [_list_candidate_versions(spec, release) for spec in getattr(experiment, kind, ())]
         for kind in ("environments", "agents")
     }
     pairs = [pair for pair in product(*kinds.values()) if max(map(len, pair)) > 1]
     if not pairs:
         return cast(Declaration, experiment)
+
     from ..simulation.cell import Cell
 
     try:
         keys = set(folder.cells()["cell"].to_pylist())
     except RunFolderError:
         keys = folder.logged_cells()
+
     shared = experiment.seed, experiment.recorded_rounds, experiment.replications, experiment.extras
     for environments, agents in pairs:
         for environment, agent in product(environments, agents):
-            with suppress(UsageError):  # whoever plays it says what is wrong
+            with suppress(UsageError):  # planning will report the error
                 if Cell(environment, agent, *shared, experiment.shuffle_arms, experiment.block).key in keys:
                     environments[:], agents[:] = [environment], [agent]
                     break
+
     stored = {kind: [versions[0] for versions in specs] for kind, specs in kinds.items()}
     return cast(Declaration, experiment.replace(**stored))
 
 
-def _versions(spec: Spec, release: str) -> list[Spec]:
-    """Return the specification in each version that a run may have stored, that of the run's release first.
+def _list_candidate_versions(spec: Spec, release: str) -> list[Spec]:
+    """Return the specification in each version that a run may have stored, starting with the run's own release.
 
     The order decides between versions that share a key.
     """
     if (entry := find(spec.kind, spec.name)) is None:
         return [spec]
+
     release = spec.release or release
     candidates = [spec]
     if spec.version is None:
         candidates += [replace(spec, version=version) for version in sorted(former_versions(entry.target))]
 
-    with suppress(UsageError):  # whoever plays it says what is wrong
+    with suppress(UsageError):  # planning will report the error
         version = find_version(entry, release) if spec.version is None else spec.version
-        then = replace(spec, release=release, version=version)
-        if not versions_differ(entry, then.parameters):
+        as_released = replace(spec, release=release, version=version)
+        if not versions_differ(entry, as_released.parameters):
             return [spec]
-        if spec.release or then.entries != spec.entries:
-            candidates = [then, replace(then, former_key=True), *candidates]
-        if spec.release:  # as a rule, a pinned declaration says all
+        if spec.release or as_released.entries != spec.entries:
+            candidates = [as_released, replace(as_released, former_key=True), *candidates]
+        if spec.release:  # as a rule, a pinned declaration is complete
             candidates.insert(0, spec)
     return candidates
 
@@ -207,14 +216,16 @@ def _add_defaults(declared: dict[str, Any], folder: RunFolder) -> None:
         "environments": "environment", "agents": "agent", "trials": "trial", "against": "trial", "about": "trial",
     }  # fmt: skip  # a table
     entries = [(kind, entry) for name, kind in lists.items() for entry in declared.get(name, ())]
-    lacking = [(kind, entry) for kind, entry in entries if "defaults" not in entry]
-    if not lacking:
+    incomplete = [(kind, entry) for kind, entry in entries if "defaults" not in entry]
+    if not incomplete:
         return
+
     try:
         rows = folder.cells().to_pylist()
-    except RunFolderError:  # then they are those of today
+    except RunFolderError:  # today's defaults apply
         return
-    for kind, entry in lacking:
+
+    for kind, entry in incomplete:
         spec = Spec.from_json(kind, entry)
         column = "parameters" if kind == "trial" else f"{kind}_parameters"
         for row in rows:

@@ -28,7 +28,7 @@ from .run import Run
 from .update import Request, check_updatable, update
 
 _TUNING_SEED_BIT = 2**63  # flipped in the seed; seed + 1 would tune on the reported data of the user's next seed
-_LEAST_FOR_AN_EDGE = 3  # values of a parameter: of two, the better one is always at the edge
+_MIN_VALUES_FOR_EDGE = 3  # values of a parameter: of two, the better one is always at the edge
 
 
 @dataclass(frozen=True)
@@ -60,12 +60,12 @@ class Tuning:
         )
 
     def experiment_for(self, study: Experiment) -> Experiment:
-        """Return the experiment that compares the settings. Agents with a single one need not play in it.
+        """Return the experiment that compares the settings. Agents with a single setting are left out.
 
         Raises:
             BadParameter: There is nothing to choose, or the tuning instances are not held out.
         """
-        candidates = [spec for settings in settings_by_agent(study) if len(settings) > 1 for spec in settings]
+        candidates = [spec for settings in group_settings_by_agent(study) if len(settings) > 1 for spec in settings]
         if not candidates:
             raise BadParameter(
                 f"nothing to tune: every agent of '{study.name}' has one setting. Give several with a sweep, such as "
@@ -76,8 +76,9 @@ class Tuning:
                 f"{stopping[0].name} identifies the best arm, so regret does not rank its settings: name a column, as "
                 "in 'bandits tune FILE --metric wrong'"
             )
+
         replications = study.replications if self.replications is None else self.replications
-        return self._on_instances(study).replace(
+        return self._replace_instances(study).replace(
             agents=candidates,
             seed=study.seed ^ _TUNING_SEED_BIT,
             replications=replications,
@@ -88,21 +89,22 @@ class Tuning:
             figures=None,
         )
 
-    def _on_instances(self, study: Experiment) -> Experiment:
-        """Replace the instances of a study by those for tuning."""
+    def _replace_instances(self, study: Experiment) -> Experiment:
+        """Replace the instances of a study by the tuning instances."""
         swept = study
         names = set()
         for target, values in (self.instances or {}).items():
-            names |= {each.strip().partition(".")[0] for each in target.split(",")}
+            names |= {parameter.strip().partition(".")[0] for parameter in target.split(",")}
             if agents := names & {spec.name for spec in study.agents}:
                 raise BadParameter(
                     f"tuning instances differ in a parameter of an environment, but {min(agents)} is an agent: sweep "
                     f"{target}, and tune on a number of replications, as in --tune 50"
                 )
             swept = swept.sweep(target, values)
-        reported = {_identity(spec) for spec in study.environments}
+
+        reported = {_hash_spec(spec) for spec in study.environments}
         for spec in swept.environments:
-            if any(layer.name in names for layer in spec.layers) and _identity(spec) in reported:
+            if any(layer.name in names for layer in spec.layers) and _hash_spec(spec) in reported:
                 raise BadParameter(
                     f"{spec.label} is among the tuning instances and the reported ones: use other values"
                 )
@@ -110,7 +112,7 @@ class Tuning:
 
 
 def tune_and_run(study: Experiment, tuning: Tuning, out: str | Path | None, request: Request) -> Run:
-    """Choose each agent's best setting, and run the study with these. Both runs keep what is still right.
+    """Choose each agent's best setting, and run the study with these settings. Both runs reuse valid results.
 
     Returns:
         The run of the chosen settings; or the tuning run, if that has failed or was interrupted.
@@ -119,35 +121,38 @@ def tune_and_run(study: Experiment, tuning: Tuning, out: str | Path | None, requ
         UsageError: The study cannot be tuned, or the folder holds something else.
     """
     stop_workers_here()
-    trial = tuning.experiment_for(study)
+    tuning_experiment = tuning.experiment_for(study)
     for spec in (*study.agents, *study.environments):
         _ = spec.parameters  # a mistake in an agent that is not tuned shows now, not after the tuning
     folder = RunFolder.reserve(study.name) if out is None else RunFolder(out)
     check_updatable(folder)
+
     prefixed = replace(request, say=lambda line: request.say(f"tuning: {line}"))
-    tuned = update(trial, folder.below(TUNING).place, prefixed, role="tuning")
-    if tuned.failures or tuned.interrupted:
-        return replace(tuned, tunes=folder.place)
-    log = load_regret(tuned.place)
-    metric = _metric(log, tuning.metric)
-    costs = _costs(log, tuned.cells, metric)  # type: ignore[arg-type]  # the cells of a simulation
-    groups = settings_by_agent(study)
-    chosen = [_best(settings, costs, metric) for settings in groups]
+    tuning_run = update(tuning_experiment, folder.below(TUNING).place, prefixed, role="tuning")
+    if tuning_run.failures or tuning_run.interrupted:
+        return replace(tuning_run, tunes=folder.place)
+
+    log = load_regret(tuning_run.place)
+    metric = _choose_metric(log, tuning.metric)
+    costs = _compute_costs(log, tuning_run.cells, metric)  # type: ignore[arg-type]  # the cells of a simulation
+    groups = group_settings_by_agent(study)
+    chosen = [_choose_best_setting(settings, costs, metric) for settings in groups]
     record = {
         "metric": metric,
-        "replications": trial.replications,
-        "environments": len(trial.environments),
+        "replications": tuning_experiment.replications,
+        "environments": len(tuning_experiment.environments),
         "other_instances": bool(tuning.instances),
         "agents": [
-            {"chosen": best.label, "settings": len(settings), "at_edge": _at_edge(best, settings)}
+            {"chosen": best.label, "settings": len(settings), "at_edge": _find_edge_parameters(best, settings)}
             for best, settings in zip(chosen, groups, strict=True)
         ],
     }
+
     run = update(study.replace(agents=chosen), folder.place, request, tuning=record)
-    return replace(run, wall_s=run.wall_s + tuned.wall_s)
+    return replace(run, wall_s=run.wall_s + tuning_run.wall_s)
 
 
-def settings_by_agent(study: Experiment) -> list[list[Spec]]:
+def group_settings_by_agent(study: Experiment) -> list[list[Spec]]:
     """Group the agents of a study that differ in their parameters only. Titles and groups tell agents apart."""
     groups: dict[Hashable, list[Spec]] = {}
     for spec in study.agents:
@@ -157,11 +162,11 @@ def settings_by_agent(study: Experiment) -> list[list[Spec]]:
     return list(groups.values())
 
 
-def _identity(spec: Spec) -> str:
+def _hash_spec(spec: Spec) -> str:
     return key_of({spec.kind: spec.identity})
 
 
-def _metric(log: Log, asked: str | None) -> str:
+def _choose_metric(log: Log, asked: str | None) -> str:
     """Return the column that ranks the settings."""
     leading = {part.column() for part in log.by_metric()}
     if asked is None and len(leading) > 1:
@@ -172,43 +177,46 @@ def _metric(log: Log, asked: str | None) -> str:
     return asked or leading.pop()
 
 
-def _costs(log: Log, cells: Sequence[Cell], metric: str) -> dict[str, dict[str, float]]:
+def _compute_costs(log: Log, cells: Sequence[Cell], metric: str) -> dict[str, dict[str, float]]:
     """Return the mean of the metric at the horizon, negated if more is better: by setting, then by environment."""
     stored = {info.cell: info for info in log.cells}
     costs: dict[str, dict[str, float]] = {}
     for cell in cells:
         values = log.values(stored[cell.key], metric, cell.horizon)[1]
         mean = float(values.mean()) if values.size else math.nan
-        costs.setdefault(_identity(cell.agent), {})[_identity(cell.environment)] = cost_sign(metric) * mean
+        costs.setdefault(_hash_spec(cell.agent), {})[_hash_spec(cell.environment)] = cost_sign(metric) * mean
     return costs
 
 
-def _best(settings: Sequence[Spec], costs: Mapping[str, Mapping[str, float]], metric: str) -> Spec:
-    """Return the setting with the least mean cost over the environments; the first of equal ones."""
+def _choose_best_setting(settings: Sequence[Spec], costs: Mapping[str, Mapping[str, float]], metric: str) -> Spec:
+    """Return the setting with the least mean cost over the environments. Ties go to the first setting."""
     if len(settings) == 1:
         return settings[0]
-    own = [costs.get(_identity(spec), {}) for spec in settings]
-    environments = set[str]().union(*own)
+
+    setting_costs = [costs.get(_hash_spec(spec), {}) for spec in settings]
+    environments = set[str]().union(*setting_costs)
     if not environments:  # the run says why it is left out
         return settings[0]
-    complete = {i: fmean(cost.values()) for i, cost in enumerate(own) if cost.keys() == environments}
+
+    complete = {i: fmean(cost.values()) for i, cost in enumerate(setting_costs) if cost.keys() == environments}
     if not complete:
         raise BadParameter(
             f"no setting of {settings[0].name} plays all of its environments, so none can be chosen: do not sweep it "
             "jointly with an environment, or give each environment its own agents with in_group"
         )
+
     finite = {i: mean for i, mean in complete.items() if math.isfinite(mean)}
     if not finite:
         raise NotLogged(f"no setting of {settings[0].name} has a finite mean of {metric}: tune by another column")
     return settings[min(finite, key=finite.__getitem__)]
 
 
-def _at_edge(best: Spec, settings: Sequence[Spec]) -> list[str]:
+def _find_edge_parameters(best: Spec, settings: Sequence[Spec]) -> list[str]:
     """Return the numeric parameters whose best value is the least or the largest that was tried."""
     edges = []
     for name, value in best.parameters.items():
         tried: list[Any] = [spec.parameters.get(name) for spec in settings]
-        is_numeric = all(isinstance(each, int | float) for each in tried)
-        if is_numeric and len(set(tried)) >= _LEAST_FOR_AN_EDGE and value in (min(tried), max(tried)):
+        is_numeric = all(isinstance(candidate, int | float) for candidate in tried)
+        if is_numeric and len(set(tried)) >= _MIN_VALUES_FOR_EDGE and value in (min(tried), max(tried)):
             edges.append(name)
     return edges

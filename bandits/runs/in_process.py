@@ -71,14 +71,15 @@ def simulate(
         )
     if horizon is None:
         raise BadParameter("horizon is required, for example horizon=10_000")
+
     experiment = Experiment(
         name="simulate",
-        environments=environment,  # type: ignore[arg-type]  # one alone is a list of one
+        environments=environment,  # type: ignore[arg-type]  # Experiment also takes a single one
         agents=agent,  # type: ignore[arg-type]  # as above
         horizon=horizon,
         replications=replications,
         seed=seed,
-        checkpoints=checkpoints,  # type: ignore[arg-type]  # any list is a tuple there
+        checkpoints=checkpoints,  # type: ignore[arg-type]  # Experiment converts any iterable
         extras=extras,  # type: ignore[arg-type]  # as above
         shuffle_arms=shuffle_arms,
         release=release,
@@ -89,13 +90,16 @@ def simulate(
 def play_here(experiment: Experiment) -> Log:
     """Play the cells of an experiment one after another in this process, and return the log in memory."""
     cells, left_out = experiment.plan()
-    if (rows := sum(len(cell.checkpoints) * cell.replications // cell.block for cell in cells)) > MOST_ROWS:
+
+    rows = sum(len(cell.checkpoints) * cell.replications // cell.block for cell in cells)
+    if rows > MOST_ROWS:
         raise BadParameter(
             f"a log of {rows:,} rows is too large to keep in memory: record fewer rounds, such as checkpoints=20, or "
             "write it to a folder with bandits.runs.start(Experiment(...))"
         )
     for line in left_out_lines(left_out):
         warnings.warn(line, stacklevel=3)
+
     tables = {}
     with progress_line() as show:
         for i, job in enumerate(jobs_of(cells, Settings())):

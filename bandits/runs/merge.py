@@ -55,7 +55,7 @@ class Merged(NamedTuple):
 def merge(places: Sequence[str | Path], out: str | Path, say: Callable[[str], object] = warnings.warn) -> Merged:
     """Write the replications of several runs of one experiment into a new run folder.
 
-    The runs may differ in their replications, agents, environments and seed. With one seed, the whole is the run that
+    The runs may differ in their replications, agents, environments and seed. With one seed, the result is the run that
     one machine would have written, and `resume` plays what no part has.
 
     Args:
@@ -66,9 +66,10 @@ def merge(places: Sequence[str | Path], out: str | Path, say: Callable[[str], ob
     Raises:
         RunFolderError: There is nothing to merge, the runs do not belong together, or the folder cannot be written.
     """
-    runs = {folder: folder.facts() for folder in _started(places, say)}
-    _check(runs)
+    runs = {folder: folder.facts() for folder in _list_started_runs(places, say)}
+    _check_compatible(runs)
     _check_inputs(runs)
+
     tables = [folder.cells() for folder in runs]
     parts = [cell for folder, table in zip(runs, tables, strict=True) for cell in read_facts(table, {}, folder.place)]
     by_place = {folder.place: facts for folder, facts in runs.items()}
@@ -79,31 +80,37 @@ def merge(places: Sequence[str | Path], out: str | Path, say: Callable[[str], ob
     sizes = {str(seed): replications for seed, replications in declared}  # the most of each seed
     _check_versions(cells)
     _check_cells(runs, cells, sizes)
+
     replications = sum(sizes.values())
     seed = "+".join(sizes)
     recorded = {row["cell"]: row for table in reversed(tables) for row in table.to_pylist()}
-    rows = [_row(recorded[cell.cell], cell, sizes) | {"replications": replications, "seed": seed} for cell in cells]
+    rows = [
+        _build_cell_row(recorded[cell.cell], cell, sizes) | {"replications": replications, "seed": seed}
+        for cell in cells
+    ]
     sources = {source: row["cell"] for cell, row in zip(cells, rows, strict=True) for source in cell.sources}
     facts = _facts(list(runs.values()), {source.cell: key for source, key in sources.items()})
     declared_seed = seed if len(sizes) > 1 else int(seed)  # a text such as "0+1" marks a pooled run
     facts["experiment"] |= {"replications": replications, "seed": declared_seed}
     table = pa.Table.from_pylist(rows, pa.unify_schemas([tables[0].schema, _VERSIONS]))
-    whole = RunFolder.create(out, facts["experiment"]["name"], facts | {"status": "running"}, table)
-    with whole.locked():
+
+    merged = RunFolder.create(out, facts["experiment"]["name"], facts | {"status": "running"}, table)
+    with merged.locked():
         for folder in runs:
-            copy_sources(folder, whole)
+            copy_sources(folder, merged)
         for source, key in sources.items():
-            _copy(runs, source.cell, whole, key, source.offset)
-        gaps = {row["cell"]: missing_ranges(replications, whole.parts(row["cell"])) for row in rows}
+            _copy_log(runs, source.cell, merged, key, source.offset)
+
+        gaps = {row["cell"]: missing_ranges(replications, merged.parts(row["cell"])) for row in rows}
         missing = sum(count for ranges in gaps.values() for _, count in ranges)
         failures = [failure for failure in facts["failures"] if gaps.get(failure["cell"])]
         status = "part" if missing else "complete"
-        whole.write_facts(facts | {"status": status, "failures": failures})
-    return Merged(whole.place, list(gaps), len(rows) * replications - missing, missing)
+        merged.write_facts(facts | {"status": status, "failures": failures})
+    return Merged(merged.place, list(gaps), len(rows) * replications - missing, missing)
 
 
-def _started(places: Sequence[str | Path], say: Callable[[str], object]) -> list[RunFolder]:
-    """The folders without those of jobs that never began to play, unless all are such."""
+def _list_started_runs(places: Sequence[str | Path], say: Callable[[str], object]) -> list[RunFolder]:
+    """Open the folders, skipping jobs that never started. If no job has started, none is skipped."""
     folders = [RunFolder(place) for place in places]
     started = [folder for folder in folders if not folder.is_unstarted()] or folders
     for folder in folders:
@@ -112,12 +119,13 @@ def _started(places: Sequence[str | Path], say: Callable[[str], object]) -> list
     return started
 
 
-def _check(runs: Mapping[RunFolder, Mapping[str, Any]]) -> None:
+def _check_compatible(runs: Mapping[RunFolder, Mapping[str, Any]]) -> None:
     """Refuse runs that do not belong together."""
     if not runs:
         raise RunFolderError("no run folders were given: name those to merge, for example results/part-*")
-    model = max(runs, key=lambda folder: len(plugin_hashes(runs[folder])))  # others may not need every plug-in
-    expected = _settings(runs[model])
+
+    reference = max(runs, key=lambda folder: len(plugin_hashes(runs[folder])))  # others may not need every plug-in
+    expected = _get_shared_settings(runs[reference])
     for folder, facts in runs.items():
         if facts["experiment"].get("kind") == "neural":
             raise RunFolderError(f"{folder.place} is a neural run: only bandit simulations can be merged")
@@ -132,18 +140,22 @@ def _check(runs: Mapping[RunFolder, Mapping[str, Any]]) -> None:
             )
         if isinstance(facts["experiment"]["seed"], str):
             raise RunFolderError(f"{folder.place} pools several seeds already: merge the original runs instead")
-        settings = _settings(facts)
+
+        settings = _get_shared_settings(facts)
         if differing := [name for name in expected | settings if settings.get(name) != expected.get(name)]:
             raise RunFolderError(
-                f"{folder.place} and {model.place} differ in {', '.join(differing)}: runs can be merged if they differ "
-                "in replications, agents, environments or seed only. 'bandits show A B' reads any runs together"
+                f"{folder.place} and {reference.place} differ in {', '.join(differing)}: runs can be merged if "
+                "they differ in replications, agents, environments or seed only. 'bandits show A B' reads "
+                "any runs together"
             )
-        same_version = release_of(facts) == release_of(runs[model])
-        same_files = plugin_hashes(facts) <= plugin_hashes(runs[model])
+
+        same_version = release_of(facts) == release_of(runs[reference])
+        same_files = plugin_hashes(facts) <= plugin_hashes(runs[reference])
         if not (same_version and (same_files or _have_same_code(list(runs.values())))):
             raise RunFolderError(
-                f"{folder.place} and {model.place} were played by different code: a plug-in has changed between them, "
-                "or their releases of bandits log other numbers. Repeat one of the runs with the code of the other"
+                f"{folder.place} and {reference.place} were played by different code: a plug-in has changed between "
+                "them, or their releases of bandits log other numbers. Repeat one of the runs with the code of "
+                "the other"
             )
 
 
@@ -152,14 +164,19 @@ def _check_inputs(folders: Iterable[RunFolder]) -> None:
     seen: dict[str, tuple[str, RunFolder]] = {}
     for folder in folders:
         for kind, name, state in list_run_inputs(folder):
-            if kind == "file" and state and (first := seen.setdefault(name, (state, folder)))[0] != state:
-                raise RunFolderError(f"{name} changed between {first[1].place} and {folder.place}: repeat one of them")
+            if kind != "file" or not state:
+                continue
+            first_state, first_folder = seen.setdefault(name, (state, folder))
+            if first_state != state:
+                raise RunFolderError(
+                    f"{name} changed between {first_folder.place} and {folder.place}: repeat one of them"
+                )
 
 
 def _warn_of_unknown_parents(
     cells: Sequence[CellInfo], runs: Mapping[str, Mapping[str, Any]], say: Callable[[str], object]
 ) -> None:
-    """Name the user's classes that several releases have played, of which none has recorded their parents."""
+    """Warn of user classes that several releases have played without recording their base classes."""
     for kind in ("agent", "environment"):
         played = {(cell.name_of(kind), get_release(runs[cell.run])) for cell in cells if not cell.versions_of(kind)}
         for name, releases in sorted(Counter(name for name, _ in played).items()):
@@ -171,14 +188,14 @@ def _warn_of_unknown_parents(
 
 
 def _have_same_code(runs: Sequence[Mapping[str, Any]]) -> bool:
-    """Whether the runs record one fingerprint for each of the user's agents and environments, whatever their files."""
+    """Return whether all runs record the same fingerprint for each of the user's agents and environments."""
     if not all("user_code" in facts for facts in runs):
         return False
     states = {(code["kind"], code["name"], code["fingerprint"]) for facts in runs for code in facts["user_code"]}
     return len(states) == len({state[:2] for state in states}) and all(state[2] for state in states)
 
 
-def _settings(facts: Mapping[str, Any]) -> dict[str, Any]:
+def _get_shared_settings(facts: Mapping[str, Any]) -> dict[str, Any]:
     """Return the entries of run.json that all runs must have in common."""
     declared = {name: value for name, value in facts["experiment"].items() if name not in _MAY_DIFFER}
     return declared | {"streams": facts["streams"]}
@@ -196,16 +213,20 @@ def _check_versions(cells: Sequence[CellInfo]) -> None:
 
 
 def _check_cells(folders: Iterable[RunFolder], cells: Sequence[CellInfo], sizes: Mapping[str, int]) -> None:
-    """Refuse cells that no run can have together, and seeds with gaps: nothing could fill them later."""
+    """Refuse duplicate labels, and seeds that are incomplete or cannot be pooled.
+
+    A pooled run cannot be resumed to fill its gaps.
+    """
     labels = set()
     for cell in cells:
         label = f"{cell.agent} on {cell.environment}"
         seeds = {source.seed for source in cell.sources}
-        if lacking := [seed for seed in sizes if seed not in seeds]:
-            raise RunFolderError(f"{label} was not played with seed {lacking[0]}: every seed needs every cell")
+        if missing_seeds := [seed for seed in sizes if seed not in seeds]:
+            raise RunFolderError(f"{label} was not played with seed {missing_seeds[0]}: every seed needs every cell")
         if label in labels:
             raise RunFolderError(f"two different cells are called '{label}': give them distinct titles")
         labels.add(label)
+
         for source in cell.pooled:
             parts = {part: folder for folder in folders for part in folder.parts(source.cell)}
             if missing_ranges(sizes[source.seed], list(parts)):
@@ -220,8 +241,11 @@ def _check_cells(folders: Iterable[RunFolder], cells: Sequence[CellInfo], sizes:
                 )
 
 
-def _row(row: dict[str, Any], cell: CellInfo, sizes: Mapping[str, int]) -> dict[str, Any]:
-    """The row of cells.parquet for a cell, from that of its first seed. Bounds go where seeds have different ones."""
+def _build_cell_row(row: dict[str, Any], cell: CellInfo, sizes: Mapping[str, int]) -> dict[str, Any]:
+    """Build a cell's row of cells.parquet from the row of its first seed.
+
+    Bounds that differ between seeds are dropped.
+    """
     row = row | {name: json.dumps(getattr(cell, name)) for name in _VERSIONS.names}
     if len(sizes) == 1:
         return row
@@ -234,19 +258,20 @@ def _row(row: dict[str, Any], cell: CellInfo, sizes: Mapping[str, int]) -> dict[
 
 
 def _facts(runs: Sequence[Mapping[str, Any]], merged_key: Mapping[str, str]) -> dict[str, Any]:
-    """Combine the run.json of all runs; ``merged_key`` maps the keys of their cells to those of the whole."""
-    together = facts_together(runs, finished=False)
+    """Combine the run.json of all runs; ``merged_key`` maps the keys of their cells to the merged keys."""
+    combined = facts_together(runs, finished=False)
     declared = {name: _join_specs(runs, name) for name in ("environments", "agents")}
     if len({facts["experiment"].get("release") for facts in runs}) > 1:  # each agent and environment has its own
-        together["experiment"].pop("release", None)
+        combined["experiment"].pop("release", None)
+
     latest_calls = [(facts.get("resumed") or [facts])[-1] for facts in runs]
-    own = ("part", "resumed", "sources", "user_code", "role", "inputs", "rerun")
-    kept = {name: value for name, value in together.items() if name not in own}
+    per_run_entries = ("part", "resumed", "sources", "user_code", "role", "inputs", "rerun")
+    kept = {name: value for name, value in combined.items() if name not in per_run_entries}
     return (
         kept
-        | _code_record(runs)
+        | _merge_code_records(runs)
         | {
-            "experiment": together["experiment"] | declared,
+            "experiment": combined["experiment"] | declared,
             "timing": total_timing(
                 (merged_key[key], spent) for facts in runs for key, spent in facts["timing"].items()
             ),
@@ -259,19 +284,22 @@ def _facts(runs: Sequence[Mapping[str, Any]], merged_key: Mapping[str, str]) -> 
 
 
 def _join_specs(runs: Sequence[Mapping[str, Any]], name: str) -> list[dict[str, Any]]:
-    """Return the "agents" or "environments" of all runs, each once. Those of another release are pinned to it."""
+    """Return the "agents" or "environments" of all runs, each once.
+
+    A declaration from another release than the first run's is pinned to its own release.
+    """
     specs: dict[str, dict[str, Any]] = {}
     for facts in runs:
         pin = {} if get_release(facts) == get_release(runs[0]) else {"release": get_release(facts)}
         for spec in facts["experiment"][name]:
-            apart = ("types", "release", "version") if "release" in spec else ("types",)
-            shared = {field: value for field, value in spec.items() if field not in apart}
+            ignored_fields = ("types", "release", "version") if "release" in spec else ("types",)
+            shared = {field: value for field, value in spec.items() if field not in ignored_fields}
             forms = {parameter: form for parameter, form in spec.get("types", {}).items() if form_in_key(form)}
             specs.setdefault(key_of(shared | {"types": forms}), pin | spec)
     return list(specs.values())
 
 
-def _code_record(runs: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
+def _merge_code_records(runs: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
     """Join the records of the user's code; there is none unless every run has one."""
     if not all("user_code" in facts for facts in runs):
         return {}
@@ -279,14 +307,14 @@ def _code_record(runs: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
     return {"sources": list(files.values()), "user_code": union(facts["user_code"] for facts in runs)}
 
 
-def _copy(folders: Iterable[RunFolder], key: str, whole: RunFolder, merged_key: str, offset: int) -> None:
+def _copy_log(folders: Iterable[RunFolder], key: str, merged: RunFolder, merged_key: str, offset: int) -> None:
     """Copy the log of a cell into the merged run.
 
     Args:
-        folders: The runs, each of which may have some of it.
-        key: Key of the cell in these.
-        whole: The merged run.
-        merged_key: Key of the cell there.
+        folders: The runs, each of which may have part of the log.
+        key: Key of the cell in these runs.
+        merged: The merged run.
+        merged_key: Key of the cell in the merged run.
         offset: Added to the numbers of its replications.
     """
     parts = [(part, folder) for folder in folders for part in folder.parts(key)]
@@ -301,4 +329,4 @@ def _copy(folders: Iterable[RunFolder], key: str, whole: RunFolder, merged_key: 
             numbers = pc.add(rows["replication"], pa.scalar(offset, pa.int32()))
             rows = rows.set_column(rows.column_names.index("replication"), "replication", numbers)
             data = encode(rows, facts | identity(merged_key, part.first + offset, part.count))
-        whole.write_part(merged_key, part.first + offset, part.count, data)
+        merged.write_part(merged_key, part.first + offset, part.count, data)

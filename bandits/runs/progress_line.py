@@ -22,23 +22,23 @@ def progress_line() -> Iterator[Show]:
     """Yield a function that moves the bar. The bar appears after a moment, and is gone at the end."""
     in_notebook = "IPython" in sys.modules and hasattr(import_module("IPython").get_ipython(), "kernel")
     visible = in_notebook or (sys.stderr is not None and sys.stderr.isatty())
-    open_bar = _in_notebook if in_notebook else _on_terminal
+    open_bar = _open_notebook_bar if in_notebook else _open_terminal_bar
     due = time.monotonic() + SOON_S
     bar = None
 
     def show(share: float, label: str) -> None:
         nonlocal due, bar
         if visible and time.monotonic() > due:
-            bar = bar or at_end.enter_context(open_bar())
+            bar = bar or cleanup.enter_context(open_bar())
             bar(share, label)
             due = time.monotonic() + PAUSE_S
 
-    with ExitStack() as at_end:
+    with ExitStack() as cleanup:
         yield show
 
 
 @contextmanager
-def _in_notebook() -> Iterator[Show]:
+def _open_notebook_bar() -> Iterator[Show]:
     display = import_module("IPython.display")
     output = display.display(display.HTML(""), display_id=True)
 
@@ -53,7 +53,7 @@ def _in_notebook() -> Iterator[Show]:
 
 
 @contextmanager
-def _on_terminal() -> Iterator[Show]:
+def _open_terminal_bar() -> Iterator[Show]:
     from rich.console import Console
     from rich.progress import BarColumn, Progress, TaskProgressColumn, TextColumn, TimeRemainingColumn
 

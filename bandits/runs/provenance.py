@@ -1,8 +1,8 @@
 """Provenance of a run, as recorded in run.json: code hashes, versions, plug-ins, commit and machine.
 
-The state of the code is a hash of the sources of the package and of plug-ins, and of the versions of libraries. Where a
-run goes on with the one state that has played it so far, its numbers belong together; else finished replications are
-played again to see. What a notebook or script defines has no state.
+The state of the code is a hash of the sources of the package and of plug-ins, and of the versions of libraries. If a
+run is resumed in the only state that has played it, old and new results are consistent. Otherwise finished replications
+are replayed as a check. Code that a notebook or script defines has no state.
 """
 
 from __future__ import annotations
@@ -36,32 +36,35 @@ _engine_at_start = engine_digest()
 
 
 def code_states(facts: Mapping[str, Any] | None = None) -> list[str]:
-    """Every state of the code that may have played a run: what run.json says, and what may be playing now.
+    """Return the hash of every state of the code that may have played a run: recorded states, and current states.
 
-    This process plays the sources as it found them, and a worker that starts later as they are by then.
+    This process runs the sources as they were at import. A worker that starts later sees any edits since then.
     """
-    before = set() if facts is None else set(facts.get("code", [UNKNOWN]))
+    recorded = set() if facts is None else set(facts.get("code", [UNKNOWN]))
     if definitions():
-        return sorted(before | {UNKNOWN})
+        return sorted(recorded | {UNKNOWN})
+
     hashes = [source.sha256 for plugin in plugins() for source in plugin.sources]
-    now = {json.dumps([engine, versions(), *hashes], sort_keys=True) for engine in (_engine_at_start, engine_digest())}
-    return sorted(before | {hashlib.sha256(state.encode()).hexdigest() for state in now})
+    current = {
+        json.dumps([engine, versions(), *hashes], sort_keys=True) for engine in (_engine_at_start, engine_digest())
+    }
+    return sorted(recorded | {hashlib.sha256(state.encode()).hexdigest() for state in current})
 
 
-def engine_states(facts: Mapping[str, Any] | None = None) -> list[str]:
+def list_engine_hashes(facts: Mapping[str, Any] | None = None) -> list[str]:
     """Return `code_states` of the package and the libraries alone, without the user's code."""
-    before = set() if facts is None else set(facts.get("engine", [UNKNOWN]))
-    now = {json.dumps([engine, versions()], sort_keys=True) for engine in (_engine_at_start, engine_digest())}
-    return sorted(before | {hashlib.sha256(state.encode()).hexdigest() for state in now})
+    recorded = set() if facts is None else set(facts.get("engine", [UNKNOWN]))
+    current = {json.dumps([engine, versions()], sort_keys=True) for engine in (_engine_at_start, engine_digest())}
+    return sorted(recorded | {hashlib.sha256(state.encode()).hexdigest() for state in current})
 
 
 def is_same_engine(facts: Mapping[str, Any]) -> bool:
-    """Whether it is sure that all of a run was played by the package and the libraries that are loaded now."""
-    return len(engine_states(facts)) == 1
+    """Return whether the whole run was certainly played by the package and the libraries that are loaded now."""
+    return len(list_engine_hashes(facts)) == 1
 
 
 def plays_on(facts: Mapping[str, Any]) -> bool:
-    """Whether it is sure that all of a run was played by the code that is loaded now."""
+    """Return whether the whole run was certainly played by the code that is loaded now."""
     states = code_states(facts)
     return len(states) == 1 and states != [UNKNOWN]
 
@@ -87,7 +90,7 @@ def describe_start(declaration: Mapping[str, Any], stream_version: int) -> dict[
 
 
 def plugin_facts() -> list[dict[str, Any]]:
-    """Path, hash and signature of the plug-ins, and path and hash of the local modules that they import."""
+    """Return the path, hash and signature of the plug-ins, and path and hash of the local modules that they import."""
     return [
         {
             "path": plugin.path,
@@ -101,17 +104,17 @@ def plugin_facts() -> list[dict[str, Any]]:
 
 @cache
 def versions() -> Mapping[str, str]:
-    """Versions of the package, of Python, of the libraries that numbers may depend on, and of installed plug-ins."""
-    found = {"bandits": __version__, "python": platform.python_version()}
+    """Return the versions of the package, Python, the libraries that may affect results, and installed plug-ins."""
+    by_name = {"bandits": __version__, "python": platform.python_version()}
     for name in _LIBRARIES:
         with suppress(metadata.PackageNotFoundError):
-            found[name] = metadata.version(name)
+            by_name[name] = metadata.version(name)
     installed = [point.dist for point in metadata.entry_points(group="bandits.plugins") if point.dist is not None]
-    return found | {dist.name: dist.version for dist in installed}
+    return by_name | {dist.name: dist.version for dist in installed}
 
 
 def machine() -> dict[str, Any]:
-    """System, architecture, cores, and kind of Python."""
+    """Return the operating system, the architecture, the number of cores and the Python implementation."""
     return {
         "system": platform.system(),
         "architecture": platform.machine(),
@@ -121,10 +124,11 @@ def machine() -> dict[str, Any]:
 
 
 def commit() -> str | None:
-    """Commit of the checkout that bandits runs from, with a mark if it has changes; or of an install from git."""
+    """Return the commit of the package's checkout, with "-dirty" after edits, or the commit of an install from git."""
     root = Path(__file__).resolve().parents[2]
     if not (root / ".git").exists():
         return _read_installed_commit(root)
+
     command = ["git", "-C", str(root), "describe", "--always", "--dirty", "--abbrev=40"]
     try:
         described = subprocess.run(command, capture_output=True, text=True, timeout=10, check=True)

@@ -16,57 +16,59 @@ from .code_record import copy_sources
 
 
 def replace_cells(folder: RunFolder, facts: Mapping[str, Any], keys: Collection[str]) -> RunFolder:
-    """Move the logs of some cells into a new run folder below ``replaced``, and return that.
+    """Move the logs of some cells into a new run folder below ``replaced``, and return the new folder.
 
-    Each file is renamed, so at any moment it is in one of the two runs, and both open.
+    Each file is renamed, so at any moment it is in one of the two runs, and both runs can be read.
 
     Args:
         folder: The run folder, locked.
-        facts: The entries of its run.json, which describe these results.
+        facts: The entries of run.json, which describe these results.
         keys: Keys of the cells.
     """
     name = f"replaced/{max(folder.replaced(), default=0) + 1}"
     cells = folder.cells()
-    theirs: dict[str, Any] = {
+    archive_entries: dict[str, Any] = {
         "role": "replaced",
         "status": "interrupted" if facts["status"] == "running" else facts["status"],
         "failures": [failure for failure in facts["failures"] if failure["cell"] in keys],
         "timing": {key: spent for key, spent in facts["timing"].items() if key in keys},
     }
     if "user_code" in facts:
-        theirs["user_code"] = _only_of(facts["user_code"], keys)
+        archive_entries["user_code"] = _filter_code_entries(facts["user_code"], keys)
     kept = {entry: value for entry, value in facts.items() if entry not in ("tuning", "cells_outdated")}
     rows = cells.filter(pc.is_in(cells["cell"], pa.array(keys, pa.string())))
-    archive = RunFolder.create(folder.below(name).place, name, kept | theirs, rows)
+
+    archive = RunFolder.create(folder.below(name).place, name, kept | archive_entries, rows)
     copy_sources(folder, archive)
     archive.settle()
+
     folder.write_facts({**facts, "status": "running"})
     for key in keys:
         folder.move_log(key, name)
     return archive
 
 
-def _only_of(entries: Collection[Mapping[str, Any]], keys: Collection[str]) -> list[dict[str, Any]]:
+def _filter_code_entries(entries: Collection[Mapping[str, Any]], keys: Collection[str]) -> list[dict[str, Any]]:
     """Return the entries ``user_code`` of run.json for some of the cells."""
     narrowed = [{**entry, "cells": [key for key in entry["cells"] if key in keys]} for entry in entries]
     return [entry for entry in narrowed if entry["cells"]]
 
 
-def archives(folder: RunFolder) -> Iterator[tuple[RunFolder, dict[str, Any]]]:
+def iter_archives(folder: RunFolder) -> Iterator[tuple[RunFolder, dict[str, Any]]]:
     """Yield the runs below ``replaced`` with the entries of their run.json, the latest first."""
     for number in reversed(folder.replaced()):
         archive = folder.below(f"replaced/{number}")
-        with suppress(RunFolderError):  # a kill came before its run.json, and so before its first result
+        with suppress(RunFolderError):  # killed before run.json was written, so the archive is empty
             yield archive, archive.facts()
 
 
-def bar_from_return(facts: Mapping[str, Any], names: Collection[str]) -> dict[str, Any]:
-    """Return the entries of a run.json with a mark that its results of these agents, say, are never taken back."""
+def mark_for_rerun(facts: Mapping[str, Any], names: Collection[str]) -> dict[str, Any]:
+    """Return a copy of run.json's entries that forbids reusing results of these agents, environments or trials."""
     return {**facts, "rerun": sorted({*facts.get("rerun", ()), *names})} if names else dict(facts)
 
 
 def restore(archive: RunFolder, folder: RunFolder, key: str, replications: int) -> None:
-    """Copy those of the first replications of a cell from an archive that the run lacks."""
+    """Copy a cell's missing replications, numbered below ``replications``, from an archive into the run."""
     damaged = {part.path for part, _ in archive.unfit(key)}
     parts = [part for part in archive.parts(key) if part.path not in damaged]
     for first, count in missing_ranges(replications, folder.parts(key)):

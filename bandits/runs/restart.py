@@ -17,7 +17,7 @@ from .staleness import list_run_inputs
 
 
 def is_restart(experiment: Declaration, out: str | Path, settings: Settings) -> bool:
-    """Whether this is a part, or a job that SLURM has requeued, and ``out`` holds the very run that it would start.
+    """Return whether a part, or a job that SLURM has requeued, finds its own run in ``out``.
 
     Declaration, part, code and data must be the same: old results must not pass for those of an edited study.
 
@@ -28,10 +28,12 @@ def is_restart(experiment: Declaration, out: str | Path, settings: Settings) -> 
     """
     if settings.part is None and os.environ.get("SLURM_RESTART_COUNT", "0") == "0":
         return False
+
     try:
         facts = RunFolder(out).facts()
     except RunFolderError:
         return False
+
     change = find_change(list_run_inputs(RunFolder(out)))
     return (
         "sequential" not in facts

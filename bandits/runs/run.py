@@ -33,7 +33,7 @@ from .code_record import PresentCode
 from .continuity import changed, continued, lacking
 from .costs import check_room
 from .declarations import Planned, planned, read_declaration, reopen
-from .provenance import code_states, commit, describe_start, engine_states, plugin_facts
+from .provenance import code_states, commit, describe_start, list_engine_hashes, plugin_facts
 from .restart import is_restart
 
 _log = logging.getLogger(__name__)
@@ -52,7 +52,7 @@ class Run:
         waiting: Keys of cells that did not run, because a cell that they need failed.
         lost: If the run was stopped by the loss of its Ray cluster, the reason; else None.
         kept: Keys of the cells that an update found complete and up to date.
-        tunes: If this is the tuning of another run, and has not ended well, the folder of that run; else None.
+        tunes: For a tuning run that failed or was interrupted, the folder of the run being tuned; else None.
     """
 
     place: str
@@ -82,7 +82,7 @@ def start(
         out: Run folder or URI; by default ``results/<name>-<UTC time>``.
         settings: Backend and workers.
         progress: Shows progress; by default, bars on a terminal and nothing elsewhere.
-        batch: Replications per batch. This does not change results, but for the rounding of torch.
+        batch: Replications per batch. This does not change results, except for the rounding of torch.
 
     Raises:
         UsageError: The experiment or a setting is invalid; nothing was run.
@@ -104,6 +104,7 @@ def begin(
     if out is not None and is_restart(experiment, out, settings):
         progress.say(f"{out} holds this run already: resuming it")
         return resume(out, settings, progress, batch)
+
     folder, facts, cells = create(experiment, out, settings, progress, files, **more)
     with folder.locked():
         run = RunWriter(folder, facts, experiment, settings, progress, batch).play(cells)
@@ -125,27 +126,29 @@ def create(
         experiment: The experiment.
         out: Run folder or URI; None for a new one in ``results``.
         settings: Workers, whose memory is checked, and the part to play.
-        progress: Is told of the pairs that are left out.
-        files: Files that declare the experiment and are no plug-ins. The run keeps a copy of them, too.
+        progress: Gets messages about the pairs that are left out.
+        files: Files that declare the experiment and are not plug-ins. The run keeps a copy of them, too.
         more: Further entries of run.json.
 
     Returns:
         The folder, the entries of its run.json, and the cells.
     """
-    with IsolatedCall.of(settings, progress) as apart:
-        code = PresentCode.of(experiment, apart, files)
-        plan = planned(experiment, apart, workers=settings.workers_here)
+    with IsolatedCall.of(settings, progress) as call_isolated:
+        code = PresentCode.of(experiment, call_isolated, files)
+        plan = planned(experiment, call_isolated, workers=settings.workers_here)
     check_room(plan.cells, settings, out)
-    facts = new_facts(experiment, plan, code, out or Path("results", experiment.name)) | more
+
+    facts = describe_new_run(experiment, plan, code, out or Path("results", experiment.name)) | more
     if settings.part is not None:
         facts["part"] = settings.part
     say_left_out(plan, progress)
+
     folder = RunFolder.create(out, experiment.name, facts, plan.table)
     code.write_copies(folder, facts)
     return folder, facts, plan.cells
 
 
-def new_facts(
+def describe_new_run(
     experiment: Declaration,
     plan: Planned,
     code: PresentCode,
@@ -156,18 +159,18 @@ def new_facts(
 
     Args:
         experiment: The experiment.
-        plan: Its plan.
+        plan: The experiment's plan.
         code: The user's code.
-        place: The run folder, or one beside it.
+        place: The run folder, or a sibling folder if the name is not chosen yet.
         copied: The user's files of which the folder has copies already, as in the entry ``sources``.
     """
     return describe_start(experiment.as_json(), experiment.stream_version) | {
         "left_out": [asdict(pair) for pair in plan.left_out],
         "plugins": plugin_facts(),
-        "sources": code.described(place, copied),
-        "user_code": code.entries(plan.cells),
+        "sources": code.describe_sources(place, copied),
+        "user_code": code.describe_definitions(plan.cells),
         "code": code_states(),
-        "engine": engine_states(),
+        "engine": list_engine_hashes(),
     }
 
 
@@ -185,9 +188,9 @@ def resume(
     replications: int | None = None,
     **moved: str,
 ) -> Run:
-    """Continue a run: play the missing replications. Finished ones do not change.
+    """Continue a run: play the missing replications. Finished replications do not change.
 
-    One part of a run (see `Settings`) goes on with its own share of them.
+    One part of a run (see `Settings`) plays only its own share of the replications.
 
     Args:
         place: Run folder.
@@ -205,6 +208,7 @@ def resume(
     folder, facts, experiment = reopen(place, progress)
     if "space" in facts.get("tuned", {}):
         raise RunFolderError(f"{place} holds a search, which chooses its own trials: repeat the call of tune to go on")
+
     if moved:
         experiment = experiment.moved(**moved)
     if replications is not None:
@@ -215,12 +219,14 @@ def resume(
         experiment = experiment.replace(replications=replications)
     if moved or replications is not None:
         facts["experiment"] = experiment.as_json()
+
     settings = settings or Settings()
     if part := settings.part or facts.get("part"):
         facts["part"] = list(part)
         settings = replace(settings, part=tuple(part))
-    with IsolatedCall.of(settings, progress) as apart:
-        run = RunWriter(folder, facts, experiment, settings, progress, batch).resume(apart)
+
+    with IsolatedCall.of(settings, progress) as call_isolated:
+        run = RunWriter(folder, facts, experiment, settings, progress, batch).resume(call_isolated)
     warn_of_failures([folder], stacklevel=2)
     return run
 
@@ -232,9 +238,9 @@ def extend(
     progress: Progress | None = None,
     batch: int | None = None,
 ) -> Run:
-    """Go on with a run of this process: play more replications of some of its cells.
+    """Add replications to some cells of a run that this process has played.
 
-    Earlier failures still count as failures, and the time as spent.
+    The result includes the failures and the wall time of the earlier run.
 
     Args:
         run: The result of `start`, `resume` or `extend`.
@@ -247,18 +253,21 @@ def extend(
     progress = progress or bars_on_terminal()
     folder, facts, experiment = reopen(run.place, progress)
     chosen: Any = [cell for cell in run.cells if cell.key in replications]
-    more = [replace(cell, replications=replications[cell.key]) for cell in chosen]
+    extended_cells = [replace(cell, replications=replications[cell.key]) for cell in chosen]
+
     with folder.locked():
-        longer = RunWriter(folder, facts, experiment, settings, progress, batch).play(more, run.failures, run.wall_s)
+        extended_run = RunWriter(folder, facts, experiment, settings, progress, batch).play(
+            extended_cells, run.failures, run.wall_s
+        )
     warn_of_failures([folder], stacklevel=2)
-    return replace(longer, cells=run.cells, waiting=run.waiting)
+    return replace(extended_run, cells=run.cells, waiting=run.waiting)
 
 
 def note_resumed(facts: dict[str, Any]) -> None:
-    """Add to the facts of a run that the code of this process goes on with it."""
+    """Record in the entries of run.json that the code of this process resumes the run."""
     facts["code"] = code_states(facts)
-    facts["engine"] = engine_states(facts)
-    call = {"at": _utc(), "plugins": plugin_facts(), "commit": commit(), "version": __version__}
+    facts["engine"] = list_engine_hashes(facts)
+    call = {"at": _format_utc_now(), "plugins": plugin_facts(), "commit": commit(), "version": __version__}
     facts.setdefault("resumed", []).append(call)
 
 
@@ -268,7 +277,7 @@ def follow(source: JobSource, folder: RunFolder, facts: dict[str, Any], settings
     Args:
         source: Returns new jobs after each result, as a search does.
         folder: The run folder, locked.
-        facts: The entries of its run.json.
+        facts: The entries of run.json.
         settings: Backend and workers.
         progress: Shows progress.
     """
@@ -288,45 +297,51 @@ class RunWriter:
     batch: int | None
     source: JobSource = lambda result: ()
 
-    def resume(self, apart: IsolatedCall) -> Run:
-        """Find the cells that can go on, set damaged parts aside, and play. A finished run is not even locked."""
+    def resume(self, call_isolated: IsolatedCall) -> Run:
+        """Find the cells that can be resumed, set damaged parts aside, and play. A finished run is not locked."""
         folder = self.folder
         facts = self.facts
         replications = self.experiment.replications
-        code = PresentCode.of(self.experiment, apart)
-        plan = planned(self.experiment, apart, lenient=True, workers=self.settings.workers_here)
-        cells, others, table, described = continued(folder, facts, plan)
-        stuck = lacking(folder, others, replications)
-        unfit = [(part, why) for cell in cells for part, why in folder.unfit(cell.key)]
-        finished = described and facts["status"] == self._final_status
-        if finished and not (stuck or unfit or any(map(self._lacks, cells))):
+        code = PresentCode.of(self.experiment, call_isolated)
+        plan = planned(self.experiment, call_isolated, lenient=True, workers=self.settings.workers_here)
+        split = continued(folder, facts, plan)
+        cells = split.cells
+        failures = lacking(folder, split.others, replications)
+        damaged = [(part, reason) for cell in cells for part, reason in folder.unfit(cell.key)]
+
+        finished = split.described and facts["status"] == self._final_status
+        if finished and not (failures or damaged or any(map(self._is_incomplete, cells))):
             if not alike(facts, folder.facts()):  # but the declaration has changed
                 with folder.locked():
-                    folder.write_cells(table)
+                    folder.write_cells(split.table)
                     folder.write_facts(facts)
             return Run(folder.place, cells, [], False, 0.0)
-        with folder.locked() as alone:
-            if alone:  # otherwise another writer may still be at work on them
+
+        with folder.locked() as has_lock:
+            if has_lock:  # otherwise the files may belong to another writer
                 folder.remove_unfinished()
-            for part, why in unfit:
-                self.progress.say(f"{part.path} {why}: set aside as {folder.set_aside(part)}, and played again")
+            for part, reason in damaged:
+                self.progress.say(f"{part.path} {reason}: set aside as {folder.set_aside(part)}, and played again")
+
             jobs = self.experiment.jobs(cells, self.settings, None)
-            stuck += lacking(folder, changed(folder, facts, jobs, self.progress, apart, code), replications)
-            apart.end()  # its memory is needed for playing
-            cells = [cell for cell in cells if cell.key not in {failure.cell for failure in stuck}]
-            if stuck and not any(map(self._lacks, cells)):
-                raise RunFolderError(f"{folder.place} cannot be resumed: {stuck[0]}")
-            if not stuck and all(map(self._lacks, cells)):  # each was looked at: they are what the code of today plays
+            irreproducible = changed(folder, facts, jobs, self.progress, call_isolated, code)
+            failures += lacking(folder, irreproducible, replications)
+            call_isolated.end()  # free the worker's memory for playing
+            cells = [cell for cell in cells if cell.key not in {failure.cell for failure in failures}]
+            if failures and not any(map(self._is_incomplete, cells)):
+                raise RunFolderError(f"{folder.place} cannot be resumed: {failures[0]}")
+
+            if not failures and all(map(self._is_incomplete, cells)):  # all cells were checked against this code
                 facts["code"] = []
             note_resumed(facts)
-            code.add_to(facts, folder, [cell for cell in cells if self._lacks(cell)])
+            code.add_to(facts, folder, [cell for cell in cells if self._is_incomplete(cell)])
             folder.write_facts(facts | {"status": "running"})
-            folder.write_cells(table)
+            folder.write_cells(split.table)
             facts.pop("cells_outdated", None)
-            return self.play(cells, stuck)
+            return self.play(cells, failures)
 
     def play(self, cells: Sequence[AnyCell], failed_before: Sequence[Failure] = (), spent_s: float = 0.0) -> Run:
-        """Play the missing replications, and record in run.json how that ended. The folder must be locked.
+        """Play the missing replications, and record the outcome in run.json. The folder must be locked.
 
         Args:
             cells: Cells to complete.
@@ -337,14 +352,14 @@ class RunWriter:
         facts = self.facts
         begun = time.monotonic() - spent_s
         facts.update(status="running", failures=[])
-        before = facts["timing"]
+        earlier_timing = facts["timing"]
         written_at = begun
 
         def write_timing(outcome: Outcome, *, now: bool = False) -> None:
             """Keep the timing in run.json fresh, but not for every small part."""
             nonlocal written_at
             if now or time.monotonic() - written_at > 5.0:
-                facts["timing"] = total_timing([*before.items(), *outcome.timing.items()])
+                facts["timing"] = total_timing([*earlier_timing.items(), *outcome.timing.items()])
                 folder.write_facts(facts)
                 written_at = time.monotonic()
 
@@ -355,7 +370,7 @@ class RunWriter:
                 jobs = self.experiment.jobs(cells, self.settings, self.batch)
                 outcome = run_jobs(jobs, folder, self.settings, self.progress, write_timing, self.source)
                 if not outcome.interrupted:
-                    self._check_all_there(cells, outcome)
+                    self._check_parts_exist(cells, outcome)
             except KeyboardInterrupt:  # before the first task, or after the last one
                 outcome.interrupted = True
             except BaseException:
@@ -364,10 +379,12 @@ class RunWriter:
                 raise
             finally:
                 self.progress.close()
+
             outcome.failures[:0] = failed_before
             with held_back(signal.SIGINT, signal.SIGTERM):  # so that a second Ctrl-C leaves a true run.json
-                self._note_the_end(outcome, begun)
+                self._record_outcome(outcome, begun)
                 write_timing(outcome, now=True)
+
         _log.info("run %s: %s after %.1f s", folder.place, facts["status"], facts["wall_s"])
         if outcome.lost is not None:  # a script would otherwise take the finished parts for the whole run
             warnings.warn(f"{outcome.lost}. Continue with: bandits resume {folder.place}", FailureWarning, stacklevel=3)
@@ -375,7 +392,7 @@ class RunWriter:
             folder.place, cells, outcome.failures, outcome.interrupted, facts["wall_s"], outcome.waiting, outcome.lost
         )
 
-    def _note_the_end(self, outcome: Outcome, begun: float) -> None:
+    def _record_outcome(self, outcome: Outcome, begun: float) -> None:
         """Put the outcome into the facts; ``begun`` is the monotonic time of the start."""
         if outcome.interrupted:
             status = "interrupted"
@@ -383,38 +400,41 @@ class RunWriter:
             status = "failed"
         else:
             status = self._final_status
+
         self.facts.update(
             status=status,
             failures=[asdict(failure) for failure in outcome.failures],
             backend=outcome.backend,
-            code=code_states(self.facts),  # a worker that began late plays what somebody has edited meanwhile
-            engine=engine_states(self.facts),
+            code=code_states(self.facts),  # a worker that started late may have played edited code
+            engine=list_engine_hashes(self.facts),
         )
         for name, new in (("notes", outcome.notes), ("devices", outcome.devices)):
             if new:
                 self.facts[name] = list(dict.fromkeys([*self.facts.get(name, ()), *new]))
-        self.facts.update(finished=_utc(), wall_s=time.monotonic() - begun, workers=self.settings.worker_count)
+        self.facts.update(
+            finished=_format_utc_now(), wall_s=time.monotonic() - begun, workers=self.settings.worker_count
+        )
 
     @property
     def _final_status(self) -> str:
-        """The status of the run once it lacks nothing."""
+        """The status of the run once all replications are finished."""
         return "part" if "part" in self.facts else "complete"
 
-    def _check_all_there(self, cells: Sequence[AnyCell], outcome: Outcome) -> None:
+    def _check_parts_exist(self, cells: Sequence[AnyCell], outcome: Outcome) -> None:
         """Raise `StoreError` if parts that were written have since been removed from the disk."""
         undone = {failure.cell for failure in outcome.failures} | {*outcome.waiting}
         for cell in cells:
-            if cell.key not in undone and self._lacks(cell):
+            if cell.key not in undone and self._is_incomplete(cell):
                 raise StoreError(
                     f"finished replications of {cell.label} were removed during the run: 'bandits resume "
                     f"{self.folder.place}' plays them again"
                 )
 
-    def _lacks(self, cell: AnyCell) -> bool:
-        """Whether replications of a cell are missing that this run plays."""
+    def _is_incomplete(self, cell: AnyCell) -> bool:
+        """Return whether a cell lacks any replication of this run's share."""
         share = self.settings.share_of(cell)
         return bool(missing_ranges(share.stop, self.folder.unopened_parts(cell.key), share.start))
 
 
-def _utc() -> str:
+def _format_utc_now() -> str:
     return datetime.now(UTC).isoformat(timespec="seconds")

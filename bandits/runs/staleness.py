@@ -7,7 +7,7 @@ The key of a cell covers its declaration. The rest is compared with the run's re
 
 The record cannot vouch for a part that lists no inputs, nor for the code of the package and its libraries after these
 have changed. Then some replications of each part are replayed. Up to 0.5.0, one worker could run another agent's
-machine code while the others were right, so no part stands for another.
+machine code while the others were right, so every part is checked.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ from ..simulation.specs import Spec
 from .code_record import PresentCode, StoredCode
 from .provenance import is_same_engine, plays_on
 
-_BESIDE = 15  # replications that a replay takes with the first of a part: such a batch costs hardly more than one
+_EXTRA_REPLAYED = 15  # replications replayed along with a part's first: the batch costs hardly more than one
 
 
 class StalenessCheck:
@@ -39,49 +39,51 @@ class StalenessCheck:
 
     Args:
         folder: The run folder.
-        facts: The entries of its run.json.
+        facts: The entries of run.json.
         code: The user's code as it is now.
-        apart: Runs user code in another process.
+        call_isolated: Runs user code in another process.
 
     Attributes:
-        inputs: For cells with parts that list no inputs, those that a replay has found, by key.
+        inputs: The inputs that a replay has found, by key, for cells whose parts list no inputs.
     """
 
-    def __init__(self, folder: RunFolder, facts: Mapping[str, Any], code: PresentCode, apart: IsolatedCall) -> None:
+    def __init__(
+        self, folder: RunFolder, facts: Mapping[str, Any], code: PresentCode, call_isolated: IsolatedCall
+    ) -> None:
         self.inputs: dict[str, Any] = dict(facts.get("inputs", {}))
         self._folder = folder
         self._facts = facts
         self._code = code
-        self._apart = apart
+        self._call_isolated = call_isolated
         self._stored = StoredCode(facts)
         self._read_state = cache(read_state)
 
     def find_stale(self, jobs: Sequence[Job], progress: Progress) -> dict[str, str]:
-        """Return the reason for each stale cell among some that have results, by key."""
+        """Return the reason why each stale cell is stale, by key. All ``jobs`` must have stored results."""
         same_engine = is_same_engine(self._facts)
         reasons = {job.key: change.reason for job in jobs if (change := self._find_change(job))}
-        doubted = [job for job in jobs if job.key not in reasons and not self._is_vouched_for(job, same_engine)]
+        doubted = [job for job in jobs if job.key not in reasons and not self._is_fully_recorded(job, same_engine)]
 
         doubt = "the run has no record of its inputs" if same_engine else "bandits or a library changed"
         if doubted:
             progress.say(f"{doubt}: replaying some finished replications of each cell")
         for job in doubted:
-            if not self._reproduces(job, self._folder.parts(job.key)):
+            if not self._reproduces_log(job, self._folder.parts(job.key)):
                 reasons[job.key] = f"other results since {doubt}"
         return reasons
 
     def find_discontinued(self, jobs: Sequence[Job], progress: Progress) -> Iterator[tuple[Job, str]]:
         """Yield the jobs whose stored results must not be added to, each with the reason."""
-        same_engine = is_same_engine(self._facts) or plays_on(self._facts)  # or an earlier replay has admitted it
+        same_engine = is_same_engine(self._facts) or plays_on(self._facts)  # or an earlier replay accepted this code
         say_once = cache(progress.say)
         for job in jobs:
             change = self._find_change(job, resuming=True)
             if change and change.is_new_data:
                 yield job, change.reason
-            elif change or not self._is_vouched_for(job, same_engine):
+            elif change or not self._is_fully_recorded(job, same_engine):
                 say_once("replaying some finished replications to check that the code gives the same results")
                 parts = self._folder.parts(job.key)
-                if not self._reproduces(job, sorted({*parts[:1], *parts[-1:]})):
+                if not self._reproduces_log(job, sorted({*parts[:1], *parts[-1:]})):
                     yield job, change.reason if change else "its code, or a file that it reads, has changed"
 
     def _find_change(self, job: Job, *, resuming: bool = False) -> Change | None:
@@ -95,24 +97,32 @@ class StalenessCheck:
         change = find_change(inputs, self._read_state)
         if change and change.is_new_data:
             return change
-        reason = self._stored.change(job.cell, self._code, resuming=resuming)
+        reason = self._stored.find_change(job.cell, self._code, resuming=resuming)
         return Change(reason) if reason else change
 
-    def _is_vouched_for(self, job: Job, same_engine: bool) -> bool:
-        """Whether the record covers all that a cell depends on. The engine only calls a trial of the user's."""
+    def _is_fully_recorded(self, job: Job, same_engine: bool) -> bool:
+        """Return whether the record covers all that a cell depends on.
+
+        A user's trial does not depend on the engine, which only calls it.
+        """
         is_own_trial = "trial" in job.cell.names and not job.built_in
         return (same_engine or is_own_trial) and None not in self._list_inputs(job)
 
-    def _reproduces(self, job: Job, parts: Sequence[Part]) -> bool:
-        """Whether a job repeats the first replications of each of these parts; a trial, one batch of the last."""
-        what = f"playing {job.label} again"
+    def _reproduces_log(self, job: Job, parts: Sequence[Part]) -> bool:
+        """Return whether a job reproduces the first replications of each part.
+
+        A trial replays only one batch of the last part.
+        """
+        activity = f"playing {job.label} again"
         try:
-            for part in parts[-1:] if "trial" in job.cell.names else parts:
-                is_same, inputs = self._apart(what, _replay, job, self._folder.read_part(part), part.first)
+            replayed_parts = parts[-1:] if "trial" in job.cell.names else parts
+            for part in replayed_parts:
+                is_same, inputs = self._call_isolated(activity, _replay, job, self._folder.read_part(part), part.first)
                 if not is_same:
                     return False
         except (PlayError, DamagedPart):
             return False
+
         if parts and inputs is not None and None in self._list_inputs(job):
             self.inputs[job.key] = inputs
         return bool(parts)
@@ -125,7 +135,7 @@ class StalenessCheck:
         return [self._folder.part_facts(part).get("inputs", self.inputs.get(job.key)) for part in parts]
 
     def _lacks_tensors(self, cell: AnyCell) -> bool:
-        """Whether a trial is to keep the tensors of finished replications that have kept none."""
+        """Return whether ``keep`` now asks for tensors that finished replications did not save."""
         kept = self._facts["experiment"].get("keep", 0)
         return getattr(cell, "keep", 0) > kept and any(part.last >= kept for part in self._folder.listed(cell.key))
 
@@ -137,13 +147,13 @@ def list_run_inputs(folder: RunFolder) -> list[tuple[str, ...]]:
 
 
 def list_names(spec: Spec) -> set[str]:
-    """Return the names by which ``--rerun`` finds an agent, environment or trial, and those inside it."""
+    """Return the names by which ``--rerun`` finds an agent, environment or trial, including nested names."""
     return {spec.label, *(entry.name for entry in spec.entries)}
 
 
 def _replay(job: Job, logged: pa.Table, first: int) -> tuple[bool, list[Input] | None]:
-    """Replay, for the other process. Return whether the rows are the same, and the inputs if they were recorded."""
+    """Replay in the worker. Return whether the rows are the same, and the inputs if they were recorded."""
     if recorder := get_recorder():
         recorder.begin_cell(job.user_code, job.user_parameters)
-    is_same = job.replay(logged, first, _BESIDE).same
+    is_same = job.replay(logged, first, _EXTRA_REPLAYED).same
     return is_same, recorder.list_inputs() if recorder else None

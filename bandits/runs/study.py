@@ -22,7 +22,7 @@ from ..scheduler.progress import bars_on_terminal
 from ..scheduler.settings import Settings
 from ..simulation.experiment import Experiment
 from ..text.terminal import remark
-from .code_state import modules_unlike_their_files
+from .code_state import find_diverged_modules
 from .held_out import Tuning, tune_and_run
 from .update import Request, update
 
@@ -70,41 +70,47 @@ def run(
     """
     if not isinstance(experiment, Experiment | NeuralExperiment):
         raise BadParameter(f"run takes an Experiment or a NeuralExperiment, got {experiment!r:.60}: declare one")
+
     names = [rerun] if isinstance(rerun, str) else list(rerun)
     progress = partial(bars_on_terminal, experiment.horizon)
-    request = Request(settings or Settings(), progress, files=_script_of(sys._getframe(1).f_globals), rerun=names)
+    request = Request(
+        settings or Settings(), progress, files=_find_calling_script(sys._getframe(1).f_globals), rerun=names
+    )
     request.check(experiment)
-    _name_diverged_modules(experiment, request.settings)
+    _warn_of_diverged_modules(experiment, request.settings)
+
     if tune is False:
         finished = update(experiment, out, request)
     elif isinstance(experiment, Experiment):
         finished = tune_and_run(experiment, Tuning.of(tune), out, request)
     else:
         raise BadParameter("tune works only with agents and environments: for neural trials, use 'bandits tune'")
+
     if finished.lost is not None:
         raise BackendLost(f"{finished.lost}. Finished parts are kept in {finished.place}: repeat the call")
     if finished.interrupted:
         raise KeyboardInterrupt(f"finished parts are kept in {finished.place}")
     if finished.tunes is not None:
         raise PlayError(f"no setting was chosen: {finished.failures[0]}. Fix the cause, and repeat the call")
+
     for line in run_notes(RunFolder(finished.place)):
         remark(line)
     return load(finished.place)
 
 
-def _name_diverged_modules(experiment: Declaration, settings: Settings) -> None:
-    """Say where the workers will play other code than `simulate` would."""
+def _warn_of_diverged_modules(experiment: Declaration, settings: Settings) -> None:
+    """Warn of each module in which the workers will run other code than `simulate` would."""
     stop_workers_here()
-    with IsolatedCall.of(settings) as apart, suppress(PlayError):  # the run reports a module that crashes
-        for module in modules_unlike_their_files(experiment, apart):
+    with IsolatedCall.of(settings) as call_isolated, suppress(PlayError):  # the run reports a module that crashes
+        for module in find_diverged_modules(experiment, call_isolated):
             remark(
                 f"warning: the module {module} in this process differs from its file, and the run plays the file. "
                 "Reload it after an edit, and pass values as parameters of the agent or environment"
             )
 
 
-def _script_of(caller: Mapping[str, Any]) -> list[Path]:
-    """Return the file of the user's that has called `run`, given its globals; none for a notebook."""
+def _find_calling_script(caller: Mapping[str, Any]) -> list[Path]:
+    """Return the user's file that called `run`, given the caller's globals. A notebook has no file."""
     file = caller.get("__file__")
     if not file or is_installed(caller.get("__name__") or ""):
         return []

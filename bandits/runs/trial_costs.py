@@ -21,24 +21,27 @@ def measure_trials(
     """Run a batch of each variant, on one of its tasks, after training the models that it needs.
 
     Returns:
-        An estimate for each job after that training, and those of them that were measured.
+        An estimate for each job after that training, and the estimates that were measured.
 
     Raises:
-        BadParameter: That would be more than half of the run, or only the cluster has a GPU.
+        BadParameter: Measuring would take more than half of the run, or only the cluster has a GPU.
         PlayError: A training or a trial fails.
     """
     trials = [job for job in jobs if isinstance(job, TrialJob)]
     if any(job.device == "cuda" for job in trials) and not gpu_count():
         raise BadParameter("a dry run measures on this machine, which has no GPU: start it on a node that has one")
+
     trainings = [job for job in jobs if isinstance(job, TrainingJob)]
-    groups = grouped(trials, _variant).values()
+    groups = grouped(trials, _identify_variant).values()
     chosen = [group[i % len(group)] for i, group in enumerate(groups)]  # tasks take turns
-    if 2 * len(chosen) > (batches := sum(-(-job.replications // job.at_once) for job in trials)):
+    batches = sum(-(-job.replications // job.at_once) for job in trials)
+    if 2 * len(chosen) > batches:
         raise BadParameter(
             f"a dry run needs a batch of each variant, which is {len(chosen)} of the {batches} batches of this run: "
             "start it without --dry-run, and its progress shows the time that is left"
         )
-    estimates = _train(trainings, {key for job in chosen for key in job.requires}, apart, progress)
+
+    estimates = _train_needed_models(trainings, {key for job in chosen for key in job.requires}, apart, progress)
     measured: list[Estimate] = []
     loaded: set[str] = set()  # families whose models are in memory
     for job, group in zip(chosen, groups, strict=True):
@@ -52,28 +55,29 @@ def measure_trials(
     return [estimates[job.key] for job in jobs], measured
 
 
-def _variant(job: TrialJob) -> Hashable:
-    """Trials that differ only in their task or their network cost about the same."""
+def _identify_variant(job: TrialJob) -> Hashable:
+    """Return a key shared by trials that differ only in their task or network, and so cost about the same."""
     trial = job.cell.trial
     declared = properties_of(job.cell.trial)
-    same = {*declared["task"], *declared["pooled"]}
-    return trial.name, repr({name: value for name, value in trial.parameters.items() if name not in same})
+    ignored = {*declared["task"], *declared["pooled"]}
+    return trial.name, repr({name: value for name, value in trial.parameters.items() if name not in ignored})
 
 
-def _train(
-    jobs: Sequence[TrainingJob], needed: set[str], apart: IsolatedCall, progress: Progress
+def _train_needed_models(
+    jobs: Sequence[TrainingJob], needed: set[str], call_isolated: IsolatedCall, progress: Progress
 ) -> dict[str, Estimate]:
     """Train the needed models, and estimate the others from the seconds that a step of their recipe took."""
-    for job in reversed(jobs):  # each stands after those that it needs
+    for job in reversed(jobs):  # each job comes after its dependencies
         if job.key in needed:
             needed = needed | set(job.requires)
+
     estimates: dict[str, Estimate] = {}
     per_step: dict[str, float] = {}
     for job in sorted(jobs, key=lambda job: job.key not in needed):
         recipe = job.cell.training.recipe
         if job.key in needed:
-            if not apart(job.label, job.is_cached):
+            if not call_isolated(job.label, job.is_cached):
                 progress.say(f"{job.label}: the model is needed to measure, and stays in the cache for the run")
-            per_step[recipe] = apart(job.label, job.seconds_per_step)
-        estimates[job.key] = apart(f"measuring {job.label}", job.estimate, per_step.get(recipe))
+            per_step[recipe] = call_isolated(job.label, job.seconds_per_step)
+        estimates[job.key] = call_isolated(f"measuring {job.label}", job.estimate, per_step.get(recipe))
     return estimates

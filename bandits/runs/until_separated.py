@@ -68,7 +68,7 @@ class StoppingRule:
 
     @classmethod
     def of(cls, replications: int, most: int | None, alpha: float | None, margin: float | None) -> StoppingRule:
-        """The rule for an experiment of so many replications; None stands for the default."""
+        """Build the rule for an experiment with this number of replications. None selects an argument's default."""
         first = max(replications, LEAST_REPLICATIONS)
         if most is None:
             most = first * GROWTH
@@ -93,11 +93,11 @@ def start_until_separated(
     Raises:
         UsageError: The experiment or a setting is invalid; nothing was run.
     """
-    rule = _fitted(rule, experiment)
+    rule = _fit_rule(rule, experiment)
     begun = time.monotonic()
     run = start(experiment.replace(replications=rule.first), out, settings, progress(), batch)
-    _record(run.place, rule, [])
-    return _go_on(run, rule, settings, progress, batch, begun)
+    _record_looks(run.place, rule, [])
+    return _run_remaining_looks(run, rule, settings, progress, batch, begun)
 
 
 def continue_until_separated(
@@ -111,8 +111,8 @@ def continue_until_separated(
 ) -> Run:
     """Continue a run with its rule. For a run with a fixed number of replications R, the first look is at R.
 
-    ``most`` replaces the limit that the run was started with. ``alpha`` and ``margin`` are for a run of fixed size: one
-    that was started until separated keeps its own. The other arguments are those of `start_until_separated`.
+    ``most`` replaces the limit that the run was started with. ``alpha`` and ``margin`` are for a run of fixed size: a
+    run that was started until separated keeps its own values. The other arguments are those of `start_until_separated`.
 
     Raises:
         UsageError: The run cannot be continued, or another alpha or margin is asked for than it was started with.
@@ -124,9 +124,10 @@ def continue_until_separated(
         raise RunFolderError(
             f"{place} is one part of a run, but the stopping rule needs all: use 'bandits merge' first"
         )
+
     begun = time.monotonic()
-    if known := facts.get("sequential"):
-        rule = StoppingRule(**{name: known[name] for name in ("first", "most", "alpha", "margin", "column")})
+    if recorded := facts.get("sequential"):
+        rule = StoppingRule(**{name: recorded[name] for name in ("first", "most", "alpha", "margin", "column")})
         for name, asked in (("alpha", alpha), ("margin", margin)):
             if asked is not None and asked != getattr(rule, name):
                 raise RunFolderError(
@@ -135,16 +136,17 @@ def continue_until_separated(
                 )
         if most is not None:
             rule = replace(rule, most=most)
-        looks = known["looks"]
+        looks = recorded["looks"]
     else:
         looks = []
-        rule = _fitted(StoppingRule.of(experiment.replications, most, alpha, margin), experiment)
+        rule = _fit_rule(StoppingRule.of(experiment.replications, most, alpha, margin), experiment)
+
     run = resume(place, settings, progress(), batch, max(rule.first, experiment.replications))
-    _record(run.place, rule, looks)
-    return _go_on(run, rule, settings, progress, batch, begun)
+    _record_looks(run.place, rule, looks)
+    return _run_remaining_looks(run, rule, settings, progress, batch, begun)
 
 
-def _go_on(
+def _run_remaining_looks(
     run: Run,
     rule: StoppingRule,
     settings: Settings | None,
@@ -156,47 +158,49 @@ def _go_on(
 
     Args:
         run: The run so far.
-        rule: Its stopping rule.
+        rule: The stopping rule.
         settings: Backend and workers.
         progress: Returns a new progress display.
         batch: Replications per batch.
         begun: Monotonic time from which the wall time counts.
     """
-    made = RunFolder.open(run.place).facts()["sequential"]["looks"]
-    for n in looks_up_to(rule.first, max([rule.most, *made])):
-        if n in made[:-1]:  # the last recorded look is judged again: it may have settled everything
+    looks = RunFolder.open(run.place).facts()["sequential"]["looks"]
+    for n in looks_up_to(rule.first, max([rule.most, *looks])):
+        if n in looks[:-1]:  # the last recorded look is judged again: it may have settled everything
             continue
-        if n not in made:
+        if n not in looks:
             if not (run.failures or run.interrupted) and n > max(cell.replications for cell in run.cells):
                 run = resume(run.place, settings, progress(), batch, n)
             if run.failures or run.interrupted:
                 break
-            made = [*made, n]
-            _record(run.place, rule, made)
-        pairs, differences = pair_differences(load_regret(run.place), rule.column, made[-1])
-        verdicts = judge(differences, made, rule.alpha, rule.margin)
+            looks = [*looks, n]
+            _record_looks(run.place, rule, looks)
+
+        pairs, differences = pair_differences(load_regret(run.place), rule.column, looks[-1])
+        verdicts = judge(differences, looks, rule.alpha, rule.margin)
         with closing(progress()) as display:
-            display.say(_line(n, pairs, verdicts))
+            display.say(_summarise_look(n, pairs, verdicts))
         if all(verdict.state != "open" for verdict in verdicts):
             break
-    _record(run.place, rule, made, over=True)
+
+    _record_looks(run.place, rule, looks, over=True)
     return replace(run, wall_s=time.monotonic() - begun)
 
 
-def _line(n: int, pairs: Sequence[tuple[CellInfo, CellInfo]], verdicts: Sequence[Verdict]) -> str:
-    """Summarise the look at n replications: how many pairs are settled, and the first of the others."""
+def _summarise_look(n: int, pairs: Sequence[tuple[CellInfo, CellInfo]], verdicts: Sequence[Verdict]) -> str:
+    """Summarise the look at n replications: how many pairs are settled, and the first open pairs."""
     settled = sum(verdict.state != "open" for verdict in verdicts)
-    left = [f"{a.agent} and {b.agent}" for (a, b), v in zip(pairs, verdicts, strict=True) if v.state == "open"]
+    open_pairs = [f"{a.agent} and {b.agent}" for (a, b), v in zip(pairs, verdicts, strict=True) if v.state == "open"]
     line = f"look at {count(n, 'replication')}: {settled} of {count(len(verdicts), 'pair')} settled"
-    if left:
-        line += f"; open: {', '.join(left[:3])}"
-    if len(left) > 3:
-        line += f" and {len(left) - 3} more"
+    if open_pairs:
+        line += f"; open: {', '.join(open_pairs[:3])}"
+    if len(open_pairs) > 3:
+        line += f" and {len(open_pairs) - 3} more"
     return line
 
 
-def _fitted(rule: StoppingRule, experiment: Experiment) -> StoppingRule:
-    """The rule with the column to compare: regret, or samples where all agents stop when they have the best arm.
+def _fit_rule(rule: StoppingRule, experiment: Experiment) -> StoppingRule:
+    """Return the rule with the column to compare: regret, or samples if all agents do best-arm identification.
 
     Raises:
         BadParameter: The experiment has nothing to compare.
@@ -211,12 +215,13 @@ def _fitted(rule: StoppingRule, experiment: Experiment) -> StoppingRule:
             )
     if max(Counter(spec.full_label for spec in environments).values()) < 2:
         raise BadParameter("--until-separated compares agents, but no environment has two of them: add an agent")
+
     all_stop = all(spec.gives_answers for spec in experiment.agents)
     return replace(rule, column="samples" if all_stop else "regret")
 
 
-def _record(path: str, rule: StoppingRule, looks: Sequence[int], *, over: bool = False) -> None:
-    """Write down the looks. The run is not complete before the last of them, for whoever watches it."""
+def _record_looks(path: str, rule: StoppingRule, looks: Sequence[int], *, over: bool = False) -> None:
+    """Write the looks to run.json. The status stays "running" until the test is ``over``."""
     folder = RunFolder.open(path)
     facts: dict[str, Any] = folder.facts()
     if facts["status"] in ("running", "complete"):

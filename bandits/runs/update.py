@@ -1,6 +1,6 @@
 """Incremental runs: bring a run folder up to date with its study, and play only the cells that are new or stale.
 
-Afterwards the folder holds what a new run would have written. Results that have no place in it are moved to
+Afterwards the folder holds what a new run would have written. Results that no longer belong to the study are moved to
 ``replaced``, and are taken from there if a later state of the study needs them again.
 """
 
@@ -29,8 +29,8 @@ from ..text.wording import count, some
 from .code_record import PresentCode
 from .costs import check_room
 from .declarations import Planned, planned
-from .replaced import archives, bar_from_return, replace_cells, restore
-from .run import Run, RunWriter, begin, new_facts, say_left_out
+from .replaced import iter_archives, mark_for_rerun, replace_cells, restore
+from .run import Run, RunWriter, begin, describe_new_run, say_left_out
 from .staleness import StalenessCheck, list_names
 
 # Fields of a declaration that are in the key of every cell. Of several that changed, a message names the first.
@@ -45,7 +45,7 @@ class Request:
         settings: Backend and workers.
         progress: Returns a new progress display.
         batch: Replications per batch.
-        files: Files that declare the study and are no plug-ins, such as a TOML file.
+        files: Files that declare the study and are not plug-ins, such as a TOML file.
         say: Gets the lines that say what is kept, and what is played.
         rerun: Names or labels of the agents, environments or trials that play again in any case.
     """
@@ -76,7 +76,7 @@ class _Difference:
         too_long: Cells with more stored replications than the study has.
         available: The parts of each cell that are up to date, in the folder or in its archives.
         inputs: The entry ``inputs`` of run.json for these parts.
-        archived: For cells that lack replications, the archives that have some from the present code.
+        archived: For cells that lack replications, the archives that have replications from the present code.
     """
 
     stale: dict[str, str]
@@ -104,7 +104,7 @@ def update(experiment: Declaration, out: str | Path | None, request: Request, **
     Args:
         experiment: The experiment.
         out: Run folder or URI; None for a new one in ``results``.
-        request: How to play it.
+        request: How to play the experiment.
         more: Further entries of run.json.
 
     Raises:
@@ -115,28 +115,30 @@ def update(experiment: Declaration, out: str | Path | None, request: Request, **
     progress = request.progress()
     if out is None or settings.part or not RunFolder(out).is_run():
         return begin(experiment, out, settings, progress, request.batch, request.files, **more)
+
     folder = RunFolder(out)
     check_updatable(folder)
     with folder.locked() as alone:
-        before = bar_from_return(folder.facts(), request.rerun)
-        with IsolatedCall.of(settings, progress) as apart:
-            code, plan, jobs = _plan_update(experiment, folder, request, apart)
-            _mend(folder, jobs, progress, alone=alone)
-            difference = _compare(folder, jobs, code, apart, request.rerun, progress)
+        stored_facts = mark_for_rerun(folder.facts(), request.rerun)
+        with IsolatedCall.of(settings, progress) as call_isolated:
+            code, plan, jobs = _plan_update(experiment, folder, request, call_isolated)
+            _repair_folder(folder, jobs, progress, alone=alone)
+            difference = _compare_with_study(folder, jobs, code, call_isolated, request.rerun, progress)
         check_room([job.cell for job in jobs if difference.count_missing(job)], settings, out)
-        summary = _summarise(jobs, difference, _find_successors(folder, experiment, plan, difference))
+        summary = _summarise_update(jobs, difference, _find_successors(folder, experiment, plan, difference))
 
-        for earlier, then in archives(folder) if request.rerun else ():
-            earlier.write_facts(bar_from_return(then, request.rerun))
-        facts = new_facts(experiment, plan, code, folder.place, before.get("sources", ())) | more
-        archive = _rewrite(folder, before, facts, plan, difference)
+        if request.rerun:
+            for earlier, archive_facts in iter_archives(folder):
+                earlier.write_facts(mark_for_rerun(archive_facts, request.rerun))
+        facts = describe_new_run(experiment, plan, code, folder.place, stored_facts.get("sources", ())) | more
+        archive = _rewrite_folder(folder, stored_facts, facts, plan, difference)
         code.write_copies(folder, facts)
 
         request.say(summary)
         if archive is not None:
             request.say(f"the replaced results are in {archive.place}")
         say_left_out(plan, progress)
-        kept = [job.key for job in jobs if not _lacks(folder, job)]
+        kept = [job.key for job in jobs if not _is_incomplete(folder, job)]
         run = RunWriter(folder, facts, experiment, settings, progress, request.batch).play(plan.cells)
     warn_of_failures([folder], stacklevel=2)
     return replace(run, kept=kept)
@@ -146,10 +148,12 @@ def preview_update(experiment: Declaration, folder: RunFolder, request: Request)
     """Say what `update` would keep, and write nothing. Return the number of replications to play, by key."""
     check_updatable(folder)
     progress = request.progress()
-    with IsolatedCall.of(request.settings, progress) as apart:
-        code, plan, jobs = _plan_update(experiment, folder, request, apart)
-        difference = _compare(folder, jobs, code, apart, request.rerun, progress)
-    request.say(f"dry run: {_summarise(jobs, difference, _find_successors(folder, experiment, plan, difference))}")
+    with IsolatedCall.of(request.settings, progress) as call_isolated:
+        code, plan, jobs = _plan_update(experiment, folder, request, call_isolated)
+        difference = _compare_with_study(folder, jobs, code, call_isolated, request.rerun, progress)
+    request.say(
+        f"dry run: {_summarise_update(jobs, difference, _find_successors(folder, experiment, plan, difference))}"
+    )
     return {job.key: difference.count_missing(job) for job in jobs}
 
 
@@ -161,11 +165,14 @@ def check_updatable(folder: RunFolder) -> None:
 
 
 def _plan_update(
-    experiment: Declaration, folder: RunFolder, request: Request, apart: IsolatedCall
+    experiment: Declaration, folder: RunFolder, request: Request, call_isolated: IsolatedCall
 ) -> tuple[PresentCode, Planned, list[Job]]:
-    """Plan a study. Refuse a run of another name or kind that shares no cell with it: that was named by mistake."""
-    code = PresentCode.of(experiment, apart, request.files)
-    plan = planned(experiment, apart, workers=request.settings.workers_here)
+    """Plan a study, and refuse a folder that was named by mistake.
+
+    Such a folder holds a run of another name or kind that shares no cell with the study.
+    """
+    code = PresentCode.of(experiment, call_isolated, request.files)
+    plan = planned(experiment, call_isolated, workers=request.settings.workers_here)
 
     stored = folder.facts()["experiment"]
     name = stored.get("name")
@@ -178,80 +185,86 @@ def _plan_update(
     return code, plan, experiment.jobs(plan.cells, request.settings, None)
 
 
-def _mend(folder: RunFolder, jobs: Sequence[Job], progress: Progress, *, alone: bool) -> None:
+def _repair_folder(folder: RunFolder, jobs: Sequence[Job], progress: Progress, *, alone: bool) -> None:
     """Set damaged parts aside, and remove the files that a killed writer has left."""
-    if alone:  # otherwise another writer may still be at work on them
+    if alone:  # otherwise the files may belong to another writer
         folder.remove_unfinished()
     for job in jobs:
         for part, why in folder.unfit(job.key):
             progress.say(f"{part.path} {why}: set aside as {folder.set_aside(part)}, and played again")
 
 
-def _compare(
+def _compare_with_study(
     folder: RunFolder,
     jobs: Sequence[Job],
     code: PresentCode,
-    apart: IsolatedCall,
+    call_isolated: IsolatedCall,
     rerun: Sequence[str],
     progress: Progress,
 ) -> _Difference:
-    """Find out what must leave a run folder, and what can come back from its archives."""
+    """Find the results to archive, and the archived results that can be restored."""
     logged = {key: parts for key in folder.logged_cells() if (parts := folder.unopened_parts(key))}
     begun = [job for job in jobs if job.key in logged]
-    check = StalenessCheck(folder, bar_from_return(folder.facts(), rerun), code, apart)
+    check = StalenessCheck(folder, mark_for_rerun(folder.facts(), rerun), code, call_isolated)
     stale = check.find_stale(begun, progress)
     too_long = {job.key for job in begun if job.key not in stale and logged[job.key][-1].last >= job.replications}
     available = {job.key: [] if job.key in stale else logged.get(job.key, []) for job in jobs}
-    inputs = {key: found for key, found in check.inputs.items() if available.get(key)}
+    inputs = {key: cell_inputs for key, cell_inputs in check.inputs.items() if available.get(key)}
     difference = _Difference(stale, logged.keys() - available.keys(), too_long, available, inputs)
 
-    for archive, then in archives(folder):
-        there = archive.logged_cells()
-        offers = {job.key: [*available[job.key], *archive.unopened_parts(job.key)] for job in jobs if job.key in there}
+    for archive, archive_facts in iter_archives(folder):
+        archived_keys = archive.logged_cells()
+        combined_parts = {
+            job.key: [*available[job.key], *archive.unopened_parts(job.key)] for job in jobs if job.key in archived_keys
+        }
         useful = [
             job
             for job in jobs
-            if job.key in offers
-            and missing_ranges(job.replications, offers[job.key])
+            if job.key in combined_parts
+            and missing_ranges(job.replications, combined_parts[job.key])
             != missing_ranges(job.replications, available[job.key])
         ]
         if not useful:
             continue
-        check = StalenessCheck(archive, bar_from_return(then, rerun), code, apart)
+
+        check = StalenessCheck(archive, mark_for_rerun(archive_facts, rerun), code, call_isolated)
         outdated = check.find_stale(useful, progress)
         for job in useful:
             if job.key not in outdated:
                 difference.archived.setdefault(job.key, []).append(archive)
-                available[job.key] = offers[job.key]
+                available[job.key] = combined_parts[job.key]
                 if job.key in check.inputs:
                     inputs.setdefault(job.key, check.inputs[job.key])
     return difference
 
 
-def _rewrite(
-    folder: RunFolder, before: Mapping[str, Any], facts: dict[str, Any], plan: Planned, difference: _Difference
+def _rewrite_folder(
+    folder: RunFolder, stored_facts: Mapping[str, Any], facts: dict[str, Any], plan: Planned, difference: _Difference
 ) -> RunFolder | None:
-    """Turn the folder into an unfinished run of the study. After each step it is a run that opens, and can go on.
+    """Turn the folder into an unfinished run of the study. After each step the run can be read and resumed.
 
     Returns:
-        The archive of the results that have left; None if there are none.
+        The archive of the replaced results; None if there are none.
     """
     archive = None
     archived = dict(difference.archived)
     if leaving := difference.leaving:
-        archive = replace_cells(folder, before, leaving)
+        archive = replace_cells(folder, stored_facts, leaving)
         archived |= {key: [archive, *archived.get(key, ())] for key in difference.too_long}
-    timings = {each: each.facts()["timing"] for each in {found[0] for found in archived.values()}}
-    facts["timing"] = {key: timings[found[0]][key] for key, found in archived.items() if key in timings[found[0]]}
-    facts["timing"] |= {key: spent for key, spent in before["timing"].items() if key not in leaving}
-    facts["sealed"] = before.get("sealed", False)
+
+    timings = {origin: origin.facts()["timing"] for origin in {origins[0] for origins in archived.values()}}
+    facts["timing"] = {key: timings[origins[0]][key] for key, origins in archived.items() if key in timings[origins[0]]}
+    facts["timing"] |= {key: spent for key, spent in stored_facts["timing"].items() if key not in leaving}
+    facts["sealed"] = stored_facts.get("sealed", False)
     if difference.inputs:
         facts["inputs"] = difference.inputs
-    if "devices" in before and any(difference.available.values()):
-        facts["devices"] = before["devices"]
+    if "devices" in stored_facts and any(difference.available.values()):
+        facts["devices"] = stored_facts["devices"]
+
     folder.write_facts(facts | {"cells_outdated": True})  # two files cannot be replaced at once
     folder.write_cells(plan.table)
     folder.write_facts(facts)
+
     for cell in plan.cells:
         for source in archived.get(cell.key, ()):
             restore(source, folder, cell.key, cell.replications)
@@ -261,39 +274,41 @@ def _rewrite(
 def _find_successors(
     folder: RunFolder, experiment: Declaration, plan: Planned, difference: _Difference
 ) -> dict[str, str]:
-    """Return the cells that take the place of a dropped one with the same labels, and what has changed, by key."""
+    """Return the cells that replace a dropped cell with the same labels, and what has changed, by key."""
     if not difference.dropped:
         return {}
-    then, now = folder.facts()["experiment"], experiment.as_json()
-    changed = [name for name in _SHARED_FIELDS if then.get(name) != now.get(name)]
-    why = f"{changed[0]} changed" if changed else "parameters or versions changed"
+    stored, declared = folder.facts()["experiment"], experiment.as_json()
+    changed = [name for name in _SHARED_FIELDS if stored.get(name) != declared.get(name)]
+    reason = f"{changed[0]} changed" if changed else "parameters or versions changed"
 
     get_labels = itemgetter(*{"environment", "agent", "trial"}.intersection(plan.table.column_names))
     dropped = {get_labels(row) for row in folder.cells().to_pylist() if row["cell"] in difference.dropped}
-    return {row["cell"]: why for row in plan.table.to_pylist() if get_labels(row) in dropped}
+    return {row["cell"]: reason for row in plan.table.to_pylist() if get_labels(row) in dropped}
 
 
-def _summarise(jobs: Sequence[Job], difference: _Difference, successors: Mapping[str, str]) -> str:
+def _summarise_update(jobs: Sequence[Job], difference: _Difference, successors: Mapping[str, str]) -> str:
     """Return a line such as "kept 60 cells; 20 stale (mine.py changed); 20 new"."""
     kept = [job for job in jobs if difference.available[job.key]]
     reasons = {**successors, **difference.stale}
-    others = Counter(reasons.get(job.key) for job in jobs if not difference.available[job.key])
-    new = others.pop(None, 0)
+    reason_counts = Counter(reasons.get(job.key) for job in jobs if not difference.available[job.key])
+    new = reason_counts.pop(None, 0)
+
     details = []
     if restored := sum(job.key in difference.archived for job in kept):
         details.append(f"{restored:,} from replaced results")
-    if short := sum(difference.count_missing(job) > 0 for job in kept):
-        details.append(f"adding replications to {short:,}")
+    if incomplete := sum(difference.count_missing(job) > 0 for job in kept):
+        details.append(f"adding replications to {incomplete:,}")
+
     clauses = [f"kept {count(len(kept), 'cell')}"]
     if details:
         clauses[0] += f" ({', '.join(details)})"
-    clauses += [f"{n:,} stale ({why})" for why, n in others.items()]
+    clauses += [f"{n:,} stale ({why})" for why, n in reason_counts.items()]
     if new:
         clauses.append(f"{new:,} new")
-    if (gone := len(difference.dropped) - len(successors)) > 0:
-        clauses.append(f"{gone:,} no longer in the study")
+    if (removed := len(difference.dropped) - len(successors)) > 0:
+        clauses.append(f"{removed:,} no longer in the study")
     return "; ".join(clauses)
 
 
-def _lacks(folder: RunFolder, job: Job) -> bool:
+def _is_incomplete(folder: RunFolder, job: Job) -> bool:
     return bool(missing_ranges(job.replications, folder.unopened_parts(job.key)))

@@ -58,7 +58,7 @@ class Finding:
 
     @property
     def ok(self) -> bool:
-        """Whether every file is whole and every replayed replication the same, and at least one was there."""
+        """Whether no file is damaged, at least one replication was replayed, and all replays match the log."""
         return bool(self.replications) and not self.differing and not self.damage
 
 
@@ -85,25 +85,28 @@ def verify(
     folder, facts, experiment = reopen(place)
     if moved:
         experiment = experiment.moved(**moved)
+
     findings = []
     settings = settings or Settings()
     other_version = facts["versions"].get("bandits") != __version__
-    with IsolatedCall(settings.task_timeout) as apart:
-        plan = planned(experiment, apart, lenient=True)
-        cells, others, _, _ = continued(folder, facts, plan)
-        for key, (label, why) in others.items():
+    with IsolatedCall(settings.task_timeout) as call_isolated:
+        plan = planned(experiment, call_isolated, lenient=True)
+        split = continued(folder, facts, plan)
+        for key, (label, why) in split.others.items():
             findings.append(Finding(key, label, [], [], 0, why=why))
             report(findings[-1])
+
         misdescribed = {}
         if not moved:  # paths are among the parameters, so new ones would look like damage
             misdescribed = contradictions(folder.cells(), plan.table, same_code=plays_on(facts))
-        for cell in cells:
+
+        for cell in split.cells:
             unfit = {part.path: f"{part.path} {why}" for part, why in folder.unfit(cell.key)}
             damage = [*misdescribed.get(cell.key, ()), *unfit.values()]
             parts = [part for part in folder.parts(cell.key) if part.path not in unfit]
             if cell.replays or damage:
-                job_of = partial(_job_as_logged, experiment, cell, settings)
-                finding = _play_again(folder, cell, job_of, parts, sample, apart)
+                build_job = partial(_build_replay_job, experiment, cell, settings)
+                finding = _replay_sample(folder, cell, build_job, parts, sample, call_isolated)
                 why = finding.why
                 if finding.differing and other_version and not why:
                     why = f"{begun_by(facts)} started the run: the code may have changed since then"
@@ -112,7 +115,7 @@ def verify(
     return findings
 
 
-def _job_as_logged(experiment: Declaration, cell: AnyCell, settings: Settings, logged: pa.Table) -> Job:
+def _build_replay_job(experiment: Declaration, cell: AnyCell, settings: Settings, logged: pa.Table) -> Job:
     """Return a cell's job, with the share of GPUs that these log rows had, as far as this machine has them."""
     share = facts_of(logged).get("gpus")
     if share and settings.gpus_per_job is None:
@@ -121,43 +124,43 @@ def _job_as_logged(experiment: Declaration, cell: AnyCell, settings: Settings, l
     return job.without_fast_paths()
 
 
-def _play_again(
+def _replay_sample(
     folder: RunFolder,
     cell: AnyCell,
-    job_of: Callable[[pa.Table], Job],
+    build_job: Callable[[pa.Table], Job],
     parts: Sequence[Part],
     sample: int,
-    apart: IsolatedCall,
+    call_isolated: IsolatedCall,
 ) -> Finding:
     """Replay a sample of a cell's finished replications, and compare them with the log.
 
     Args:
         folder: The run folder.
         cell: The cell.
-        job_of: Returns the job that replays the rows of a part.
-        parts: Its undamaged parts.
+        build_job: Returns the job that replays the rows of a part.
+        parts: The cell's undamaged parts.
         sample: Largest number of replications to replay.
-        apart: Runs user code in another process.
+        call_isolated: Runs user code in another process.
     """
     block = getattr(cell, "block", 1)
-    present = [r for part in parts for r in range(part.first, part.last + 1, block)]
-    chosen = _spread(present, sample) if cell.replays else []
+    present = [replication for part in parts for replication in range(part.first, part.last + 1, block)]
+    chosen = _pick_evenly(present, sample) if cell.replays else []
 
     differing = []
     sampled = set()
     tolerance = 0.0
     why = ""
-    for r in chosen:
-        part = next(part for part in parts if part.first <= r <= part.last)
+    for replication in chosen:
+        part = next(part for part in parts if part.first <= replication <= part.last)
         sampled.add(part)
         try:
             logged = folder.read_part(part)
-            replayed = apart(f"playing {cell.label} again", job_of(logged).replay, logged, r)
+            replayed = call_isolated(f"playing {cell.label} again", build_job(logged).replay, logged, replication)
         except (PlayError, RunFolderError) as error:
             replayed = Replayed(False, why=str(error))
         tolerance = max(tolerance, replayed.tolerance)
         if not replayed.same:
-            differing.append(r)
+            differing.append(replication)
             why = replayed.why or why
 
     finished = len(present) * block
@@ -165,7 +168,7 @@ def _play_again(
     return replace(finding, finished=finished, block=block, files=len(parts), sampled_files=len(sampled))
 
 
-def _spread(values: Sequence[int], most: int) -> list[int]:
-    """Evenly spaced values, with the first and the last."""
-    at = np.unique(np.linspace(0, len(values) - 1, min(most, len(values))).round().astype(int))
-    return [values[i] for i in at]
+def _pick_evenly(values: Sequence[int], most: int) -> list[int]:
+    """Return up to ``most`` evenly spaced values, including the first and the last."""
+    indices = np.unique(np.linspace(0, len(values) - 1, min(most, len(values))).round().astype(int))
+    return [values[i] for i in indices]

@@ -10,7 +10,7 @@ from bandits import Experiment, agent, environment, load, run
 from bandits.errors import BadParameter
 from bandits.io.store.run_folder import RunFolder
 from bandits.runs import provenance
-from bandits.runs.held_out import settings_by_agent
+from bandits.runs.held_out import group_settings_by_agent
 from bandits.runs.in_process import play_here
 from bandits.scheduler.settings import Settings
 
@@ -92,7 +92,7 @@ def test_settings_that_play_different_environments_are_not_compared():
 
 def test_titles_and_groups_tell_agents_apart():
     agents = [agent("ucb1").named("A"), agent("ucb1", tie="random").named("B"), agent("ucb1").in_group("g")]
-    groups = settings_by_agent(BASE.replace(agents=agents).sweep("ucb1.c", [1, 2]))
+    groups = group_settings_by_agent(BASE.replace(agents=agents).sweep("ucb1.c", [1, 2]))
     assert [[spec.label for spec in group] for group in groups][:2] == [["A(c=1)", "A(c=2)"], ["B(c=1)", "B(c=2)"]]
     assert len(groups) == 3
 
