@@ -47,7 +47,9 @@ def choose_backend(settings: Settings, seconds: float, isolated: bool = False) -
 def run_tasks(
     queue: TaskQueue, settings: Settings, gpu_share: float, isolated: bool, say: Callable[[str], None]
 ) -> Generator[tuple[str, Result]]:
-    """Run the queue, and yield each result with the name of its backend. The caller settles it with the queue.
+    """Run the queue, and yield each result with the name of its backend.
+
+    The caller must pass each result to `TaskQueue.settle`.
 
     A run that begins in this process moves to a pool once the remaining work pays for starting one, or once CUDA is
     broken here.
@@ -63,6 +65,7 @@ def run_tasks(
         while (task := queue.next(1)) is not None:
             yield "serial", task.execute_unguarded()
         return
+
     gpus = slots_of(gpu_share)
     if gpus and settings.ray_address is None and not queue.has_cpu_jobs:
         settings = replace(settings, workers=min(settings.worker_count, len(gpus)))
@@ -82,15 +85,17 @@ def run_tasks(
         workers = 1 if name == "serial" else settings.worker_count
         _log.info("%s backend, workers: %d", name, workers)
         if name != "serial":
-            say(_announcement(name, queue, workers))
+            say(_describe_backend(name, queue, workers))
+
         if name == "ray":
             results = RayBackend(workers, settings.ray_address, user_code(), say, queue.stalled).run(next_task)
         elif name != "pool" and not isolated:
             results = (task.execute() for task in iter(next_task_here, None))
         elif gpus:
-            results = run_in_pool(_sharing_gpus(queue, gpus, workers), user_code(), settings.crew)
+            results = run_in_pool(_assign_gpus(queue, gpus, workers), user_code(), settings.crew)
         else:
             results = run_in_pool([(None, next_task)] * workers, user_code(), settings.crew)
+
         try:
             with closing(results):
                 yield from ((name, result) for result in results)
@@ -99,15 +104,15 @@ def run_tasks(
             settings = replace(settings, backend="pool")
 
 
-def _announcement(backend: str, queue: TaskQueue, workers: int) -> str:
-    """Name the backend, with the predicted time on so many workers if the queue has measured its jobs."""
+def _describe_backend(backend: str, queue: TaskQueue, workers: int) -> str:
+    """Name the backend, with the predicted time of the run if the queue has measured its jobs."""
     if queue.guessed or not queue.seconds:
         return f"{backend} backend"
     return f"{backend} backend, about {duration(queue.seconds / workers)}"
 
 
-def _sharing_gpus(queue: TaskQueue, gpus: Sequence[str], workers: int) -> list[tuple[str, NextTask]]:
-    """Return the GPUs and the source of tasks of each worker. Those beyond the GPUs' slots take jobs that need none."""
+def _assign_gpus(queue: TaskQueue, gpus: Sequence[str], workers: int) -> list[tuple[str, NextTask]]:
+    """Return the GPUs and the source of tasks of each worker. Workers without a GPU slot take CPU jobs."""
 
     def for_gpu(after: Task | None = None) -> Task | None:
         return queue.next(workers, after, lambda job: job.gpus > 0) or for_cpu(after)

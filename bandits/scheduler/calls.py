@@ -37,7 +37,7 @@ class Call:
                 code.load()
                 return Returned(self.function(*self.arguments), None, tuple(messages))
             except (Exception, SystemExit) as error:
-                return Returned(None, _portable(error), tuple(messages))
+                return Returned(None, _make_picklable(error), tuple(messages))
 
 
 @contextmanager
@@ -58,9 +58,9 @@ def collected_warnings() -> Iterator[dict[str, None]]:
         yield messages
 
 
-def _portable(error: BaseException) -> BaseException:
-    """The error if another process can unpickle it, or else its text."""
-    with suppress(Exception):  # whatever its own constructor makes of that
+def _make_picklable(error: BaseException) -> BaseException:
+    """Return the error if another process can unpickle it, or else a `PlayError` with the same text."""
+    with suppress(Exception):  # the error's constructor may raise anything
         if str(pickle.loads(pickle.dumps(error))) == str(error):
             return error
     return PlayError(in_one_line(error))

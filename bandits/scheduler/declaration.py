@@ -20,7 +20,7 @@ class Declaration(Protocol):
 
     @property
     def name(self) -> str:
-        """Names the run folder."""
+        """Name of the experiment and of its run folder."""
 
     @property
     def replications(self) -> int:
@@ -28,14 +28,14 @@ class Declaration(Protocol):
 
     @property
     def horizon(self) -> int | None:
-        """Number of rounds; None where there are none."""
+        """Number of rounds; None for a neural experiment."""
 
     @property
     def stream_version(self) -> int:
         """Version of the random numbers."""
 
     def plan(self, *, lenient: bool = False, workers: int = 1) -> tuple[Sequence[AnyCell], Sequence[Any]]:
-        """The cells, checked, and the pairs left out, as dataclasses that say why."""
+        """Return the validated cells, and the pairs that are left out, each with its reason."""
 
     def describe(self, cells: Sequence[Any]) -> tuple[list[dict[str, Any]], pa.Schema]:
         """Return the rows and the schema of cells.parquet."""
@@ -50,16 +50,16 @@ class Declaration(Protocol):
         """
 
     def as_json(self) -> dict[str, Any]:
-        """Plain data that `bandits.runs.read_declaration` reads back."""
+        """Return the plain data that `bandits.runs.read_declaration` reads back."""
 
     def replace(self, **changes: Any) -> Declaration:
-        """A copy with some fields replaced."""
+        """Return a copy with some fields replaced."""
 
     def moved(self, **paths: str) -> Declaration:
         """Return a copy with other paths for its pre-trained ``model``, ``images`` or ``text``.
 
         Raises:
-            BadParameter: It uses none.
+            BadParameter: The experiment uses no such model or data.
         """
 
     def options_for(self, declared: Mapping[str, Any]) -> dict[str, Any] | None:

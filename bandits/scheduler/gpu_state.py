@@ -11,24 +11,24 @@ from typing import Any
 
 @contextmanager
 def garbage_freed() -> Iterator[None]:
-    """Collect garbage after the block, if that has left more on the GPUs than there was before.
+    """Collect garbage after the block, if the block has increased the allocated GPU memory.
 
     A model in a reference cycle stays until Python collects its oldest objects, which no lack of GPU memory triggers.
     """
-    before = _allocated()
+    before = _count_allocated_bytes()
     yield
-    if _allocated() > before:
+    if _count_allocated_bytes() > before:
         gc.collect()
         with suppress(RuntimeError):  # CUDA is broken
             sys.modules["torch"].cuda.empty_cache()
 
 
 def cuda_is_broken() -> bool:
-    """Whether this process can no longer compute on its GPU.
+    """Return whether this process can no longer compute on its GPU.
 
     Some errors of CUDA, such as a device-side assert or an illegal memory access, fail all later work of the process.
     """
-    if (torch := _torch_with_gpu()) is None:
+    if (torch := _get_torch_with_gpu()) is None:
         return False
     try:
         torch.ones(1, device="cuda:0").item()
@@ -37,22 +37,22 @@ def cuda_is_broken() -> bool:
     return False
 
 
-def memory_remedy(share: float) -> str:
-    """Return the end of the message of a job that ran out of memory; nothing unless a share of a GPU limited it."""
+def suggest_memory_remedy(share: float) -> str:
+    """Return advice to append to an out-of-memory message; empty unless the job had a fraction of a GPU."""
     if not 0 < share < 1:
         return ""
     return f"; it may use only {share:g} of the GPU's memory: give --gpus-per-job {min(1.0, 2 * share):g}"
 
 
-def _allocated() -> int:
-    """Bytes of this process's tensors on all GPUs."""
-    if (torch := _torch_with_gpu()) is None:
+def _count_allocated_bytes() -> int:
+    """Return the bytes of this process's tensors on all GPUs."""
+    if (torch := _get_torch_with_gpu()) is None:
         return 0
     return sum(torch.cuda.memory_allocated(i) for i in range(torch.cuda.device_count()))
 
 
-def _torch_with_gpu() -> Any:
-    """The module torch, if it is imported and sees a GPU."""
+def _get_torch_with_gpu() -> Any:
+    """Return the module torch, if it is imported and sees a GPU."""
     torch = sys.modules.get("torch")
     if torch is None or not torch.cuda.is_available():
         return None

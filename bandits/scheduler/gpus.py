@@ -45,12 +45,12 @@ DEFAULT_KERNELS = Kernels()
 
 
 def has_torch() -> bool:
-    """Whether torch is installed; it is not imported."""
+    """Return whether torch is installed, without importing it."""
     return importlib.util.find_spec("torch") is not None
 
 
 def gpu_count() -> int:
-    """GPUs that this process may use; 0 without torch."""
+    """Return the number of GPUs that this process may use; 0 without torch."""
     if not has_torch():
         return 0
     import torch
@@ -59,7 +59,7 @@ def gpu_count() -> int:
 
 
 def visible_gpus() -> list[str]:
-    """The GPUs that this process may use, as ``CUDA_VISIBLE_DEVICES`` names them."""
+    """Return the GPUs that this process may use, as ``CUDA_VISIBLE_DEVICES`` names them."""
     named = [name.strip() for name in os.environ.get("CUDA_VISIBLE_DEVICES", "").split(",") if name.strip()]
     count = gpu_count()
     if not count:  # the script of a search needs no torch
@@ -70,7 +70,7 @@ def visible_gpus() -> list[str]:
 
 
 def is_share(gpus: float) -> bool:
-    """Whether a process can have so much: a share of a GPU, or some whole ones."""
+    """Return whether this is a valid request for GPUs: a fraction of one GPU, or a whole number."""
     return 0 < gpus < 1 or (gpus >= 1 and float(gpus).is_integer())
 
 
@@ -80,19 +80,20 @@ def processes_per_gpu(share: float) -> int:
 
 
 def slots_of(share: float) -> list[str]:
-    """The GPUs of each process that fits, as ``CUDA_VISIBLE_DEVICES`` names them; none where no GPU is asked for."""
+    """Return ``CUDA_VISIBLE_DEVICES`` for each process that fits on the GPUs; empty if the share is 0."""
     if share <= 0:
         return []
     if share > 1:
         gpus = visible_gpus()
-        each = math.ceil(share)
-        return [",".join(gpus[i : i + each]) for i in range(0, len(gpus) - each + 1, each)]
+        gpus_per_slot = math.ceil(share)
+        return [",".join(gpus[i : i + gpus_per_slot]) for i in range(0, len(gpus) - gpus_per_slot + 1, gpus_per_slot)]
     return visible_gpus() * processes_per_gpu(share)  # each GPU once, before any has two
 
 
-def visible_to(share: float, slot: str) -> str:
-    """The GPUs of a slot that a job with this share sees, as ``CUDA_VISIBLE_DEVICES`` names them.
+def select_visible_gpus(share: float, slot: str) -> str:
+    """Return the GPUs of a slot that a job with this share sees, as ``CUDA_VISIBLE_DEVICES`` names them.
 
-    It must not see more: the ``Trainer`` of transformers, for one, multiplies its batch size by their number.
+    The job must not see more: the ``Trainer`` of transformers, for example, multiplies its batch size by the number of
+    GPUs.
     """
     return ",".join(slot.split(",")[: math.ceil(share)])

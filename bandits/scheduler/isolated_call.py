@@ -41,7 +41,7 @@ class IsolatedCall:
 
     @staticmethod
     def of(settings: Settings, progress: Progress | None = None) -> IsolatedCall:
-        """Return that of a run. For a debugger, it calls in this process."""
+        """Create the caller for a run's settings. With ``debug``, functions are called in this process."""
         return IsolatedCall(settings.task_timeout, progress, NOTHING if settings.debug else None)
 
     def __enter__(self) -> IsolatedCall:
@@ -69,11 +69,13 @@ class IsolatedCall:
         """
         if not self._code or not self._code.travels:
             return function(*arguments)
-        gpu = _gpus_of(function, arguments)
+
+        gpu = _choose_gpus(function, arguments)
         if self._worker is not None and self._worker.gpu != gpu:
             self.end()
         if self._worker is None or not self._worker.alive:
             self._worker = Worker(self._code, gpu)
+
         self._worker.send(Call(what, function, arguments, self._limit))
         if not self._worker.connection.poll(PATIENCE_S):
             self._progress.say(f"{what}: this takes a while; Ctrl-C ends it")
@@ -81,6 +83,7 @@ class IsolatedCall:
             value, error, messages = self._worker.receive()
         except WorkerEnded as end:
             raise PlayError(str(end) if end.timed_out else f"{what}: the worker process died: {end}") from None
+
         for message in messages:
             warnings.warn(message, stacklevel=3)
         if error is not None:
@@ -90,7 +93,7 @@ class IsolatedCall:
         return value
 
 
-def _gpus_of(function: Callable[..., Any], arguments: tuple[Any, ...]) -> str | None:
-    """``CUDA_VISIBLE_DEVICES`` for a call with a job that takes GPUs; None for any other call."""
-    jobs = [each for each in (getattr(function, "__self__", None), *arguments) if isinstance(each, Job)]
+def _choose_gpus(function: Callable[..., Any], arguments: tuple[Any, ...]) -> str | None:
+    """Return``CUDA_VISIBLE_DEVICES`` for a call with a job that takes GPUs; None for any other call."""
+    jobs = [argument for argument in (getattr(function, "__self__", None), *arguments) if isinstance(argument, Job)]
     return next((slot for job in jobs for slot in slots_of(job.gpus)), None)

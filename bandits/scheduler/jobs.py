@@ -18,7 +18,7 @@ class Job(ABC):
         cell: The cell to run. The job has its key, label and number of replications.
         gpus: Share of a GPU that one task takes, beside a core.
         preparing: A word for the slow part of `prepare`, such as "compiling".
-        imports: A module that takes long to import, for worker processes to begin with; "" where there is none.
+        imports: A slow module for workers to preload; "" if there is none.
     """
 
     cell: AnyCell
@@ -28,12 +28,12 @@ class Job(ABC):
 
     @property
     def key(self) -> str:
-        """Names the job's folder in the log."""
+        """Name of the job's folder in the log."""
         return self.cell.key
 
     @property
     def label(self) -> str:
-        """Names the job in messages."""
+        """Name of the job in messages."""
         return self.cell.label
 
     @property
@@ -43,17 +43,17 @@ class Job(ABC):
 
     @property
     def block(self) -> int:
-        """Replications that a row of the log stands for: no task cuts into them."""
+        """Number of replications that one log row summarises. Tasks never split a block."""
         return getattr(self.cell, "block", 1)
 
     @property
     @abstractmethod
     def built_in(self) -> bool:
-        """Whether all of its code comes with the package; other code may end its process, or never return."""
+        """Whether all of the job's code comes with the package; other code may crash or hang."""
 
     @property
     def user_code(self) -> Sequence[object]:
-        """The user's classes and functions that it runs. If there are any, each part lists what they have read."""
+        """The user's classes and functions that the job runs. If there are any, each part lists their inputs."""
         return ()
 
     @property
@@ -68,26 +68,29 @@ class Job(ABC):
 
     @property
     def one_batch(self) -> bool:
-        """Whether all replications are best computed together: no measurement would tell how to cut them."""
+        """Whether all replications are best computed together, so that the job needs no profiling to be split."""
         return False
 
     @property
     def family(self) -> str:
-        """Jobs of one family may share what they train, in the memory of a process."""
+        """Name shared by jobs that can reuse each other's trained models within a process."""
         return ""
 
     @property
     def kind(self) -> str:
-        """Jobs of one kind need the same preparation, and take about as long. By default, each is its own."""
+        """Name shared by jobs that need the same preparation and take about as long. The default is unique."""
         return self.key
 
     @property
     def requires(self) -> Sequence[str]:
-        """Keys of the jobs that have to be done before."""
+        """Keys of the jobs that must finish first."""
         return ()
 
     def progress_note(self, since: float) -> str | None:
-        """A line on the progress of a task that began on this machine after that time; None if there is none."""
+        """Return a progress line for a task that began on this machine after ``since``.
+
+        Return None if there is no such line.
+        """
         return None
 
     @abstractmethod
@@ -110,7 +113,7 @@ class Job(ABC):
 
         Args:
             logged: Rows of the part that holds the replication.
-            replication: Its number.
+            replication: Number of the replication.
             beside: Number of following replications that may be compared, too.
         """
 
@@ -126,7 +129,7 @@ class Output:
     Attributes:
         rows: Log rows, sorted.
         tensors: One row per (replication, tensor) kept for the report; None if there is none.
-        facts: Plain data about how it was run, kept with the rows. run.json collects two entries: ``notes``, which
+        facts: Plain data about how the job was run, kept with the rows. run.json collects two entries: ``notes``, which
             are lines that a user should read, and ``device``.
     """
 
@@ -140,11 +143,11 @@ class Estimate:
     """Predicted cost of a job.
 
     Attributes:
-        seconds: Per replication, on one core.
+        seconds: Seconds per replication, on one core.
         rows: Log rows per replication, in units of an ordinary row of some 28 bytes.
         chunk: Tasks are best a multiple of this many replications.
-        least: Tasks of fewer replications waste time on what a task costs whatever its size.
-        grain: Tasks begin and end at multiples of this many replications, but for the first and the last.
+        least: Smallest efficient task, in replications. Fixed overhead dominates a smaller task.
+        grain: Tasks begin and end at multiples of this many replications, except for the first and the last.
         measured: Whether the seconds were measured. A guess sets no limit to the time of a task.
         once: Seconds that measuring the job takes. Only a dry run fills this in.
         warm_up: Seconds that a process spends once on what the environment keeps for all agents. Only a dry run fills
@@ -183,7 +186,7 @@ class AnyCell(Protocol):
 
     @property
     def key(self) -> str:
-        """Hash of its declaration."""
+        """Hash of the cell's declaration."""
 
     @property
     def label(self) -> str:
@@ -195,8 +198,8 @@ class AnyCell(Protocol):
 
     @property
     def names(self) -> dict[str, str]:
-        """Labels of its agent and environment, or of its trial, by kind."""
+        """Labels of the cell's agent and environment, or of its trial, by kind."""
 
     @property
     def replays(self) -> bool:
-        """Whether `Job.replay` can check its log."""
+        """Whether `Job.replay` can check the cell's log."""

@@ -8,23 +8,24 @@ from dataclasses import dataclass, replace
 from multiprocessing.connection import wait
 
 from ..io.plugins.user_code import UserCode
-from .gpus import visible_to
+from .gpus import select_visible_gpus
 from .tasks import Result, Task
 from .worker import IdleWorkers, Worker, WorkerEnded
 
-NO_GPU = ""  # as ``CUDA_VISIBLE_DEVICES``, it hides all
+NO_GPU = ""  # as ``CUDA_VISIBLE_DEVICES``, hides all GPUs
 
-NextTask = Callable[..., Task | None]  # None if there is no task for the moment; it may get the worker's last one
+NextTask = Callable[..., Task | None]  # may get the worker's last task; returns None if no task is ready
 
 
 @dataclass
 class _Slot:
-    """The room for one worker process.
+    """A slot of the pool, which holds at most one worker process.
 
     Attributes:
-        gpus: The GPUs that its jobs may have, as in ``CUDA_VISIBLE_DEVICES``; None leaves that as it is.
-        next_task: The source of its tasks.
-        worker: Its process, once there has been a task for it.
+        gpus: The GPUs that the slot's jobs may have, as in ``CUDA_VISIBLE_DEVICES``; None leaves the variable
+            unchanged.
+        next_task: Returns the slot's next task.
+        worker: The process; None until the first task.
     """
 
     gpus: str | None
@@ -33,21 +34,21 @@ class _Slot:
 
     @property
     def is_busy(self) -> bool:
-        """Whether it has a task."""
+        """Whether the worker has a task."""
         return self.worker is not None and self.worker.work is not None
 
-    def send(self, task: Task, code: UserCode, reserve: IdleWorkers) -> None:
-        """Start a task. A process cannot change its GPUs, so one that sees others than the job's is replaced."""
-        gpus = self.gpus and visible_to(task.job.gpus, self.gpus)
+    def send(self, task: Task, code: UserCode, idle_workers: IdleWorkers) -> None:
+        """Start a task. A process cannot change its GPUs, so a worker with the wrong GPUs is replaced."""
+        gpus = self.gpus and select_visible_gpus(task.job.gpus, self.gpus)
         if self.worker is not None and self.worker.gpu != gpus:
             self.worker.end()
             self.worker = None
         if self.worker is None:
-            self.worker = reserve.take(code, gpus)
+            self.worker = idle_workers.take(code, gpus)
         self.worker.send(task)
 
     def receive(self) -> Result:
-        """Receive the result of its task, and give up a worker that has died or is spoiled."""
+        """Receive the task's result, and drop the worker if it has died or its CUDA state is broken."""
         assert self.worker is not None
         result = result_of(self.worker)
         if result.spoiled:
@@ -60,7 +61,7 @@ class _Slot:
 def run_in_pool(
     sources: Sequence[tuple[str | None, NextTask]], code: UserCode, crew: IdleWorkers | None
 ) -> Generator[Result]:
-    """Run tasks in worker processes. Each starts when there is a task for it; one that dies or is spoiled is replaced.
+    """Run tasks in worker processes. Workers start on demand, and a dead or broken worker is replaced.
 
     Args:
         sources: For each worker that may run, its GPUs and the source of its tasks.
@@ -68,27 +69,28 @@ def run_in_pool(
         crew: Idle workers to take from and give back to; None to start and end them here.
     """
     slots = [_Slot(gpus, next_task) for gpus, next_task in sources]
-    with IdleWorkers() if crew is None else nullcontext(crew) as reserve:
+    with IdleWorkers() if crew is None else nullcontext(crew) as idle_workers:
         try:
             while True:
-                _fill(slots, code, reserve)
+                _fill_idle_slots(slots, code, idle_workers)
                 busy = {slot.worker.connection: slot for slot in slots if slot.worker is not None and slot.is_busy}
                 if not busy:
                     return
+
                 for connection in wait(list(busy)):
                     slot = busy[connection]
                     result = slot.receive()
                     if result.data is not None and (task := slot.next_task(result.task)) is not None:
-                        slot.send(task, code, reserve)  # it goes on while the result is written
+                        slot.send(task, code, idle_workers)  # the worker goes on while the result is written
                     yield result
         finally:
             for slot in slots:
                 if slot.worker is not None:
-                    reserve.keep(slot.worker)
+                    idle_workers.keep(slot.worker)
 
 
-def _fill(slots: Sequence[_Slot], code: UserCode, reserve: IdleWorkers) -> None:
-    """Give tasks to the slots without one, first to those whose process runs already."""
+def _fill_idle_slots(slots: Sequence[_Slot], code: UserCode, idle_workers: IdleWorkers) -> None:
+    """Give tasks to idle slots, starting with the slots that already have a process."""
     exhausted: list[NextTask] = []
     for slot in sorted(slots, key=lambda slot: slot.worker is None):
         if slot.is_busy or slot.next_task in exhausted:
@@ -96,7 +98,7 @@ def _fill(slots: Sequence[_Slot], code: UserCode, reserve: IdleWorkers) -> None:
         if (task := slot.next_task()) is None:
             exhausted.append(slot.next_task)
         else:
-            slot.send(task, code, reserve)
+            slot.send(task, code, idle_workers)
 
 
 def result_of(worker: Worker) -> Result:

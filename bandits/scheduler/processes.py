@@ -21,9 +21,9 @@ _starting = threading.Lock()  # `_start_server` changes the environment for a mo
 
 
 def prepare_processes(modules: Collection[str]) -> None:
-    """Begin to import what processes will need that start soon; this has no effect after the first process."""
+    """Preload modules for the workers that will start soon. This has no effect once a worker has started."""
     if modules and sys.platform != "win32":
-        _context(*modules)
+        _prepare_context(*modules)
 
 
 def start_process(target: Callable[..., None], /, *arguments: object, **environment: str) -> tuple[Any, Any]:
@@ -31,8 +31,8 @@ def start_process(target: Callable[..., None], /, *arguments: object, **environm
 
     Args:
         target: A function of a module.
-        arguments: Its arguments after the connection.
-        environment: Environment variables that differ from those here.
+        arguments: The target's arguments after the connection.
+        environment: Environment variables that differ from this process's.
 
     Returns:
         The process, and our end of the connection.
@@ -41,47 +41,51 @@ def start_process(target: Callable[..., None], /, *arguments: object, **environm
     main = sys.modules["__main__"]
     if getattr(main, "__file__", None) == "<stdin>":  # the process would look for that file, and die
         del main.__file__
-    context = _context()
-    environment = _one_thread() | os.environ | environment
-    ours, theirs = context.Pipe()
-    process = context.Process(target=_begin, args=(environment, target, theirs, arguments))
+
+    context = _prepare_context()
+    environment = _get_thread_limit() | os.environ | environment
+    parent_end, child_end = context.Pipe()
+    process = context.Process(target=_run_in_child, args=(environment, target, child_end, arguments))
     with held_back(signal.SIGINT, signal.SIGTERM):  # interrupted, the process would print a traceback
         process.start()
-    theirs.close()
-    return process, ours
+    child_end.close()
+    return process, parent_end
 
 
 def stop_workers_here() -> None:
     """End a worker that is about to start a run of its own.
 
-    A worker first runs the script that started it, but for what stands under ``if __name__ == "__main__":``. Without
-    that line it comes here, and ends; the process that waits for it says why.
+    A worker first runs the main script, except for the code under ``if __name__ == "__main__":``. If the script lacks
+    that guard, the worker reaches this function and exits, and the driver reports the reason.
     """
-    if getattr(multiprocessing.current_process(), "_inheriting", False):  # as multiprocessing itself finds it out
+    if getattr(multiprocessing.current_process(), "_inheriting", False):  # the check that multiprocessing itself uses
         os._exit(UNGUARDED_SCRIPT)  # the fork server would turn the status of `sys.exit` into 1
 
 
-def _begin(
+def _run_in_child(
     environment: dict[str, str], target: Callable[..., None], connection: Any, arguments: tuple[Any, ...]
 ) -> None:
     """Set up a new process, and call ``target(connection, *arguments)``."""
-    gc.freeze()  # what the server has imported: no search for garbage need go through it, nor copy its memory
+    gc.freeze()  # garbage collection then neither scans nor copies what the fork server has imported
     os.environ.clear()  # the fork server has the environment of the time when it started
     os.environ.update(environment)
-    with suppress(OSError):  # closed
-        os.dup2(2, 1)  # what an agent prints is no result
+    with suppress(OSError):  # stderr may be closed
+        os.dup2(2, 1)  # keep an agent's prints out of the results on stdout
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is the driver's business
     if sys.platform != "win32":
         signal.pthread_sigmask(signal.SIG_SETMASK, ())
     target(connection, *arguments)
 
 
-def _one_thread() -> dict[str, str]:
-    """One thread for each process, unless the user has set another number: there is a process for each core."""
+def _get_thread_limit() -> dict[str, str]:
+    """Return the environment variable that limits threads.
+
+    The default is one thread, because each core has a process.
+    """
     return {"OMP_NUM_THREADS": os.environ.get("OMP_NUM_THREADS", "1")}
 
 
-def _context(*modules: str) -> Any:
+def _prepare_context(*modules: str) -> Any:
     """Return the context of multiprocessing. A fork server that starts now imports these modules, too."""
     if sys.platform == "win32":
         return multiprocessing.get_context("spawn")
@@ -93,24 +97,25 @@ def _context(*modules: str) -> Any:
 
 
 def _start_server() -> None:
-    """Start the fork server and Python's resource tracker, unless they run.
+    """Start the fork server and Python's resource tracker, unless they are running.
 
     Both find modules where this process does. By default they would look into the working directory first, and run
-    what somebody has called ``numpy.py`` there. Both ignore Ctrl-C, at which they would print a traceback.
+    any file named ``numpy.py`` there. Both ignore Ctrl-C, at which they would print a traceback.
     """
-    quiet = "ignore:resource_tracker"  # libraries take locks, and a worker that is ended gives none back
+    quiet = "ignore:resource_tracker"  # a killed worker does not release the locks of libraries
     warnings = ",".join(filter(None, [os.environ.get("PYTHONWARNINGS"), quiet]))
-    wanted = {"PYTHONPATH": os.pathsep.join(sys.path), "PYTHONSAFEPATH": "1", "PYTHONWARNINGS": warnings}
-    wanted |= _one_thread()
-    before = {name: os.environ.get(name) for name in wanted}
-    os.environ.update(wanted)
+    overrides = {"PYTHONPATH": os.pathsep.join(sys.path), "PYTHONSAFEPATH": "1", "PYTHONWARNINGS": warnings}
+    overrides |= _get_thread_limit()
+
+    previous = {name: os.environ.get(name) for name in overrides}
+    os.environ.update(overrides)
     _shorten_names_of_sockets()
     try:
         resource_tracker.ensure_running()  # or the server starts it, and lets Ctrl-C through again
         with held_back(signal.SIGINT):
             forkserver.ensure_running()
     finally:
-        for name, value in before.items():
+        for name, value in previous.items():
             if value is None:
                 del os.environ[name]
             else:
@@ -118,30 +123,30 @@ def _start_server() -> None:
 
 
 def _shorten_names_of_sockets() -> None:
-    """Sockets of multiprocessing lie in a temporary folder, and have at most 104 characters with its path."""
+    """Move the sockets of multiprocessing to /tmp if their paths could exceed the limit of 104 characters."""
     if len(os.fsencode(tempfile.gettempdir())) > 70:
         before = tempfile.tempdir
         tempfile.tempdir = "/tmp"
         try:
-            util.get_temp_dir()  # it keeps the folder that it makes
+            util.get_temp_dir()  # creates the folder, and caches its path
         finally:
             tempfile.tempdir = before
 
 
 def terminate_as_interrupt() -> AbstractContextManager[None]:
     """Treat a termination signal like Ctrl-C, so that a job manager's stop leaves a run that can be resumed."""
-    return _handled_by(signal.default_int_handler, signal.SIGTERM)
+    return _override_handlers(signal.default_int_handler, signal.SIGTERM)
 
 
 @contextmanager
 def held_back(*signals: signal.Signals) -> Iterator[None]:
-    """Let signals wait until the end; a process that is started meanwhile never gets them.
+    """Defer signals until the block ends. A process that starts inside the block never gets these signals.
 
-    Blocking them is not enough: another thread takes them, and Python tells the main one.
+    Masking is not enough: another thread would receive the signal, and Python would pass it to the main thread.
     """
     pending: list[int] = []
     try:
-        with _handled_by(lambda number, frame: pending.append(number), *signals):
+        with _override_handlers(lambda number, frame: pending.append(number), *signals):
             mask = None if sys.platform == "win32" else signal.pthread_sigmask(signal.SIG_BLOCK, signals)
             try:
                 yield
@@ -154,12 +159,12 @@ def held_back(*signals: signal.Signals) -> Iterator[None]:
 
 
 @contextmanager
-def _handled_by(handler: Callable[[int, Any], object], *signals: signal.Signals) -> Iterator[None]:
-    """Give signals another handler for a while; only the main thread can."""
+def _override_handlers(handler: Callable[[int, Any], object], *signals: signal.Signals) -> Iterator[None]:
+    """Replace the handlers of signals inside the block. This has no effect outside the main thread."""
     in_main_thread = threading.current_thread() is threading.main_thread()
     before = {number: signal.signal(number, handler) for number in signals if in_main_thread}
     try:
         yield
     finally:
         for number, former in before.items():
-            signal.signal(number, signal.SIG_DFL if former is None else former)  # None: it was not of Python
+            signal.signal(number, signal.SIG_DFL if former is None else former)  # None: a handler set in C

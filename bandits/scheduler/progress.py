@@ -21,7 +21,7 @@ class Progress(Protocol):
         """Show a line of text."""
 
     def advance(self, key: str, count: int, seconds: float) -> None:
-        """Report that a job has finished ``count`` more replications, in so many worker seconds."""
+        """Report that a job has finished ``count`` more replications, in ``seconds`` of worker time."""
 
     def fail(self, key: str, text: str) -> None:
         """Report the failure of a job."""
@@ -41,7 +41,7 @@ class SilentProgress:
 
 @dataclass
 class _Tally:
-    """Replications of a cell: how many it has and how many are done; ``played`` of them in this run, in ``seconds``."""
+    """Counts of a cell's replications. ``played`` and ``seconds`` cover only the current call."""
 
     label: str
     total: int
@@ -70,7 +70,7 @@ class PlainProgress:
 
     Args:
         stream: The stream to write to.
-        horizon: Rounds per replication, for the rate in run-steps per second; None tells seconds per replication.
+        horizon: Rounds per replication, for the rate in run-steps per second; None shows seconds per replication.
         pause: Seconds between two lines about cells in progress.
     """
 
@@ -80,13 +80,13 @@ class PlainProgress:
         self._pause = pause
         self._cells: dict[str, _Tally] = {}
         self._finished = 0
-        self._before = 0.0  # cells finished before, in fractions
-        self._last = self._start = time.monotonic()
+        self._done_at_start = 0.0  # cells finished before, in fractions
+        self._last_line_at = self._start = time.monotonic()
 
     def add(self, key: str, label: str, total: int, done: int) -> None:
         """Remember a cell."""
         self._cells[key] = _Tally(label, total, done)
-        self._before += self._cells[key].share
+        self._done_at_start += self._cells[key].share
         self._finished += done >= total
 
     def say(self, text: str) -> None:
@@ -100,25 +100,26 @@ class PlainProgress:
         rate = cell.rate(self._horizon)
         if self._horizon:
             rate += " per core"
+
         if cell.done >= cell.total:
             self._finished += 1
             replications = wording.count(cell.total, "replication")
             self.say(f"[{self._finished}/{len(self._cells)}] {cell.label}: {replications}, {rate}")
-            self._last = time.monotonic()
-        elif time.monotonic() - self._last > self._pause:
-            self.say(f"  {cell.label}: {cell.done}/{cell.total} replications, {rate}, {self._remaining()}")
-            self._last = time.monotonic()
+            self._last_line_at = time.monotonic()
+        elif time.monotonic() - self._last_line_at > self._pause:
+            self.say(f"  {cell.label}: {cell.done}/{cell.total} replications, {rate}, {self._format_time_left()}")
+            self._last_line_at = time.monotonic()
 
     def fail(self, key: str, text: str) -> None:
         """Write the failure."""
         self.say(text)
 
     def close(self) -> None:
-        """Nothing to tidy up."""
+        """Do nothing: plain lines need no clean-up."""
 
-    def _remaining(self) -> str:
+    def _format_time_left(self) -> str:
         done = sum(cell.share for cell in self._cells.values())
-        left = (time.monotonic() - self._start) * (len(self._cells) - done) / max(done - self._before, 1e-9)
+        left = (time.monotonic() - self._start) * (len(self._cells) - done) / max(done - self._done_at_start, 1e-9)
         return f"about {wording.duration(left)} left"
 
 
@@ -130,7 +131,7 @@ class RichProgress:
 
     Args:
         stream: The terminal.
-        horizon: Rounds per replication; None tells seconds per replication.
+        horizon: Rounds per replication; None shows seconds per replication.
     """
 
     MOST_BARS = 20
@@ -143,24 +144,25 @@ class RichProgress:
 
         self._horizon = horizon
         console = Console(file=stream)
-        bar = 24 if console.width >= 110 else 10
-        label = max(12, console.width - bar - 45)  # the rest takes so much; where it is narrow, labels give way
+        bar_width = 24 if console.width >= 110 else 10
+        label_width = max(12, console.width - bar_width - 45)  # the other columns take 45 characters
         self._bars = Bars(
             TextColumn(
                 "{task.description}",
                 markup=False,
-                table_column=Column(no_wrap=True, overflow="ellipsis", max_width=label),
+                table_column=Column(no_wrap=True, overflow="ellipsis", max_width=label_width),
             ),
-            BarColumn(bar_width=bar),
+            BarColumn(bar_width=bar_width),
             MofNCompleteColumn(),
             TextColumn("{task.fields[rate]}"),
             TimeRemainingColumn(),
             console=console,
         )
+
         self._ids: dict[str, Any] = {}
         self._cells: dict[str, _Tally] = {}
         self._finished = 0
-        self._of_all: Any = None
+        self._total_bar: Any = None
 
     def add(self, key: str, label: str, total: int, done: int) -> None:
         """Add a cell."""
@@ -168,12 +170,12 @@ class RichProgress:
         self._cells[key] = _Tally(label, total, done)
         self._finished += done >= total
         if len(self._cells) > self.MOST_BARS:
-            self._count_all()
+            self._update_total_bar()
         elif done < total:
             self._add_bar(key)
 
     def _add_bar(self, key: str) -> None:
-        """Add the bar of a cell, in place of a finished one if there are many."""
+        """Add the bar of a cell, in place of a finished bar if there are many."""
         if len(self._ids) >= self.MOST_BARS:
             finished = next((other for other in self._ids if self._cells[other].share >= 1.0), None)
             if finished is not None:
@@ -183,11 +185,11 @@ class RichProgress:
             wording.one_line(cell.label), total=cell.total, completed=cell.done, rate=""
         )
 
-    def _count_all(self) -> None:
+    def _update_total_bar(self) -> None:
         """Show how many of all cells are finished."""
-        if self._of_all is None:
-            self._of_all = self._bars.add_task("all cells", rate="")
-        self._bars.update(self._of_all, total=len(self._cells), completed=self._finished)
+        if self._total_bar is None:
+            self._total_bar = self._bars.add_task("all cells", rate="")
+        self._bars.update(self._total_bar, total=len(self._cells), completed=self._finished)
 
     def say(self, text: str) -> None:
         """Write one line above the bars."""
@@ -203,8 +205,8 @@ class RichProgress:
             self._add_bar(key)
         if key in self._ids:
             self._bars.update(self._ids[key], completed=cell.done, rate=cell.rate(self._horizon))
-        if self._of_all is not None:
-            self._count_all()
+        if self._total_bar is not None:
+            self._update_total_bar()
 
     def fail(self, key: str, text: str) -> None:
         """Write the failure above the bars."""
@@ -218,7 +220,7 @@ class RichProgress:
 
 
 def make_progress(horizon: int | None, *, quiet: bool = False) -> Progress:
-    """Bars on a terminal, plain lines elsewhere, nothing if quiet."""
+    """Create a progress display: bars on a terminal, plain lines elsewhere, nothing if quiet."""
     if quiet or sys.stderr is None:
         return SilentProgress()
     if sys.stderr.isatty():
@@ -227,5 +229,5 @@ def make_progress(horizon: int | None, *, quiet: bool = False) -> Progress:
 
 
 def bars_on_terminal(horizon: int | None = None) -> Progress:
-    """Bars on a terminal and nothing elsewhere, for scripts, whose output may be read by other programs."""
+    """Create the display for scripts, whose output other programs may read: bars on a terminal, else nothing."""
     return make_progress(horizon, quiet=sys.stderr is None or not sys.stderr.isatty())

@@ -39,6 +39,7 @@ def check_address(address: str) -> None:
         target = auto_address()
         remark = " (which is what 'auto' means here)"
         remedy = _START_ONE
+
     if target != "auto" and (why := why_unreachable(target)):
         raise UsageError(f"no Ray cluster answers at '{target}'{remark} ({why}): {remedy}")
 
@@ -56,13 +57,14 @@ def why_unreachable(address: str) -> str | None:
 def auto_address() -> str:
     """Resolve ``auto`` as Ray does: ``RAY_ADDRESS``, or the cluster that ``ray start`` began here, which may be gone.
 
-    It stays "auto" where this version of Ray does not tell.
+    The result stays "auto" if this version of Ray cannot resolve the address.
 
     Raises:
         UsageError: No cluster runs here, and ``RAY_ADDRESS`` names none.
     """
     if address := os.environ.get("RAY_ADDRESS"):
         return address
+
     os.environ.setdefault("RAY_USAGE_STATS_ENABLED", "0")
     try:
         from ray._private.services import canonicalize_bootstrap_address_or_die
@@ -77,24 +79,27 @@ def auto_address() -> str:
 
 
 def use_token(address: str) -> None:
-    """Use the token of this machine with a cluster that asks for one, and with no other.
+    """Use this machine's authentication token if, and only if, the cluster requires a token.
 
     Both sides must be in the same mode, and the default is "disabled" up to Ray 2.60 and "token" from 2.61. So the
-    cluster is asked, unless ``RAY_AUTH_MODE`` says which. Only for a process of its own that has imported Ray.
+    cluster is asked, unless ``RAY_AUTH_MODE`` sets the mode. Call this only in a dedicated process that has imported
+    Ray.
 
     Raises:
         UsageError: The cluster does not accept us.
     """
     if address == "auto" or address.startswith("ray://"):  # no address of its control server, which we would ask
         return
+
     chosen = os.environ.get("RAY_AUTH_MODE")
     has_token = not _TOKEN_VARIABLES.isdisjoint(os.environ) or _TOKEN.is_file()
     modes = [chosen] if chosen else ["disabled", "token"]
     for mode in modes:
         os.environ["RAY_AUTH_MODE"] = mode
         import_module("ray._raylet").Config.initialize("")  # Ray has read the environment already
-        if (has_token or mode.lower() != "token") and not _refuses(address):
+        if (has_token or mode.lower() != "token") and not _refuses_token(address):
             return
+
     problem = "refuses the token of this machine" if has_token else "requires a token"
     remedy = "copy ~/.ray/auth_token from its head node, or set RAY_AUTH_TOKEN"
     if chosen:
@@ -103,11 +108,11 @@ def use_token(address: str) -> None:
     raise UsageError(f"the Ray cluster at {address} {problem}: {remedy}")
 
 
-def _refuses(address: str) -> bool:
-    """Whether a cluster wants another token than this process shows, or one at all."""
-    try:  # with a made-up identity, for Ray would ask for the real one again and again
+def _refuses_token(address: str) -> bool:
+    """Return whether a cluster rejects this process because its token is wrong or missing."""
+    try:  # with a dummy cluster ID, because Ray would keep retrying to fetch the real ID
         client = import_module("ray._raylet").GcsClient(address=address, cluster_id="a" * 56)
         client.internal_kv_get(b"", None, timeout=5)
-    except Exception as error:  # any other will come up again when we connect
+    except Exception as error:  # any other error will come up again when we connect
         return "InvalidAuthToken" in str(error)
     return False

@@ -1,7 +1,7 @@
 """Ray backend: run tasks on a local Ray instance, or on a cluster whose nodes have bandits installed.
 
-This is the driver's side. A process of its own, the relay (`ray_relay`), connects to Ray, for Ray ends the process that
-uses it when it loses its server. Tasks, input files and results go through a pipe between the two.
+This is the driver's side. A separate process, the relay (`ray_relay`), connects to Ray, because Ray ends the process
+that uses it when it loses its server. Tasks, input files and results go through a pipe between the two.
 """
 
 from __future__ import annotations
@@ -43,8 +43,8 @@ _LOCAL_ENVIRONMENT = {
 }
 _NO_CORES = "the Ray cluster has no cores: waiting for a node to join; Ctrl-C stops the run and keeps finished parts"
 _CORES_AGAIN = "a node has joined the Ray cluster: going on"
-_PULSE_S = 5.0  # how often to look whether the head of a cluster is there
-_PATIENCE_S = 25.0  # how long it may be away
+_HEARTBEAT_S = 5.0  # between two checks that the cluster's head is reachable
+_PATIENCE_S = 25.0  # how long the head may be unreachable
 
 # From the relay: a result, a task that needs a file, the number of Ray's cores, or a line for the user.
 _Message = Result | Unfinished | int | str
@@ -55,8 +55,8 @@ class RayBackend:
 
     Args:
         workers: CPUs for a Ray that is started here.
-        address: Address of a running cluster. None is the one that this process uses already, or else a Ray that is
-            started for the run, out of reach of other machines.
+        address: Address of a running cluster. None selects the cluster that this process uses already, or else a Ray
+            that is started for the run, out of reach of other machines.
         code: User code that each worker must load.
         say: Gets the lines that a user should read meanwhile.
         stalled: An event that is set while the cluster has no cores.
@@ -80,18 +80,19 @@ class RayBackend:
         """Run tasks and yield their results.
 
         Raises:
-            NoRayHere: None can be started on this machine.
+            NoRayHere: Ray cannot be started on this machine.
             UsageError: Ray cannot be reached, or lacks what a task needs.
             BackendLost: Ray has died.
         """
         need_ray()
-        address = _resolved(self._address)
+        address = _resolve_address(self._address)
         defaults = _ENVIRONMENT if address else _ENVIRONMENT | _LOCAL_ENVIRONMENT
         environment = defaults | os.environ  # the user's own settings win
         process, connection = start_process(relay, address, self._workers, self._code, **environment)
         pipe = _RelayPipe(connection, address)
+
         capacity = running = 0
-        retiring = 0  # spoiled workers: each ends itself, perhaps with a task that is not to blame
+        retiring = 0  # workers with broken CUDA: each will exit, perhaps during an unrelated task
         try:
             while True:
                 message = pipe.receive()
@@ -109,13 +110,14 @@ class RayBackend:
                     retiring += message.spoiled
                     running -= 1
                     yield message
+
                 while running < capacity and (task := next_task()) is not None:
                     pipe.send(task)
                     running += 1
                 if not running:
                     return
         except BackendLost as error:
-            process.kill()  # it would try for long to say goodbye
+            process.kill()  # a clean shutdown would hang for a long time
             if address is None and not capacity:
                 raise NoRayHere("Ray exited during start-up") from error
             raise
@@ -151,7 +153,7 @@ class _RelayPipe:
 
     def send(self, message: Task | Delivery) -> None:
         """Hand a task or a file to the relay."""
-        with suppress(OSError):  # it is dead, as `receive` will find
+        with suppress(OSError):  # the relay is dead, as `receive` will find
             self._connection.send(message)
 
     def send_with_file(self, unfinished: Unfinished) -> None:
@@ -163,14 +165,15 @@ class _RelayPipe:
         self.send(unfinished.task)
 
     def receive(self) -> _Message:
-        """Wait for the next message of the relay. An error that it sends is raised.
+        """Wait for the relay's next message, and raise the message if it is an error.
 
         Raises:
             BackendLost: The relay has ended, or the head of the cluster is gone.
         """
         self._check_head()  # also while results arrive: workers play on for a while without a head
-        while not self._connection.poll(_PULSE_S):
+        while not self._connection.poll(_HEARTBEAT_S):
             self._check_head()
+
         try:
             message: _Message | Exception = self._connection.recv()
             if isinstance(message, Result) and message.data is not None:
@@ -184,8 +187,9 @@ class _RelayPipe:
     def _check_head(self) -> None:
         """Raise `BackendLost` once nothing has listened at the head's address for long: Ray would try for minutes."""
         now = time.monotonic()
-        if self._head is None or now - self._checked_at < _PULSE_S:
+        if self._head is None or now - self._checked_at < _HEARTBEAT_S:
             return
+
         self._checked_at = now
         if why_unreachable(self._head) is None:
             self._away_since = None
@@ -195,14 +199,15 @@ class _RelayPipe:
             raise BackendLost(f"the head of the Ray cluster at {self._head} has not answered for {_PATIENCE_S:g} s")
 
 
-def gpus_of_largest_node(address: str | None) -> int | None:
-    """Ask the cluster that `RayBackend` would join how many GPUs one task can have; None if it would start a Ray here.
+def count_gpus_of_largest_node(address: str | None) -> int | None:
+    """Ask the cluster how many GPUs one task can have; None if `RayBackend` would start a local Ray.
 
     Raises:
         UsageError: The cluster cannot be joined.
     """
-    if (address := _resolved(address)) is None:
+    if (address := _resolve_address(address)) is None:
         return None
+
     process, connection = start_process(report_gpus, address, **_ENVIRONMENT | os.environ)
     try:
         return cast(int, _RelayPipe(connection, address).receive())
@@ -216,8 +221,8 @@ def gpus_of_largest_node(address: str | None) -> int | None:
         process.kill()
 
 
-def _resolved(address: str | None) -> str | None:
-    """The address of the cluster to join: as given, or that of the Ray that this process uses, if it does."""
+def _resolve_address(address: str | None) -> str | None:
+    """Return the address of the cluster to join. The default is the Ray that this process is connected to, if any."""
     if address == "auto":
         return auto_address()
     if address is not None:

@@ -1,8 +1,8 @@
-"""The relay: a process that hands the driver's tasks to Ray, and what it runs on the nodes.
+"""The relay: a process that hands the driver's tasks to Ray, and the code that runs on the nodes.
 
-Log rows travel beside their result, not pickled inside it: a node gets its next task only when Ray has stored them, and
-each copy of them before that is time in which it waits. Input files (`bandits.io.store.driver_files`) go into Ray's
-object store, one object for each content, from which a node fetches them once, whenever it joins.
+Log rows are sent beside their result, not pickled inside it: a node gets its next task only when Ray has stored the
+rows, so every extra copy keeps the node idle. Input files (`bandits.io.store.driver_files`) go into Ray's object store,
+one object for each content, from which a node fetches them once, whenever it joins.
 """
 
 from __future__ import annotations
@@ -38,8 +38,8 @@ from .tasks import Result, Task
 from .worker import execute_in_time
 
 RAY_DIED = "Ray has died, and its running tasks are lost"
-_LOOK_S = 1.0  # between two looks at the size of the cluster
-_MOST_MISSES = 10  # files that a job may ask for in vain: one that reads its own temporary files would ask for ever
+_POLL_S = 1.0  # between two checks of the size of the cluster
+_MOST_MISSES = 10  # missing files that a job may request; reading its own temporary files would never end
 _REPLY_S = 1.0  # for a spoiled worker to send its result, before it ends
 
 _spoiled = threading.Event()  # in a worker: CUDA is broken
@@ -67,20 +67,21 @@ def relay(connection: Any, address: str | None, workers: int, code: UserCode) ->
     Args:
         connection: Pipe to the driver.
         address: Address of a cluster; None starts a Ray on this machine.
-        workers: CPUs of such a Ray.
+        workers: CPUs of a local Ray.
         code: User code that each worker must load.
     """
     ray = import_module("ray")
     outbox = _Outbox(connection)
     _leave_current_folder()
-    own_folder = None
+
+    session_folder = None
     try:
-        own_folder = _start(ray, address, workers)
-        signal.signal(signal.SIGTERM, signal.SIG_IGN)  # the driver's business, too: it closes the connection
+        session_folder = _connect_to_ray(ray, address, workers)
+        signal.signal(signal.SIGTERM, signal.SIG_IGN)  # the driver handles this signal by closing the connection
         dispatcher = _Dispatcher(ray, outbox, code, on_cluster=address is not None)
         while True:
             dispatcher.watch_resources()
-            if not connection.poll(_LOOK_S):
+            if not connection.poll(_POLL_S):
                 continue
             message = connection.recv()
             if isinstance(message, Delivery):
@@ -92,18 +93,18 @@ def relay(connection: Any, address: str | None, workers: int, code: UserCode) ->
     except (EOFError, OSError):  # the driver has what it wanted, or is gone
         pass
     finally:
-        outbox.close()  # it may still read rows in the memory of Ray
+        outbox.close()  # the outbox may still be reading rows from Ray's memory
         ray.shutdown()
-        if own_folder is not None:  # where Ray has died, the relay does not come here, and the logs stay
-            _remove_session(Path(own_folder))
+        if session_folder is not None:  # where Ray has died, the relay does not come here, and the logs stay
+            _remove_session(Path(session_folder))
 
 
 def report_gpus(connection: Any, address: str) -> None:
-    """Send the driver the number of GPUs of a cluster's largest node, or the error that keeps us out."""
+    """Send the driver the number of GPUs of a cluster's largest node, or the error of connecting."""
     _leave_current_folder()
     ray = import_module("ray")
     try:
-        _start(ray, address, 0)
+        _connect_to_ray(ray, address, 0)
         connection.send(max(int(node["Resources"].get("GPU", 0)) for node in ray.nodes() if node["Alive"]))
     except UsageError as error:
         connection.send(error)
@@ -112,14 +113,14 @@ def report_gpus(connection: Any, address: str) -> None:
 
 
 class _Outbox:
-    """Messages to the driver. One thread writes them, and it is not the one with which Ray hands out tasks."""
+    """Messages to the driver, written by a separate thread so that Ray's thread can keep handing out tasks."""
 
     def __init__(self, connection: Any) -> None:
         self._connection = connection
         self._thread = ThreadPoolExecutor(1)
 
     def send(self, message: object, rows: Any = None) -> None:
-        """Send a message, and after it the log rows of a result; do not wait for that."""
+        """Send a message, and after it the log rows of a result, without blocking."""
         with suppress(RuntimeError):  # the relay is ending
             self._thread.submit(self._write, message, rows)
 
@@ -158,11 +159,11 @@ class _SharedFiles:
         self._by_key[delivery.key] = self._by_hash[digest]
 
     def note(self, unfinished: Unfinished) -> None:
-        """Let all later tasks of a job have the file that this one asks for. Ray's thread calls this."""
+        """Let all later tasks of a job have the file that this task asks for. Ray's thread calls this."""
         self._keys_of_job[unfinished.task.job.key] |= {unfinished.request.key}
 
-    def of(self, task: Task) -> dict[str, Any]:
-        """References to the files of a task's job, by key, as far as the driver has answered."""
+    def get_references(self, task: Task) -> dict[str, Any]:
+        """Return the references to the files of a task's job, by key, as far as the driver has answered."""
         keys = sorted(self._keys_of_job.get(task.job.key, ()))
         return {key: self._by_key[key] for key in keys if key in self._by_key}
 
@@ -183,23 +184,25 @@ class _Dispatcher:
         self._on_cluster = on_cluster
         self._code = ray.put(code) if code else code  # it may be large, but to fetch it costs each task time
         self.files = _SharedFiles(ray.put)
-        # A worker lives on after its task, so that it loads models once. It is not used for other code of a user, of
-        # which it would have modules already: each such code has workers of its own.
+
+        # A worker outlives its task, so that models are loaded once. Each state of the user's code gets separate
+        # workers, because a reused worker would keep the modules of the earlier code.
         runtime = {"env_vars": {"BANDITS_USER_CODE": code.state}} if code.state else None
         remote = partial(ray.remote, max_retries=0, runtime_env=runtime)  # the task queue retries
         self._in_kept_worker = remote(max_calls=0)(execute_on_node)
         self._in_new_worker = remote(max_calls=1)(execute_on_node)
+
         self._resources: Mapping[str, float] = {}
-        self._looked_at = -_LOOK_S
+        self._polled_at = -_POLL_S
         self._cores: int | None = None
         self._lacking_gpus: set[float] = set()  # requests that the user was told about
 
     def watch_resources(self) -> None:
         """Tell the driver how many cores Ray has, at first and after each change."""
-        if time.monotonic() - self._looked_at < _LOOK_S:
+        if time.monotonic() - self._polled_at < _POLL_S:
             return
         self._resources = self._ray.cluster_resources()
-        self._looked_at = time.monotonic()
+        self._polled_at = time.monotonic()
         cores = int(self._resources.get("CPU", 0))
         if cores != self._cores:
             self._cores = cores
@@ -209,18 +212,20 @@ class _Dispatcher:
         """Hand a task to Ray, with the files that its job is known to read.
 
         Raises:
-            UsageError: It needs more GPUs than this machine has.
+            UsageError: The task needs more GPUs than this machine has.
         """
         gpus = task.job.gpus
         available = self._resources.get("GPU", 0.0)
         if gpus > available and gpus not in self._lacking_gpus:
             self._lacking_gpus.add(gpus)
-            self._outbox.send(_too_few_gpus(task, may_grow=self._on_cluster))
+            self._outbox.send(_explain_gpu_shortage(task, may_grow=self._on_cluster))
+
         # Ray may give a worker another GPU, and CUDA stays on its first. On a cluster, an idle worker would also hold
         # the memory of a share that Ray has given to another run.
         keeps_worker = gpus == 0 or (available == 1 and not self._on_cluster)
         function = self._in_kept_worker if keeps_worker else self._in_new_worker
-        files = self.files.of(task)
+
+        files = self.files.get_references(task)
         keys = tuple(files) if self._on_cluster else None
         # Each file is an argument of its own: Ray then brings it to the node before the task takes a core.
         arguments = task, self._code, __version__, keys, *files.values()
@@ -228,9 +233,9 @@ class _Dispatcher:
         reference.future().add_done_callback(partial(self._report, task, time.monotonic()))
 
     def _report(self, task: Task, since: float, future: Any) -> None:
-        """Send the driver the end of a task that was submitted at the time ``since``."""
+        """Send the driver the outcome of a task that was submitted at the time ``since``."""
         if (error := future.exception()) is not None:
-            self._outbox.send(_failure(self._ray, error, task, since))
+            self._outbox.send(_translate_error(self._ray, error, task, since))
             return
         reply, rows = future.result()
         if isinstance(reply, Unfinished):
@@ -246,18 +251,19 @@ def execute_on_node(
     Args:
         task: The task.
         code: User code to load first.
-        version: The driver's version of bandits. A node with another plays nothing, for it may play differently.
+        version: The driver's version of bandits. A node with another version refuses the task: results could differ.
         keys: Keys of the files that come with the task; None if the worker shares the driver's disk.
         contents: A buffer for each key; None for a file that the driver lacks.
 
     Returns:
-        The result without its log rows, and these if it has any.
+        The result without its log rows, and the rows, if any.
     """
     if _spoiled.is_set():  # the driver expects this death, and sends the task again
         os._exit(1)
     if version != __version__:
         here = f"{socket.gethostname()} has bandits {__version__}"
         return BackendLost(f"{here}, but the driver has {version}: install the same version on both"), None
+
     files = None
     if keys is not None:
         misses = sum(content is None for content in contents)
@@ -267,8 +273,9 @@ def execute_on_node(
             result: Result = execute_in_time(task, code)
     except FileNeeded as needed:
         return Unfinished(task, needed.request), None
+
     if result.spoiled:
-        _retire()
+        _retire_worker()
     if result.data is not None:
         return replace(result, data=b""), PickleBuffer(result.data)
     if files is not None and "FileNotFoundError" in (result.cause or ""):
@@ -277,7 +284,7 @@ def execute_on_node(
     return result, None
 
 
-def _retire() -> None:
+def _retire_worker() -> None:
     """End this worker soon, or at its next task. Ray has no call by which a task returns and ends its worker."""
     _spoiled.set()
     timer = threading.Timer(_REPLY_S, os._exit, (1,))
@@ -286,12 +293,12 @@ def _retire() -> None:
 
 
 def _leave_current_folder() -> None:
-    """Ray looks for modules in the current folder, which may be a run from anybody."""
+    """Change to a trusted folder: Ray imports modules from the current folder, which may be an untrusted run."""
     os.chdir(CHECKOUT or os.sep)
 
 
 def _remove_session(folder: Path) -> None:
-    """Remove the logs of a Ray, and the link to them: Ray would not replace one that leads nowhere."""
+    """Remove a Ray session's logs and the link to them: Ray would not replace a dangling link."""
     with suppress(OSError):
         if (latest := folder.with_name("session_latest")).resolve() == folder.resolve():
             latest.unlink()
@@ -301,43 +308,45 @@ def _remove_session(folder: Path) -> None:
 def leave_out_api_server() -> None:
     """Let a Ray that this process starts do without its API server, for which Ray has no setting.
 
-    Without the dashboard it only gathers usage statistics. Even where those are switched off, it asks the metadata
-    addresses of three clouds which one this is.
+    Without the dashboard the server only gathers usage statistics. Even where statistics are switched off, it asks the
+    metadata addresses of three clouds in order to detect the provider.
     """
     with suppress(ImportError, AttributeError):  # private names of Ray's, which may go
         import_module("ray._private.node").Node.start_api_server = lambda *node, **options: None
 
 
-def _start(ray: Any, address: str | None, workers: int) -> str | None:
-    """Join the cluster at an address; without one, start a Ray of so many workers, and return its folder of logs.
+def _connect_to_ray(ray: Any, address: str | None, workers: int) -> str | None:
+    """Join the cluster at an address. Without an address, start a local Ray and return its log folder.
 
     Raises:
         UsageError: The cluster cannot be joined, or (`NoRayHere`) no Ray can start on this machine.
     """
-    quietly = {"log_to_driver": False, "logging_level": "ERROR"}
+    log_options = {"log_to_driver": False, "logging_level": "ERROR"}
     try:
         if address is not None:
             use_token(address)
-            ray.init(address=address, **quietly)
+            ray.init(address=address, **log_options)
             return None
         leave_out_api_server()
         size = {"num_cpus": workers, "object_store_memory": 512 * 2**20}
-        return str(ray.init(address="local", include_dashboard=False, **size, **quietly).address_info["session_dir"])
+        return str(
+            ray.init(address="local", include_dashboard=False, **size, **log_options).address_info["session_dir"]
+        )
     except UsageError:
         raise
     except Exception as error:  # where its node does not come up in time, Ray raises a bare Exception
         why = str(error).partition("\n")[0]
         if address is None:
             raise NoRayHere(f"Ray cannot start here ({why})") from error
-        where = "start the run on a machine of the cluster, where 'ray start' was called"
-        raise UsageError(f"cannot join the Ray cluster at {address} ({why}): {where}") from error
+        remedy = "start the run on a machine of the cluster, where 'ray start' was called"
+        raise UsageError(f"cannot join the Ray cluster at {address} ({why}): {remedy}") from error
 
 
-def _too_few_gpus(task: Task, may_grow: bool) -> str:
+def _explain_gpu_shortage(task: Task, may_grow: bool) -> str:
     """Return the message for a task that needs more GPUs than Ray has.
 
     Raises:
-        UsageError: It never will have them: the task would wait for ever.
+        UsageError: Ray cannot gain nodes, so the task would wait for ever.
     """
     asks = f"{task.job.label} asks for {task.job.gpus:g} GPU(s), and Ray has fewer"
     if not may_grow:
@@ -345,7 +354,7 @@ def _too_few_gpus(task: Task, may_grow: bool) -> str:
     return f"{asks}: waiting for a node that has them; to do without, stop this run and use --device cpu"
 
 
-def _failure(ray: Any, error: BaseException, task: Task, since: float) -> Result | BackendLost:
+def _translate_error(ray: Any, error: BaseException, task: Task, since: float) -> Result | BackendLost:
     """Translate an error of Ray into a failed task, or into the end of the run.
 
     Args:
@@ -356,6 +365,7 @@ def _failure(ray: Any, error: BaseException, task: Task, since: float) -> Result
     """
     if isinstance(error, ray.exceptions.LocalRayletDiedError | ConnectionError):
         return BackendLost(RAY_DIED)
+
     died = not isinstance(error, ray.exceptions.RayTaskError)
     lines = str(error).splitlines()
     summary = lines[0] if died else lines[-1]  # the error of a task comes last, as in a traceback
@@ -364,6 +374,7 @@ def _failure(ray: Any, error: BaseException, task: Task, since: float) -> Result
         ip = re.search(r"ip=([^),]+)", lines[0])
         node = ip[1] if ip else "a machine"
         return BackendLost(f"{node} lacks this version of bandits: install it there")
+
     overdue = task.limit is not None and time.monotonic() - since >= task.limit  # or it has waited for a core so long
     if overdue and isinstance(error, ray.exceptions.WorkerCrashedError):
         reason = f"the worker process died, or was ended after {task.limit:,.3g} s: --task-timeout gives more time"

@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import TYPE_CHECKING
 
 import numpy as np
 
 from ..io.store.parts import flat
 from .jobs import Replayed
 
+if TYPE_CHECKING:
+    import pyarrow as pa
+    from numpy.typing import NDArray
 
-def compare_rows(logged: Any, played: Any, tolerance: float = 0.0) -> Replayed:
+
+def compare_rows(logged: pa.Table, played: pa.Table, tolerance: float = 0.0) -> Replayed:
     """Compare log rows: to the bit, or floating-point numbers within ``tolerance * max(1, |value|)``.
 
     Args:
@@ -21,10 +25,10 @@ def compare_rows(logged: Any, played: Any, tolerance: float = 0.0) -> Replayed:
     if logged.column_names != played.column_names or logged.num_rows != played.num_rows:
         return Replayed(False, tolerance)
     pairs = [(flat(logged[name]), flat(played[name])) for name in logged.column_names]
-    return Replayed(all(_same(a, b, tolerance) for a, b in pairs), tolerance)
+    return Replayed(all(_are_equal(a, b, tolerance) for a, b in pairs), tolerance)
 
 
-def _same(a: Any, b: Any, tolerance: float) -> bool:
+def _are_equal(a: NDArray[np.generic], b: NDArray[np.generic], tolerance: float) -> bool:
     if a.dtype != b.dtype:
         return False
     if a.dtype == object:

@@ -1,7 +1,6 @@
 """Run the missing replications of jobs, write their log parts, and collect failures.
 
-Code that does not come with the package runs in worker processes, whatever the backend: what it does to its process
-costs its own cell only.
+User code runs in worker processes, whatever the backend, so that a crash or hang fails only its own cell.
 """
 
 from __future__ import annotations
@@ -54,12 +53,12 @@ class Outcome:
     Attributes:
         failures: Tasks that failed.
         timing: Worker ``seconds`` and finished ``replications`` of each job, by key.
-        notes: Lines that jobs wanted to be read.
+        notes: Messages from the jobs to the user.
         devices: Devices and versions of torch that were used, as words.
-        waiting: Keys of jobs that did not run, because one that they need failed.
-        interrupted: Whether it ended early: by Ctrl-C, a termination signal, or the loss of its cluster.
+        waiting: Keys of jobs that did not run, because a dependency failed.
+        interrupted: Whether the run ended early: by Ctrl-C, a termination signal, or the loss of its cluster.
         backend: Backend that ran the last task.
-        lost: Why its cluster cannot go on; None if that did not end it.
+        lost: The reason why the cluster was lost; None if it was not.
     """
 
     failures: list[Failure] = field(default_factory=list)
@@ -88,9 +87,10 @@ def run_jobs(
     on_part: Callable[[Outcome], None] = lambda outcome: None,
     source: JobSource = lambda result: (),
 ) -> Outcome:
-    """Run what the folder still lacks of the jobs. Write each finished part at once, and then call ``on_part``.
+    """Run the missing replications of the jobs. Write each finished part at once, and then call ``on_part``.
 
-    A ``source`` adds jobs that depend on earlier results, as in a hyperparameter search. Each is run as one task.
+    A ``source`` adds jobs that depend on earlier results, as in a hyperparameter search. Each such job is run as one
+    task.
 
     Args:
         jobs: The jobs of the run, finished ones included.
@@ -111,25 +111,29 @@ def run_jobs(
         progress.add(job.key, job.label, len(share), len(share) - sum(count for _, count in ranges))
         if ranges:
             missing.append((job, ranges))
+
     added = source(None)
     todo = [*(job for job, _ in missing), *added]
     if not todo:
         return outcome
+
     if settings.backend in ("auto", "pool") and settings.worker_count > 1 and not settings.debug:
         prepare_processes({job.imports for job in todo} - {""})
     queue = TaskQueue(missing, settings.task_timeout)
     for job in added:
         queue.add(job)
+
     risky = settings.task_timeout is not None or not all(job.built_in for job in todo)
     risky = risky or (bool(user_code()) and any(job.is_given_code for job in todo))  # only workers record inputs
     isolated = risky and user_code().travels  # code that cannot be pickled has to play in this process
     results = run_tasks(queue, settings, max(job.gpus for job in todo), isolated, progress.say)
+
     try:
         with _explaining_waits(queue, progress), closing(results):
             for backend, result in results:
                 outcome.backend = backend
                 if (settled := queue.settle(result)) is not None:
-                    _record(settled, folder, outcome, progress)
+                    _record_result(settled, folder, outcome, progress)
                     on_part(outcome)
                     for job in source(settled):
                         queue.add(job)
@@ -142,14 +146,14 @@ def run_jobs(
     return outcome
 
 
-def _record(result: Result, folder: RunFolder, outcome: Outcome, progress: Progress) -> None:
+def _record_result(result: Result, folder: RunFolder, outcome: Outcome, progress: Progress) -> None:
     """Write the rows of a finished task, or note its failure.
 
     Args:
         result: The result of the task.
-        folder: Gets its rows and tensors.
-        outcome: Gets its failure, or its notes and timing.
-        progress: Is told either.
+        folder: Gets the task's rows and tensors.
+        outcome: Gets the failure, or the notes and timing.
+        progress: Shows the failure or the progress.
     """
     task = result.task
     key = result.task.job.key
@@ -159,16 +163,19 @@ def _record(result: Result, folder: RunFolder, outcome: Outcome, progress: Progr
         _log.info("failed: %s", failure)
         progress.fail(key, str(failure))
         return
+
     for note in result.facts.get("notes", ()):
         if note not in outcome.notes:  # several workers may find out the same
             progress.say(note)
             outcome.notes.append(note)
     if "device" in result.facts:
         outcome.devices = sorted({*outcome.devices, f"{result.facts['device']}, torch {result.facts['torch']}"})
+
     if result.tensors is not None:  # first: a part on the disk says that its task is complete
         folder.write_tensors(key, task.first, task.count, result.tensors)
     folder.write_part(key, task.first, task.count, result.data)
     _log.debug("%s: %s written, after %.2f s", task.job.label, task.what, result.seconds)
+
     spent = outcome.timing.setdefault(key, {"seconds": 0.0, "replications": 0})
     spent["seconds"] += result.seconds
     spent["replications"] += task.count
@@ -178,12 +185,13 @@ def _record(result: Result, folder: RunFolder, outcome: Outcome, progress: Progr
 @contextmanager
 def _explaining_waits(queue: TaskQueue, progress: Progress) -> Iterator[None]:
     """Look at the running tasks every second, and say each reason for a wait once."""
-    over, start = threading.Event(), time.time()
+    over = threading.Event()
+    start = time.time()
 
     def watch() -> None:
         seen = set[str]()
         while not over.wait(1.0):
-            for line in _reasons_to_wait(queue, start):
+            for line in _describe_waits(queue, start):
                 if line not in seen:
                     seen.add(line)
                     progress.say(line)
@@ -195,9 +203,9 @@ def _explaining_waits(queue: TaskQueue, progress: Progress) -> Iterator[None]:
         over.set()
 
 
-def _reasons_to_wait(queue: TaskQueue, start: float) -> Iterator[str]:
+def _describe_waits(queue: TaskQueue, start: float) -> Iterator[str]:
     """Yield a line for each running task that compiles, is late, or reports its own progress."""
-    if queue.stalled.is_set():  # none is running, as the backend has said
+    if queue.stalled.is_set():  # no task is running, as the backend has said
         return
     for task, since in tuple(queue.running.values()):
         age = time.monotonic() - since

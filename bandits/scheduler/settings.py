@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 BackendName = Literal["auto", "serial", "pool", "ray"]
 
-_MOST_ON_WINDOWS = 61  # workers: it cannot wait for more connections at once
+_MOST_ON_WINDOWS = 61  # workers: Windows cannot wait for more connections at once
 
 
 @dataclass(frozen=True)
@@ -77,7 +77,7 @@ class Settings:
             raise UsageError(f"--part must be k/n with 1 <= k <= n, such as 3/10, got {self.part}")
         if self.ray_address is not None:
             check_address(self.ray_address)
-        Kernels(self.determinism)  # checks it
+        Kernels(self.determinism)  # validates the value
 
     @property
     def kernels(self) -> Kernels:
@@ -85,7 +85,7 @@ class Settings:
         return Kernels(self.determinism, self.tf32)
 
     def share_of(self, cell: AnyCell) -> range:
-        """The replications of a cell that are to be played: all, or those of one part. No block is cut."""
+        """Return the replications of a cell that are to be played: all, or those of one part. No block is cut."""
         k, n = self.part or (1, 1)
         block = getattr(cell, "block", 1)
         blocks = cell.replications // block
@@ -94,11 +94,11 @@ class Settings:
     @cached_property
     def cluster_gpus(self) -> int | None:
         """GPUs of the largest node of the Ray cluster, which is asked once; None if jobs run on this machine."""
-        from .ray_backend import gpus_of_largest_node
+        from .ray_backend import count_gpus_of_largest_node
 
         if self.backend != "ray" and self.ray_address is None:
             return None
-        return gpus_of_largest_node(self.ray_address)
+        return count_gpus_of_largest_node(self.ray_address)
 
     @property
     def worker_count(self) -> int:

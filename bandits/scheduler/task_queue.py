@@ -25,7 +25,7 @@ TASK_SECONDS = 2.0  # how long a task should take: see benchmarks/speed/cluster_
 MAX_ROWS = 2_000_000  # log rows per task: bounds the memory of a worker
 SHORT_SECONDS = 0.25  # no task is cut shorter, so a job that takes less needs no measurement
 NEAR = 200  # jobs that are looked at for the next task, so that thousands of others cost nothing
-MAX_ATTEMPTS = 3  # a task that ends its worker so often is to blame
+MAX_ATTEMPTS = 3  # after this many worker deaths, a task fails
 PATIENCE_S, PATIENCE = 3600.0, 100.0  # a task may take an hour, or so many times what was predicted
 
 Ranges = list[tuple[int, int]]  # of replications, as (first, count)
@@ -39,9 +39,9 @@ class _Backlog:
     Attributes:
         job: The job.
         ranges: Replications that were not handed out yet.
-        estimate: Their predicted cost; None until the job is profiled.
-        running: How many of its tasks were handed out and are not done.
-        proven: Whether a task of it has come back.
+        estimate: Predicted cost of a replication; None until the job is profiled.
+        running: Number of the job's tasks in progress.
+        proven: Whether a task of the job has succeeded.
     """
 
     job: Job
@@ -52,7 +52,7 @@ class _Backlog:
 
     @property
     def seconds(self) -> float:
-        """Predicted core seconds of what was not handed out yet."""
+        """Predicted core seconds of the replications that were not handed out yet."""
         return sum(count for _, count in self.ranges) * self.estimate.seconds if self.estimate else 0.0
 
 
@@ -74,25 +74,27 @@ class TaskQueue:
         self._required = {key for backlog in backlogs for key in backlog.job.requires}
         backlogs.sort(key=lambda backlog: backlog.job.key not in self._required)
         self._backlogs = {backlog.job.key: backlog for backlog in backlogs}
+
         self._time_limit = time_limit
-        self._deaths: Counter[object] = Counter()  # of workers, by the task that they ran
-        self._again: list[Task] = []  # to be tried again at once
-        self._alone: list[Task] = []  # to be tried a last time, with the machine's memory to itself
+        self._deaths: Counter[object] = Counter()  # number of worker deaths, by task
+        self._retries: list[Task] = []  # to be tried again at once
+        self._last_attempts: list[Task] = []  # to be tried a last time, with the machine's memory to itself
         self._measuring_s: list[float] = []
-        self._whole_s: list[float] = []  # of tasks that were played without being measured
-        self._short_s: dict[str, float] = {}  # of the latest job of each kind, while that is short
+        self._unprofiled_s: list[float] = []  # durations of tasks that were played without profiling
+        self._short_s: dict[str, float] = {}  # duration of the latest job of each kind, if it was short
+
         self.running: dict[object, tuple[Task, float]] = {}
         self.waiting: list[str] = []
         self.stalled = Event()
 
     def add(self, job: Job) -> None:
-        """Add a job that is not in the queue. It is not profiled: all its replications are one task."""
+        """Add a job that is not in the queue. The job is not profiled: all its replications are one task."""
         whole = Estimate(seconds=TASK_SECONDS, rows=1, grain=job.replications, measured=False)
         self._required.update(job.requires)
         self._backlogs[job.key] = _Backlog(job, [(0, job.replications)], whole)
 
     def __bool__(self) -> bool:
-        """Whether anything is left to do."""
+        """Return whether anything is left to do."""
         return bool(self._backlogs)
 
     @property
@@ -107,63 +109,66 @@ class TaskQueue:
 
     @property
     def seconds(self) -> float:
-        """Predicted core seconds of what was not handed out yet.
+        """Predicted core seconds of the replications that were not handed out yet.
 
-        A job that was not measured will take as long as the latest of its kind, if that was short. Else it will take
-        what the others took on average, to measure (which compiles) and to play. Those beyond the first `NEAR` are
-        taken to be like these.
+        A job without a profile is assumed to take as long as the latest job of its kind, if that job was short.
+        Otherwise the prediction is the mean time that other jobs took to be profiled (which compiles) and played. Jobs
+        beyond the first `NEAR` are extrapolated from these predictions.
         """
-        near = self._near()
-        known = [backlog.seconds for backlog in near if backlog.estimate is not None]
-        usual = _mean(self._measuring_s) + _mean(known + self._whole_s)
-        kinds = [backlog.job.kind for backlog in near if backlog.estimate is None and backlog.ranges]
-        unknown = [self._short_s.get(kind, usual) for kind in kinds]
-        far = len(self._backlogs) - len(near)
-        return sum(known) + sum(unknown) + far * _mean(unknown or [usual])
+        upcoming = self._list_next_jobs()
+        known = [backlog.seconds for backlog in upcoming if backlog.estimate is not None]
+        average_s = _mean(self._measuring_s) + _mean(known + self._unprofiled_s)
+        kinds = [backlog.job.kind for backlog in upcoming if backlog.estimate is None and backlog.ranges]
+        unknown = [self._short_s.get(kind, average_s) for kind in kinds]
+        n_later = len(self._backlogs) - len(upcoming)
+        return sum(known) + sum(unknown) + n_later * _mean(unknown or [average_s])
 
     def next(self, workers: int, after: Task | None = None, accepts: JobFilter = lambda job: True) -> Task | None:
-        """Hand out the next task; None if there is none until others are done.
+        """Hand out the next task; None if running tasks must finish first.
 
         Args:
             workers: Number of workers that share the work.
             after: The last task of the worker that asks, whose models it may still have in memory.
-            accepts: Says of a job whether that worker takes it.
+            accepts: Returns whether that worker can take a job.
         """
-        task = self._choose(workers, after, accepts)
+        task = self._choose_task(workers, after, accepts)
         if task is not None:
             self.running[task.key] = task, time.monotonic()
         return task
 
-    def _choose(self, workers: int, after: Task | None, accepts: JobFilter) -> Task | None:
+    def _choose_task(self, workers: int, after: Task | None, accepts: JobFilter) -> Task | None:
         """Choose by priority: retries, a short job, jobs that others wait for, all other jobs, and last attempts."""
-        if (retry := _pop_first(self._again, accepts)) is not None:
+        if (retry := _pop_first(self._retries, accepts)) is not None:
             return retry
-        if (short := self._take_short(accepts)) is not None:
+        if (short := self._take_short_job(accepts)) is not None:
             return short
-        free = self._free(self._near(), accepts) or self._free(self._backlogs.values(), accepts)
-        others_wait = [backlog for backlog in free if backlog.job.key in self._required]
-        nobody_waits = [backlog for backlog in free if backlog.job.key not in self._required]
-        task = self._choose_of(others_wait, workers, after) or self._choose_of(nobody_waits, workers, after)
+
+        available = self._list_available(self._list_next_jobs(), accepts) or self._list_available(
+            self._backlogs.values(), accepts
+        )
+        dependencies = [backlog for backlog in available if backlog.job.key in self._required]
+        other_jobs = [backlog for backlog in available if backlog.job.key not in self._required]
+        task = self._make_task(dependencies, workers, after) or self._make_task(other_jobs, workers, after)
         if task is None and not self.running:
-            return _pop_first(self._alone, accepts)
+            return _pop_first(self._last_attempts, accepts)
         return task
 
-    def _take_short(self, accepts: JobFilter) -> Task | None:
-        """Return the first job that was not begun as one task, if its kind is short: measuring would take as long."""
-        near = islice(self._backlogs.values(), NEAR)
-        first = next((backlog for backlog in near if backlog.estimate is None and not backlog.running), None)
-        if first is None or first.job.kind not in self._short_s or not self._free([first], accepts):
+    def _take_short_job(self, accepts: JobFilter) -> Task | None:
+        """Return the first unstarted job as one task, if its kind is short: profiling would take as long as playing."""
+        upcoming = islice(self._backlogs.values(), NEAR)
+        first = next((backlog for backlog in upcoming if backlog.estimate is None and not backlog.running), None)
+        if first is None or first.job.kind not in self._short_s or not self._list_available([first], accepts):
             return None
         first.running += 1
-        return Task(first.job, *first.ranges.pop(0), limit=self._limit(SHORT_SECONDS))
+        return Task(first.job, *first.ranges.pop(0), limit=self._choose_time_limit(SHORT_SECONDS))
 
-    def _near(self) -> list[_Backlog]:
+    def _list_next_jobs(self) -> list[_Backlog]:
         """Return the first `NEAR` unfinished jobs."""
         return list(islice(self._backlogs.values(), NEAR))
 
-    def _free(self, backlogs: Iterable[_Backlog], accepts: JobFilter) -> list[_Backlog]:
+    def _list_available(self, backlogs: Iterable[_Backlog], accepts: JobFilter) -> list[_Backlog]:
         """Return the accepted jobs with unassigned replications whose dependencies are finished."""
-        held = {task.job.key for task in self._alone}  # their last attempt decides whether they go on
+        held = {task.job.key for task in self._last_attempts}  # their last attempt decides whether they go on
         return [
             backlog
             for backlog in backlogs
@@ -173,34 +178,46 @@ class TaskQueue:
             and accepts(backlog.job)
         ]
 
-    def _choose_of(self, free: list[_Backlog], workers: int, after: Task | None) -> Task | None:
+    def _make_task(self, available: list[_Backlog], workers: int, after: Task | None) -> Task | None:
         """Make a task of one of these jobs: a measurement, an unsplittable job, or a piece of a measured one.
 
         Args:
-            free: Jobs that have work to hand out.
+            available: Jobs that have work to hand out.
             workers: Number of workers that share the work.
             after: The last task of the worker that asks.
         """
-        new = [backlog for backlog in free if backlog.estimate is None and not backlog.running]
-        whole = [backlog for backlog in new if backlog.job.one_batch and workers > 1]
-        unknown = [backlog for backlog in new if not (backlog.job.one_batch and workers > 1)]
-        ready = [backlog for backlog in free if backlog.estimate is not None]
+        new = [backlog for backlog in available if backlog.estimate is None and not backlog.running]
+        unsplittable = [backlog for backlog in new if backlog.job.one_batch and workers > 1]
+        to_profile = [backlog for backlog in new if not (backlog.job.one_batch and workers > 1)]
+        ready = [backlog for backlog in available if backlog.estimate is not None]
+
         measuring = sum(task.measure for task, _ in self.running.values())
-        if unknown and (not (ready or whole) or measuring < max(1, workers - 1)):  # one worker plays meanwhile
-            unknown[0].running += 1
-            return Task(unknown[0].job, *unknown[0].ranges[0], measure=True, limit=self._limit(0.0))
-        if whole:  # prefer the family whose models this worker has loaded, then one that no other worker is loading
-            elsewhere = {task.job.family for task, _ in self.running.values() if task is not after}
-            same = after.job.family if after else None
-            backlog = min(whole, key=lambda backlog: (backlog.job.family != same, backlog.job.family in elsewhere))
+        if to_profile and (
+            not (ready or unsplittable) or measuring < max(1, workers - 1)
+        ):  # one worker plays meanwhile
+            to_profile[0].running += 1
+            return Task(to_profile[0].job, *to_profile[0].ranges[0], measure=True, limit=self._choose_time_limit(0.0))
+
+        if (
+            unsplittable
+        ):  # prefer the family whose models this worker has loaded, then one that no other worker is loading
+            busy_families = {task.job.family for task, _ in self.running.values() if task is not after}
+            loaded_family = after.job.family if after else None
+            backlog = min(
+                unsplittable,
+                key=lambda backlog: (backlog.job.family != loaded_family, backlog.job.family in busy_families),
+            )
             backlog.running += 1
             return Task(backlog.job, *backlog.ranges.pop(0), limit=self._time_limit)
+
         if ready:
-            # a job that may yet end or hang its workers gets one of them, as long as there is other work
-            return self._cut_off(min(ready, key=lambda backlog: backlog.running > 0 and not backlog.proven), workers)
+            # An unproven job may still crash or hang, so it gets only one worker while there is other work.
+            return self._split_off_task(
+                min(ready, key=lambda backlog: backlog.running > 0 and not backlog.proven), workers
+            )
         return None
 
-    def _cut_off(self, backlog: _Backlog, workers: int) -> Task:
+    def _split_off_task(self, backlog: _Backlog, workers: int) -> Task:
         """Cut the next task off the remaining replications of a measured job."""
         assert backlog.estimate is not None
         target = task_seconds(self.seconds, workers)
@@ -208,29 +225,35 @@ class TaskQueue:
         task = next(cut(backlog.job, first, count, backlog.estimate, target))
         if task.count < count:
             backlog.ranges.insert(0, (first + task.count, count - task.count))
+
         backlog.running += 1
         if not backlog.estimate.measured:  # a guess is no ground for ending a task
             return replace(task, limit=self._time_limit)
-        return replace(task, limit=self._limit(backlog.estimate.seconds * task.count))
+        return replace(task, limit=self._choose_time_limit(backlog.estimate.seconds * task.count))
 
-    def _limit(self, seconds: float) -> float:
-        """Return the time limit of a task that is predicted to take so many seconds."""
+    def _choose_time_limit(self, seconds: float) -> float:
+        """Return the time limit of a task that is predicted to take ``seconds``."""
         if self._time_limit is not None:
             return self._time_limit
         return max(PATIENCE_S, PATIENCE * seconds)
 
     def settle(self, result: Result) -> Result | None:
-        """Learn from a result. Return it if it is to be recorded: log rows, or the first failure of a job."""
+        """Update the queue with a result.
+
+        Return the result if it must be recorded: log rows, or a job's first failure.
+        """
         task, since = self.running.pop(result.task.key)
         backlog = self._backlogs.get(task.job.key)
         if backlog is None:  # the job has failed meanwhile
             return result if result.data is not None else None
+
         if result.died:
             _log.info("%s: the worker of %s died: %s", task.job.label, task.what, result.cause)
             if self._try_again(task):
                 return None
             cause = f"{task.what}: the worker process died {MAX_ATTEMPTS} times: {result.cause}"
             result = replace(result, cause=cause)
+
         backlog.running -= 1
         if result.estimate is not None:
             backlog.estimate = result.estimate
@@ -239,53 +262,54 @@ class TaskQueue:
             if result.estimate.measured:
                 self._note_pace(task.job, result.estimate.seconds)
             return None
+
         if result.data is None:
-            self._give_up(task.job.key)
+            self._drop_with_dependents(task.job.key)
         else:
-            self._learn(backlog, result)
+            self._record_success(backlog, result)
         return result
 
     def _try_again(self, task: Task) -> bool:
-        """Queue a task again whose worker died; return False if it has no attempt left."""
+        """Requeue a task whose worker died; return False if it has no attempt left."""
         self._deaths[task.key] += 1
-        left = MAX_ATTEMPTS - self._deaths[task.key]
-        if left == 1:  # the others may have taken its memory
-            self._alone.append(task)
-        elif left > 1:
-            self._again.append(task)
-        return left > 0
+        attempts_left = MAX_ATTEMPTS - self._deaths[task.key]
+        if attempts_left == 1:  # other tasks may have used up the memory
+            self._last_attempts.append(task)
+        elif attempts_left > 1:
+            self._retries.append(task)
+        return attempts_left > 0
 
-    def _learn(self, backlog: _Backlog, result: Result) -> None:
-        """Update a job's estimate from a finished task, and remove the job if that was its last."""
+    def _record_success(self, backlog: _Backlog, result: Result) -> None:
+        """Update a job's estimate from a finished task, and remove the job after its last task."""
         backlog.proven = True
         self._note_pace(backlog.job, result.seconds / result.task.count)
         if backlog.estimate is None:
-            self._whole_s.append(result.seconds)
+            self._unprofiled_s.append(result.seconds)
         elif result.task.count >= backlog.estimate.least:  # a smaller task is mostly overhead
             seconds = max(result.seconds, 1e-9) / result.task.count
             backlog.estimate = replace(backlog.estimate, seconds=seconds, measured=True)
         if not backlog.ranges and not backlog.running:
-            self._forget(backlog.job.key)
+            self._remove_job(backlog.job.key)
 
     def _note_pace(self, job: Job, seconds: float) -> None:
         """Note whether jobs of this kind are short, from the seconds of one replication."""
-        if (whole := seconds * job.replications) < SHORT_SECONDS:
-            self._short_s[job.kind] = whole
+        if (job_seconds := seconds * job.replications) < SHORT_SECONDS:
+            self._short_s[job.kind] = job_seconds
         else:
             self._short_s.pop(job.kind, None)
 
-    def _give_up(self, key: str) -> None:
+    def _drop_with_dependents(self, key: str) -> None:
         """Remove a failed job, and all jobs that depend on it."""
-        self._forget(key)
+        self._remove_job(key)
         for other in [backlog.job.key for backlog in self._backlogs.values() if key in backlog.job.requires]:
             if other in self._backlogs:
                 self.waiting.append(other)
-                self._give_up(other)
+                self._drop_with_dependents(other)
 
-    def _forget(self, key: str) -> None:
+    def _remove_job(self, key: str) -> None:
         """Remove a job and its pending retries."""
         del self._backlogs[key]
-        for tasks in (self._again, self._alone):
+        for tasks in (self._retries, self._last_attempts):
             tasks[:] = [task for task in tasks if task.job.key != key]
 
 
@@ -312,7 +336,7 @@ def cut(job: Job, first: int, count: int, estimate: Estimate, target: float) -> 
     """Cut a range of replications into tasks of about ``target`` seconds and at most `MAX_ROWS` rows.
 
     Tasks are not cut finer than ``estimate.least``: for a long horizon they may take longer than the target. Nor do
-    they cut into what ``estimate.grain`` keeps together.
+    tasks split a group of ``estimate.grain`` replications.
 
     Args:
         job: The job.
@@ -322,19 +346,20 @@ def cut(job: Job, first: int, count: int, estimate: Estimate, target: float) -> 
         target: Seconds that a task should take.
     """
     stop = first + count
-    in_time = int(target / estimate.seconds)
-    in_memory = MAX_ROWS // max(estimate.rows, 1)
+    max_by_time = int(target / estimate.seconds)
+    max_by_memory = MAX_ROWS // max(estimate.rows, 1)
+
     if estimate.grain > 1:
-        step = estimate.grain * max(1, min(in_time, in_memory) // estimate.grain)
+        step = estimate.grain * max(1, min(max_by_time, max_by_memory) // estimate.grain)
         cuts: Iterable[int] = range(first - first % estimate.grain + step, stop, step)
     else:
-        most = max(1, min(in_memory, count))
-        each = min(max(1, in_time, estimate.least), most)
-        if each > estimate.chunk:  # whole batches
-            each -= each % estimate.chunk
-        pieces = -(-count // each)
+        max_size = max(1, min(max_by_memory, count))
+        task_size = min(max(1, max_by_time, estimate.least), max_size)
+        if task_size > estimate.chunk:  # whole batches
+            task_size -= task_size % estimate.chunk
+        pieces = -(-count // task_size)
         # Rather fewer, longer tasks than wastefully small ones, as far as the memory allows.
-        while pieces > 1 and count // pieces < estimate.least and -(-count // (pieces - 1)) <= most:
+        while pieces > 1 and count // pieces < estimate.least and -(-count // (pieces - 1)) <= max_size:
             pieces -= 1
         cuts = (first + i * count // pieces for i in range(1, pieces))  # even, so that none is a small remainder
     return (Task(job, start, end - start) for start, end in pairwise(chain([first], cuts, [stop])) if end > start)

@@ -13,7 +13,7 @@ from ..errors import BanditsError, in_one_line
 from ..io.plugins.recorder import get_recorder
 from ..io.plugins.user_code import NOTHING, UserCode
 from ..io.store.parts import encode, identity
-from .gpu_state import cuda_is_broken, garbage_freed, memory_remedy
+from .gpu_state import cuda_is_broken, garbage_freed, suggest_memory_remedy
 from .jobs import Estimate, Job, Output
 
 _prepared: set[str] = set()  # kinds of jobs that this process has prepared
@@ -25,7 +25,7 @@ class Task:
 
     Attributes:
         measure: Whether to estimate their cost instead of playing them.
-        limit: Seconds after which a worker process is ended that still runs it; None for no limit.
+        limit: Seconds after which the task's worker is killed; None for no limit.
     """
 
     job: Job
@@ -41,11 +41,11 @@ class Task:
 
     @property
     def what(self) -> str:
-        """Its range of replications, for messages."""
+        """The range of replications, for messages."""
         return f"replications {self.first}-{self.first + self.count - 1}"
 
     def execute(self, code: UserCode = NOTHING) -> Result:
-        """Run it in this process; whatever it raises becomes a failure in words."""
+        """Run the task in this process, and turn any exception into a failed result."""
         if not self.job.gpus:
             return self._attempt(code)
         with garbage_freed():
@@ -54,7 +54,7 @@ class Task:
         return replace(result, spoiled=cuda_is_broken())
 
     def execute_unguarded(self) -> Result:
-        """Run it in this process, and let its exceptions pass."""
+        """Run the task in this process, and let exceptions propagate."""
         return self._measure() if self.measure else self._play()
 
     def _attempt(self, code: UserCode) -> Result:
@@ -63,20 +63,22 @@ class Task:
             if recorder := get_recorder():
                 recorder.begin_cell(self.job.user_code, self.job.user_parameters)
         except BanditsError as error:
-            return self._failed(f"{self.what}: {error}")
+            return self._build_failure(f"{self.what}: {error}")
+
         if self.job.kind not in _prepared:
-            with suppress(Exception, SystemExit):  # what is broken here breaks in `run` too, which says where
+            with suppress(Exception, SystemExit):  # `run` will hit the same error, and report it
                 self.job.prepare()
                 _prepared.add(self.job.kind)
+
         try:
             return self.execute_unguarded()
         except BanditsError as error:
-            return self._failed(str(error))
+            return self._build_failure(str(error))
         except (Exception, SystemExit) as error:
-            return self._failed(f"{self.what}: {in_one_line(error)}")
+            return self._build_failure(f"{self.what}: {in_one_line(error)}")
 
     def _measure(self) -> Result:
-        """Estimate the job's cost. One that breaks meanwhile gets a guess; playing it then reports how it breaks."""
+        """Estimate the job's cost. If profiling fails, return a guess: playing the job will report the error."""
         estimate = Estimate(seconds=1e-3, rows=200, grain=self.job.block, measured=False)
         with suppress(Exception, SystemExit):
             estimate = self.job.estimate()
@@ -88,6 +90,7 @@ class Task:
         output = self.job.run(self.first, self.count)
         if not isinstance(output, Output):
             output = Output(output)
+
         part = identity(self.job.key, self.first, self.count)
         share = {"gpus": self.job.gpus} if self.job.gpus else {}  # a replay needs as much
         recorder = get_recorder()
@@ -96,8 +99,8 @@ class Task:
         tensors = None if output.tensors is None else encode(output.tensors, part)
         return Result(self, data, seconds=time.perf_counter() - start, tensors=tensors, facts=output.facts)
 
-    def _failed(self, cause: str) -> Result:
-        remedy = memory_remedy(self.job.gpus)
+    def _build_failure(self, cause: str) -> Result:
+        remedy = suggest_memory_remedy(self.job.gpus)
         if "out of memory" in cause and remedy not in cause:
             cause += remedy
         return Result(self, None, cause=cause, details=traceback.format_exc())
@@ -109,15 +112,15 @@ class Result:
 
     Attributes:
         task: The task.
-        data: Encoded log rows; None if it failed, or only measured.
+        data: Encoded log rows; None if the task failed, or only measured.
         seconds: Wall seconds in the worker.
-        cause: Reason for its failure, one line; None if it did not fail.
+        cause: Reason for the failure, one line; None if the task did not fail.
         details: The traceback, for the record.
         tensors: Encoded tensors that were kept; None if there are none.
         facts: The job's metadata: see `Output`.
         estimate: The cost, if the task measured it.
-        died: Whether the process died that ran it, for whatever reason: it may be worth another try.
-        spoiled: Whether CUDA is broken in that process now, so that it must get no further task.
+        died: Whether the worker died, in which case a retry may succeed.
+        spoiled: Whether CUDA is now broken in the worker, which must then get no further task.
     """
 
     task: Task

@@ -39,13 +39,13 @@ class Worker:
     """The driver's handle on a worker process.
 
     Args:
-        code: User code that it must load.
-        gpu: ``CUDA_VISIBLE_DEVICES`` of the process; None leaves it as it is.
+        code: User code that the worker must load.
+        gpu: ``CUDA_VISIBLE_DEVICES`` of the process; None leaves the variable unchanged.
 
     Attributes:
-        connection: Ready once `receive` need not wait.
-        work: Its current task or call; None while it is idle.
-        alive: Whether it can take more work.
+        connection: Pipe to the worker; readable when `receive` would not block.
+        work: The current task or call; None while the worker is idle.
+        alive: Whether the worker can take more work.
     """
 
     def __init__(self, code: UserCode = NOTHING, gpu: str | None = None) -> None:
@@ -54,16 +54,17 @@ class Worker:
         self.alive = True
         self.work: Any = None
         self._sent_at = 0.0
+
         environment = {} if gpu is None else {"CUDA_VISIBLE_DEVICES": gpu}
-        self._crash_pipe, theirs = multiprocessing.Pipe(duplex=False)
-        self._process, self.connection = start_process(_serve, theirs, code, **environment)
-        theirs.close()
+        self._crash_pipe, child_end = multiprocessing.Pipe(duplex=False)
+        self._process, self.connection = start_process(_serve, child_end, code, **environment)
+        child_end.close()
 
     def send(self, work: Work) -> None:
-        """Send it a task or a call."""
+        """Send the worker a task or a call."""
         self.work = work
         self._sent_at = time.monotonic()
-        with suppress(OSError):  # it is dead, as `receive` will find
+        with suppress(OSError):  # the worker is dead, as `receive` will find
             self.connection.send(work)
 
     def receive(self) -> Any:
@@ -76,6 +77,7 @@ class Worker:
         self.work = None
         with suppress(EOFError, OSError):
             return self.connection.recv()
+
         self._process.join(5.0)
         status = self._process.exitcode
         dump = ""
@@ -89,7 +91,7 @@ class Worker:
         raise WorkerEnded(work, status, dump)
 
     def end(self) -> None:
-        """End it at once: nothing that it still does is wanted."""
+        """Kill the worker at once, discarding any work in progress."""
         self.alive = False
         self._process.kill()
         self._process.join()
@@ -112,7 +114,7 @@ class IdleWorkers:
             worker.end()
 
     def take(self, code: UserCode, gpu: str | None) -> Worker:
-        """A worker that knows this code and sees this GPU; a new one if none is kept."""
+        """Return an idle worker with this code and this GPU, or start a new worker."""
         for worker in self._workers:
             if (worker.code, worker.gpu) == (code, gpu):
                 self._workers.remove(worker)
@@ -120,7 +122,7 @@ class IdleWorkers:
         return Worker(code, gpu)
 
     def keep(self, worker: Worker) -> None:
-        """Keep a worker for later. If it still works, nobody wants the result: it ends."""
+        """Keep an idle worker for later. A busy worker is killed, since its result is no longer needed."""
         if worker.work is None:
             self._workers.append(worker)
         else:
@@ -131,38 +133,40 @@ class WorkerEnded(Exception):
     """A worker died or timed out. The message gives the cause, and the line and remedy if they are known.
 
     Args:
-        work: The task or call that it ran.
+        work: The task or call that the worker ran.
         status: Exit status, or minus the number of a signal.
-        dump: The text that it wrote to its crash pipe.
+        dump: The text that the worker wrote to its crash pipe.
 
     Attributes:
-        traceback: Stacks of its threads; empty if it could not say.
-        timed_out: Whether its time limit ended it.
+        traceback: Stacks of the worker's threads; empty if unavailable.
+        timed_out: Whether the worker exceeded its time limit.
     """
 
     def __init__(self, work: Work, status: int | None, dump: str) -> None:
         self.traceback = dump.removeprefix(_READY)
         self.timed_out = self.traceback.startswith("Timeout")
+
         if self.timed_out:
-            how = f"{work.what}: no result after {work.limit:,.3g} s{_user_line(dump)}: --task-timeout gives more time"
+            location = _find_user_line(dump)
+            message = f"{work.what}: no result after {work.limit:,.3g} s{location}: --task-timeout gives more time"
         elif fatal := re.match(r"Fatal Python error: (.+)", self.traceback):
-            how = fatal[1].lower() + _user_line(dump)
+            message = fatal[1].lower() + _find_user_line(dump)
         elif status is not None and status < 0:
             name = {known.value: known.name for known in signal.Signals}.get(-status, f"signal {-status}")
-            how = f"killed by {name}"
+            message = f"killed by {name}"
             if name == "SIGKILL":
-                how += ", possibly out of memory: fewer --workers or a smaller --batch may help"
+                message += ", possibly out of memory: fewer --workers or a smaller --batch may help"
         elif status == UNGUARDED_SCRIPT and not dump.startswith(_READY):
-            how = "it imported a script that starts a run: put that code under 'if __name__ == \"__main__\":'"
+            message = "it imported a script that starts a run: put that code under 'if __name__ == \"__main__\":'"
         elif status == 1 and not dump.startswith(_READY):
-            how = "exit status 1, perhaps while it imported your script again: see what it has printed"
+            message = "exit status 1, perhaps while it imported your script again: see what it has printed"
         else:
-            how = f"exit status {status}, by os._exit or from a compiled library"
-        super().__init__(how)
+            message = f"exit status {status}, by os._exit or from a compiled library"
+        super().__init__(message)
 
 
-def _user_line(dump: str) -> str:
-    """The innermost line outside of the engine and of libraries that was running; nothing if there is none."""
+def _find_user_line(dump: str) -> str:
+    """Return the innermost line of user code in a stack dump; empty if there is none."""
     for file, line, function in re.findall(r'File "(.+)", line (\d+) in (\S+)', dump):
         if not is_library(file) and Path(__file__).parents[1] not in Path(file).parents:
             return f" ({location_in(file, int(line), function)})"
@@ -179,20 +183,21 @@ def _serve(connection: Any, crash_pipe: Any, code: UserCode) -> None:
     """
     driver = multiprocessing.parent_process()
     if driver is not None:
-        threading.Thread(target=_end_with, args=(driver.sentinel,), daemon=True).start()
+        threading.Thread(target=_exit_with_driver, args=(driver.sentinel,), daemon=True).start()
+
     file = 2 if sys.platform == "win32" else crash_pipe.fileno()
     faulthandler.enable(file)
-    with suppress(EOFError, OSError):  # of connections: those of the work are in its reply
+    with suppress(EOFError, OSError):  # a closed pipe; errors of the work itself are in the reply
         if file != 2:
             os.write(file, _READY.encode())
         while True:
             reply = execute_in_time(connection.recv(), code, file)
-            sys.stdout.flush()  # what an agent prints: this process ends without a chance to do so
+            sys.stdout.flush()  # an agent's prints would be lost when this process is killed
             connection.send(reply)
 
 
-def _end_with(sentinel: int) -> None:
-    """End this process as soon as the driver is gone, however it went: nobody wants the results any more."""
+def _exit_with_driver(sentinel: int) -> None:
+    """Exit this process as soon as the driver has ended, for whatever reason."""
     multiprocessing.connection.wait([sentinel])
     os._exit(1)
 
@@ -211,13 +216,16 @@ def execute_in_time(work: Work, code: UserCode = NOTHING, file: int = 2) -> Any:
 
 
 def _has_user_code(work: Work, code: UserCode) -> bool:
-    """Whether the work may run code that is not the package's, also that of an installed plug-in."""
+    """Return whether the work may run code that is not the package's, including an installed plug-in."""
     return bool(code) or (isinstance(work, Task) and not work.job.built_in)
 
 
 @contextmanager
 def _ended_after(seconds: float | None, file: int = 2) -> Iterator[None]:
-    """End this process if the block takes so long, compiling aside: nothing less interrupts compiled code."""
+    """Exit this process if the block exceeds ``seconds``, not counting compilation.
+
+    Nothing else interrupts compiled code.
+    """
 
     def start() -> None:
         if seconds is not None:
@@ -225,14 +233,14 @@ def _ended_after(seconds: float | None, file: int = 2) -> Iterator[None]:
 
     with ExitStack() as stack:
         with optional("stopping the clock of a task while it compiles"):
-            stack.enter_context(_around_compiling(faulthandler.cancel_dump_traceback_later, start))
+            stack.enter_context(_watch_compilation(faulthandler.cancel_dump_traceback_later, start))
         stack.callback(faulthandler.cancel_dump_traceback_later)
         start()
         yield
 
 
-def _around_compiling(before: Callable[[], None], after: Callable[[], None]) -> Any:
-    """A context that calls two functions whenever numba compiles, which is no fault of the code that asks for it."""
+def _watch_compilation(before: Callable[[], None], after: Callable[[], None]) -> Any:
+    """Return a context manager that calls ``before`` when numba starts compiling, and ``after`` when it is done."""
     from numba.core import event
 
     class WhileCompiling(event.Listener):  # type: ignore[misc]  # numba has no types

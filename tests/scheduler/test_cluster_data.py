@@ -139,7 +139,7 @@ def test_a_file_is_read_and_stored_once_and_goes_only_with_the_jobs_that_read_it
     for delivery in deliveries:
         files.put(delivery)
     assert (len(deliveries), put.call_count) == (2, 1)
-    assert [list(files.of(task).values()) for task in tasks] == [["a reference"]] * 3 + [[]]
+    assert [list(files.get_references(task).values()) for task in tasks] == [["a reference"]] * 3 + [[]]
 
 
 def test_a_file_that_the_driver_lacks_is_looked_for_on_the_node(tmp_path):

@@ -112,7 +112,7 @@ def test_a_ray_whose_node_does_not_come_up_is_one_line(monkeypatch):
     monkeypatch.setattr(ray_relay, "leave_out_api_server", Mock())
     overloaded = Mock(init=Mock(side_effect=Exception("The current node timed out during startup.")))
     with pytest.raises(ray_address.NoRayHere, match="timed out"):
-        ray_relay._start(overloaded, None, 1)
+        ray_relay._connect_to_ray(overloaded, None, 1)
 
 
 def test_a_run_ends_once_its_cluster_no_longer_listens(port, monkeypatch):
@@ -121,7 +121,7 @@ def test_a_run_ends_once_its_cluster_no_longer_listens(port, monkeypatch):
     relay.send(1)  # it takes a task, and says nothing more
     process = SimpleNamespace(kill=lambda: None, join=lambda seconds: None)
     monkeypatch.setattr(ray_backend, "start_process", lambda *how, **there: (process, ours))
-    monkeypatch.setattr(ray_backend, "_PULSE_S", 0.01)
+    monkeypatch.setattr(ray_backend, "_HEARTBEAT_S", 0.01)
     monkeypatch.setattr(ray_backend, "_PATIENCE_S", 0.1)
     with pytest.raises(BackendLost):
         list(RayBackend(1, f"ray://{port.address}").run(lambda: "a task"))
@@ -135,7 +135,7 @@ def test_a_cluster_without_cores_is_waited_for_and_not_said_to_compile(port, mon
     cores = iter([0, 2])
 
     def receive(pipe):
-        reasons.append(any("compiling" in line for line in run_jobs._reasons_to_wait(queue, 0.0)))
+        reasons.append(any("compiling" in line for line in run_jobs._describe_waits(queue, 0.0)))
         return next(cores)
 
     monkeypatch.setattr(ray_backend._RelayPipe, "receive", receive)
@@ -149,7 +149,7 @@ def test_a_cluster_without_cores_is_waited_for_and_not_said_to_compile(port, mon
 def test_a_lost_head_is_noticed_while_results_still_arrive(port, monkeypatch):
     """Workers play on without a head for as long as Ray has leased them."""
     talkative = SimpleNamespace(poll=lambda seconds: True, recv=lambda: "a line")
-    monkeypatch.setattr(ray_backend, "_PULSE_S", 0.0)
+    monkeypatch.setattr(ray_backend, "_HEARTBEAT_S", 0.0)
     monkeypatch.setattr(ray_backend, "_PATIENCE_S", 0.0)
     pipe = ray_backend._RelayPipe(talkative, port.address)
     assert pipe.receive() == "a line"
@@ -187,8 +187,8 @@ def ray():
 def test_a_task_that_was_late_is_tried_again_if_its_machine_was_lost(ray):
     """Its time includes the wait for a core. A time limit ends the worker, and not the machine."""
     late, since = Task(None, 0, 10, limit=1.0), time.monotonic() - 2
-    assert ray_relay._failure(ray, ray.exceptions.NodeDiedError("it has gone"), late, since).died
-    ended = ray_relay._failure(ray, ray.exceptions.WorkerCrashedError(), late, since)
+    assert ray_relay._translate_error(ray, ray.exceptions.NodeDiedError("it has gone"), late, since).died
+    ended = ray_relay._translate_error(ray, ray.exceptions.WorkerCrashedError(), late, since)
     assert not ended.died and "--task-timeout" in ended.cause
 
 
@@ -199,7 +199,7 @@ def test_a_machine_without_the_package_is_named(ray):
 ray.exceptions.RaySystemError: System error: No module named 'bandits.scheduler'
 ModuleNotFoundError: No module named 'bandits.scheduler'"""
     error = ray.exceptions.RayTaskError("execute_on_node", message, ModuleNotFoundError())
-    lost = ray_relay._failure(ray, error, Task(None, 0, 10), 0.0)
+    lost = ray_relay._translate_error(ray, error, Task(None, 0, 10), 0.0)
     assert isinstance(lost, BackendLost)
     assert str(lost).startswith("10.0.0.3 lacks")
 
@@ -243,7 +243,7 @@ def test_the_mode_of_authentication_is_that_of_the_cluster(monkeypatch, tmp_path
     environment = {"RAY_AUTH_TOKEN": "0"} if token else {}
     monkeypatch.setattr(os, "environ", environment | ({"RAY_AUTH_MODE": chosen} if chosen else {}))
     monkeypatch.setattr(ray_address, "import_module", Mock())
-    monkeypatch.setattr(ray_address, "_refuses", lambda address: os.environ["RAY_AUTH_MODE"] != cluster)
+    monkeypatch.setattr(ray_address, "_refuses_token", lambda address: os.environ["RAY_AUTH_MODE"] != cluster)
     if refusal:
         with pytest.raises(UsageError, match=refusal):
             ray_address.use_token("127.0.0.1:1")
