@@ -44,9 +44,9 @@ class Reference(NamedTuple):
     """The stored form of a function or class.
 
     Attributes:
-        module: Name of its module; for a script or plug-in, the name of the file without its ending.
-        name: Its qualified name.
-        digest: The beginning of its fingerprint, which tells lambdas and closures apart; empty for a library's code.
+        module: Name of the module; for a script or plug-in, the name of the file without its extension.
+        name: The qualified name.
+        digest: The beginning of the fingerprint, which tells lambdas and closures apart; empty for a library's code.
     """
 
     module: str
@@ -55,18 +55,18 @@ class Reference(NamedTuple):
 
     @property
     def label(self) -> str:
-        """Its name in tables. Many lambdas and closures share a name, so they also show their digest."""
+        """Name in tables. Many lambdas and closures share a name, so they also show their digest."""
         if "<" not in self.name:
             return self.name
         return f"{self.name.rpartition('.')[2].strip('<>')}_{self.digest[:6]}".rstrip("_")
 
 
 _declared: dict[Reference, Code] = {}  # the user's code that parameters of this process refer to
-_received: dict[Reference, bytes] = {}  # the same of the driver, unpickled when it is asked for
+_received: dict[Reference, bytes] = {}  # the driver's declared code, unpickled on demand
 
 
 def is_code(value: object) -> bool:
-    """Whether a value is a function or class, perhaps compiled or cached, and not an object with a state."""
+    """Return whether a value is a function or class, perhaps compiled or cached, and not an object with a state."""
     if inspect.ismethod(value) or not callable(value):
         return False
     return isinstance(value, np.ufunc) or hasattr(value, "__qualname__")
@@ -76,11 +76,11 @@ def declare_code(code: Code) -> Reference:
     """Return the reference to a function or class, and keep the code for `find_code` and for workers.
 
     Raises:
-        ValueError: No other process could find it.
+        ValueError: No other process could find the code.
     """
-    from .fingerprint import fingerprint  # here, for it loads the compiler
+    from .fingerprint import fingerprint  # imported late, because it loads the compiler
 
-    if not _is_users(code):
+    if not _is_user_code(code):
         for module in _LIBRARY_NAMES:
             if module in sys.modules and _find_in_library(module, code.__name__) is code:
                 return Reference(module, code.__name__)
@@ -121,7 +121,7 @@ def pack_declared_code() -> tuple[tuple[Reference, bytes], ...]:
     for reference, code in _declared.items():
         import cloudpickle
 
-        with suppress(Exception):  # whatever its objects raise; a worker then looks for the name
+        with suppress(Exception):  # pickling may raise anything; a worker then looks up the name
             packed.append((reference, cloudpickle.dumps(code)))
     return tuple(packed)
 
@@ -131,16 +131,16 @@ def receive_code(packed: Iterable[tuple[Reference, bytes]]) -> None:
     _received.update(packed)
 
 
-def _is_users(code: object) -> bool:
+def _is_user_code(code: object) -> bool:
     return not is_installed(getattr(code, "__module__", None) or "builtins")
 
 
 def _find_in_library(module: str, name: str) -> Code | None:
     if module not in _LIBRARY_NAMES:
         return None
-    found = vars(importlib.import_module(module)).get(name)
-    is_allowed = isinstance(found, np.ufunc) or re.fullmatch(_LIBRARY_NAMES[module], name)
-    return found if is_allowed and is_code(found) else None
+    candidate = vars(importlib.import_module(module)).get(name)
+    is_allowed = isinstance(candidate, np.ufunc) or re.fullmatch(_LIBRARY_NAMES[module], name)
+    return candidate if is_allowed and is_code(candidate) else None
 
 
 def _name_module(module: str) -> str:
@@ -161,11 +161,11 @@ def _list_modules(name: str) -> list[ModuleType]:
 def _find_in_module(module: ModuleType, reference: Reference) -> Code | None:
     """Find a function or class by its name; a lambda or closure, among the module's variables, by its digest."""
     if "<" in reference.name:
-        own = [value for value in vars(module).values() if is_code(value) and _is_users(value)]
-        namesakes = [code for code in own if code.__qualname__ == reference.name]
+        user_callables = [value for value in vars(module).values() if is_code(value) and _is_user_code(value)]
+        namesakes = [code for code in user_callables if code.__qualname__ == reference.name]
         return next((code for code in namesakes if declare_code(code) == reference), None)
 
-    found: Any = module
+    target: Any = module
     for name in reference.name.split("."):
-        found = getattr(found, name, None)
-    return found if is_code(found) and _is_users(found) else None
+        target = getattr(target, name, None)
+    return target if is_code(target) and _is_user_code(target) else None

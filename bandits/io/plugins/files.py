@@ -1,6 +1,6 @@
 """Plug-in files: Python that registers agents, environments or experiments, named with ``--plugin`` or `load_plugin`.
 
-A plug-in runs once for each state of its text and of the local modules that it imports. All of them are kept as they
+A plug-in runs once for each state of its text and of the local modules that it imports. These files are kept as they
 were read, so that a worker without our disk can load the plug-in, too.
 """
 
@@ -50,7 +50,7 @@ class Plugin:
 
     @property
     def module(self) -> str:
-        """Name of the module that it becomes: another one after an edit."""
+        """Name of the plug-in's module, which changes with every edit."""
         location = hashlib.sha256(self.path.encode()).hexdigest()[:8]
         state = hashlib.sha256("".join(source.sha256 for source in self.sources).encode()).hexdigest()[:12]
         return re.sub(r"\W", "_", f"{PLUGIN_MODULE}{Path(self.path).stem}_{location}_{state}")
@@ -88,56 +88,62 @@ def load_plugin(plugin: Plugin | str | Path) -> ModuleType:
     name = plugin.module
     if name in sys.modules and _plugins.get(plugin.path) == plugin:
         return sys.modules[name]
+
     folder = make_importable(plugin.sources) or plugin.sources[0].folder
     spec = importlib.util.spec_from_file_location(name, Path(folder, plugin.sources[0].name))
     if spec is None or spec.loader is None:
         raise PluginError(f"{plugin.path} is not a Python file: a plug-in ends in .py")
+
     _forget_edited(plugin)
     module = importlib.util.module_from_spec(spec)
     sys.modules[name] = module
     try:
-        with redirect_stdout(sys.stderr):  # what a plug-in prints is no result
+        with redirect_stdout(sys.stderr):  # keep a plug-in's prints out of the results
             spec.loader.exec_module(module)
     except BaseException as error:
         del sys.modules[name]
         if not isinstance(error, Exception | SystemExit):  # Ctrl-C, or a request for a file of the driver
             raise
-        raise PluginError(f"the plug-in {plugin.path} failed to load: {_where(error, plugin.path)}") from error
+        raise PluginError(
+            f"the plug-in {plugin.path} failed to load: {_describe_load_error(error, plugin.path)}"
+        ) from error
+
     _plugins[plugin.path] = plugin
     _log.info("loaded the plug-in %s, with %d local modules", plugin.path, len(plugin.sources) - 1)
     return module
 
 
 def plugins() -> tuple[Plugin, ...]:
-    """The plug-in files loaded so far."""
+    """Return the plug-in files loaded so far."""
     return tuple(_plugins.values())
 
 
 def _read(path: Path) -> Plugin:
     file = path.resolve()
-    _import_from(file.parent)  # a plug-in may import the files that lie beside it
-    importlib.invalidate_caches()  # some may be new
+    _add_to_path(file.parent)  # a plug-in may import the files that lie beside it
+    importlib.invalidate_caches()  # some files may be new
     try:
         return Plugin(local_sources(file))
     except OSError as error:
         raise PluginError(f"cannot read the plug-in {path}: {error.strerror or error}") from error
 
 
-def _import_from(folder: str | Path) -> None:
+def _add_to_path(folder: str | Path) -> None:
     if str(folder) not in sys.path:
         sys.path.append(str(folder))
 
 
 def make_importable(sources: Sequence[Source]) -> Path | None:
-    """Let modules be imported as they were read: from where they lie, or else from a copy.
+    """Make modules importable as they were read: from their own files if these match, else from a temporary copy.
 
     Returns:
         The folder of the copy; None where none was needed.
     """
-    if all(_is_here(source) for source in sources):
+    if all(_matches_disk(source) for source in sources):
         for source in sources:
-            _import_from(source.folder)
+            _add_to_path(source.folder)
         return None
+
     remove_copies()
     folder = Path(tempfile.mkdtemp(prefix=f"{_COPIES}{os.getpid()}-"))
     atexit.register(shutil.rmtree, folder, ignore_errors=True)
@@ -150,9 +156,9 @@ def make_importable(sources: Sequence[Source]) -> Path | None:
 
 
 def remove_copies(ended: int | None = None) -> None:
-    """Remove the copies of processes that were killed, as workers are; ``ended`` is one that is known to be gone."""
+    """Remove the source copies that dead processes have left. ``ended`` is a process ID that is known to be dead."""
     for folder in Path(tempfile.gettempdir()).glob(f"{_COPIES}*"):
-        with suppress(OSError, ValueError, OverflowError):  # it is another user's, or no copy
+        with suppress(OSError, ValueError, OverflowError):  # another user's folder, or not a copy
             owner = int(folder.name.removeprefix(_COPIES).partition("-")[0])
             if owner == ended or _has_ended(owner):
                 shutil.rmtree(folder)
@@ -160,14 +166,14 @@ def remove_copies(ended: int | None = None) -> None:
 
 def _has_ended(process: int) -> bool:
     try:
-        if sys.platform != "win32":  # there asking would end it
+        if sys.platform != "win32":  # on Windows, os.kill would end the process
             os.kill(process, 0)
     except ProcessLookupError:
         return True
     return False
 
 
-def _is_here(source: Source) -> bool:
+def _matches_disk(source: Source) -> bool:
     try:
         return Path(source.path).read_bytes() == source.text
     except OSError:
@@ -175,7 +181,7 @@ def _is_here(source: Source) -> bool:
 
 
 def _forget_edited(plugin: Plugin) -> None:
-    """Let modules be imported anew that were edited since they were imported for a plug-in."""
+    """Unload a plug-in's modules if any has been edited, so that they are imported again."""
     if any(_texts.get(source.path, source.text) != source.text for source in plugin.sources):
         packages = {source.module.partition(".")[0] for source in plugin.sources}
         for name in [name for name in sys.modules if name.partition(".")[0] in packages]:
@@ -186,8 +192,8 @@ def _forget_edited(plugin: Plugin) -> None:
     _texts.update({source.path: source.text for source in plugin.sources})
 
 
-def _where(error: BaseException, path: str) -> str:
-    """One line: type and message, and the last line of the plug-in that was running."""
+def _describe_load_error(error: BaseException, path: str) -> str:
+    """Return an error's type and message in one line, with the last line of the plug-in that was running."""
     lines = [line for frame, line in traceback.walk_tb(error.__traceback__) if frame.f_code.co_filename == path]
     if not lines:
         return in_one_line(error)

@@ -24,7 +24,7 @@ import numpy as np
 
 from ...errors import in_one_line
 from ...numerics.compiled import Compiled
-from .sources import is_installed, module_sources
+from .sources import is_installed, read_module_sources
 
 _log = logging.getLogger(__name__)
 
@@ -46,12 +46,13 @@ class Fingerprint(NamedTuple):
 
     Attributes:
         digest: The hash; None if the object refers to something whose state cannot be read, such as an open file.
-        modules: Names of the user's modules that it refers to.
-        files: File names of its functions, as in tracebacks; a notebook has one for each cell.
-        names: Names of its functions and of their globals, and "import x" for the local modules that they import.
-        installed: Names of the installed modules that it refers to.
-        texts: Those of its texts and paths that look like the name of a file.
-        imports_by_name: Whether it may use modules that its code does not show.
+        modules: Names of the user's modules that the object refers to.
+        files: File names of the object's functions, as in tracebacks; a notebook has one for each cell.
+        names: Names of the object's functions and of their globals, and "import x" for the local modules that they
+            import.
+        installed: Names of the installed modules that the object refers to.
+        texts: The object's strings and paths that look like file names.
+        imports_by_name: Whether the object may use modules that its code does not show.
     """
 
     digest: str | None
@@ -70,7 +71,7 @@ def fingerprint(target: Any) -> Fingerprint:
     try:
         hasher.add(target)
         digest = hasher.hash.hexdigest()
-    except Exception as error:  # whatever the objects raise that it refers to
+    except Exception as error:  # the objects that it refers to may raise anything
         _log.info("%r has no fingerprint: %s", target, in_one_line(error))
     references = hasher.names, hasher.installed, hasher.texts, hasher.imports_by_name
     return Fingerprint(digest, sorted(hasher.modules), sorted(hasher.files), *references)
@@ -87,10 +88,10 @@ class _Hasher:
         self.installed: set[str] = set()
         self.texts: set[str] = set()
         self.imports_by_name = False
-        self._seen: dict[int, tuple[int, Any]] = {}  # by id: its number, and the object, so that the id stays its own
+        self._seen: dict[int, tuple[int, Any]] = {}  # by id: serial number, and the object, which keeps its id in use
 
     def add(self, value: Any) -> None:
-        """Hash a value. One that was met before counts by its number, which ends cycles."""
+        """Hash a value. A repeated object is hashed by its serial number, which ends cycles."""
         if type(value) is FunctionType:
             value = vars(value).get("unwatched", value)  # the recorder wraps a few functions of os
         if isinstance(value, str | PurePath) and _FILE_NAME.fullmatch(str(value)):
@@ -106,7 +107,7 @@ class _Hasher:
             self._add_all("again", [self._seen[id(value)][0]])
         else:
             self._seen[id(value)] = len(self._seen), value
-            self._add_all(type(value).__qualname__, self._content(value))
+            self._add_all(type(value).__qualname__, self._expand(value))
 
     def _add_all(self, kind: str, values: Iterable[Any]) -> None:
         self._write(kind.encode())
@@ -118,14 +119,14 @@ class _Hasher:
         self.hash.update(len(data).to_bytes(8, "little"))
         self.hash.update(data)
 
-    def _content(self, value: Any) -> Iterable[Any]:
-        """Return the values that make an object what it is."""
+    def _expand(self, value: Any) -> Iterable[Any]:
+        """Return the values that define an object's content."""
         if isinstance(value, FunctionType):
-            return self._of_function(value)
+            return self._expand_function(value)
         if isinstance(value, type):
-            return self._of_class(value)
+            return self._expand_class(value)
         if isinstance(value, ModuleType):
-            return self._of_module(value)
+            return self._expand_module(value)
         if isinstance(value, Compiled):
             return [value.py_func, value.options]
         if isinstance(value, property):
@@ -134,9 +135,9 @@ class _Hasher:
             return [value.func]
         if is_installed(type(value).__module__) and hasattr(value, "__wrapped__"):  # static, cached, or numba's
             return [value.__wrapped__, getattr(value, "targetoptions", None)]
-        return _of_data(value)
+        return _expand_data(value)
 
-    def _of_function(self, function: FunctionType) -> Iterator[Any]:
+    def _expand_function(self, function: FunctionType) -> Iterator[Any]:
         module = function.__globals__.get("__name__") or ""
         yield function.__defaults__
         yield function.__kwdefaults__
@@ -144,16 +145,18 @@ class _Hasher:
         if is_installed(module):
             yield self._name_installed(module, function.__code__.co_qualname)
             return
+
         self.modules.add(module)
         self.files.add(function.__code__.co_filename)
         yield vars(function)
-        yield from self._of_code(function.__code__, function.__globals__)
+        yield from self._expand_code(function.__code__, function.__globals__)
 
-    def _of_code(self, code: CodeType, namespace: Mapping[str, Any]) -> Iterator[Any]:
+    def _expand_code(self, code: CodeType, namespace: Mapping[str, Any]) -> Iterator[Any]:
         """Yield the instructions of a function, without their lines, and the globals and imports that they name."""
         self.names |= {code.co_qualname, *(name for name in code.co_names if name in namespace)}
         if _IMPORTS_BY_NAME.intersection(code.co_names) or {"sys", "modules"}.issubset(code.co_names):
             self.imports_by_name = True
+
         yield code.co_varnames, code.co_argcount, code.co_kwonlyargcount, code.co_exceptiontable
         for instruction in dis.get_instructions(code):
             argument = instruction.argval
@@ -161,21 +164,21 @@ class _Hasher:
                 argument = code.co_consts[instruction.arg or 0]
             yield instruction.opname
             if isinstance(argument, CodeType):
-                yield from self._of_code(argument, namespace)
+                yield from self._expand_code(argument, namespace)
                 continue
             yield argument
             if instruction.opname == "IMPORT_NAME":
-                yield from self._of_import(argument, namespace.get("__package__"))
+                yield from self._expand_import(argument, namespace.get("__package__"))
             elif instruction.opname in ("LOAD_GLOBAL", "LOAD_NAME"):
                 if argument in namespace:
                     yield namespace[argument]
                 elif argument in _HIDDEN_LOOKUPS:
                     raise TypeError(f"{code.co_qualname} calls {argument}")
 
-    def _of_import(self, name: str, package: str | None) -> Iterator[Any]:
+    def _expand_import(self, name: str, package: str | None) -> Iterator[Any]:
         """Yield the hashes of the local files that a function imports, perhaps from its own package, as it runs."""
         for imported in filter(None, (name, package)):
-            sources = module_sources(imported)
+            sources = read_module_sources(imported)
             if not sources:
                 self.installed.add(imported)
             for source in sources:
@@ -183,26 +186,29 @@ class _Hasher:
                 self.names.add(f"import {source.module}")
                 yield source.sha256
 
-    def _of_class(self, cls: type) -> Iterable[Any]:
+    def _expand_class(self, cls: type) -> Iterable[Any]:
         if is_installed(cls.__module__) and (cls.__flags__ & _IMMUTABLE_TYPE or _is_importable(cls)):
             return [self._name_installed(cls.__module__, cls.__qualname__)]
-        return [type(cls), cls.__bases__, *_attributes(vars(cls))]
+        return [type(cls), cls.__bases__, *_list_attributes(vars(cls))]
 
-    def _of_module(self, module: ModuleType) -> Iterable[Any]:
+    def _expand_module(self, module: ModuleType) -> Iterable[Any]:
         if is_installed(module.__name__):
             return [self._name_installed(module.__name__, "")]
         self.modules.add(module.__name__)
-        return _attributes(vars(module))
+        return _list_attributes(vars(module))
 
     def _name_installed(self, module: str, name: str) -> tuple[str, str, str]:
-        """Return what stands for installed code. A run checks the code of this package by replaying."""
+        """Return the module, name and version that identify installed code.
+
+        A run checks the code of this package by replaying.
+        """
         self.installed.add(module)
         package = module.partition(".")[0]
         version = "" if package == "bandits" else getattr(sys.modules.get(package), "__version__", "")
         return module, name, str(version)
 
 
-def _of_data(value: Any) -> Iterable[Any]:
+def _expand_data(value: Any) -> Iterable[Any]:
     """Return the state of a container or an instance, as a rule what `pickle` would store."""
     torch = sys.modules.get("torch")
     if value is np.random.mtrand._rand or value is vars(random)["_inst"]:  # every process seeds its own
@@ -216,6 +222,7 @@ def _of_data(value: Any) -> Iterable[Any]:
     if torch is not None and isinstance(value, torch.Tensor):  # its pickle holds an address
         numbers = value.detach().cpu().reshape(-1).contiguous().view(torch.uint8).numpy()
         return [str(value.dtype), tuple(value.shape), value.requires_grad, numbers]
+
     reducer = copyreg.dispatch_table.get(type(value))
     state = reducer(value) if reducer else value.__reduce_ex__(4)
     if isinstance(state, str):  # the name of a global, such as a function in C
@@ -223,13 +230,13 @@ def _of_data(value: Any) -> Iterable[Any]:
     return [tuple(part) if isinstance(part, Iterator) else part for part in state]
 
 
-def _attributes(namespace: Mapping[str, Any]) -> list[tuple[str, Any]]:
+def _list_attributes(namespace: Mapping[str, Any]) -> list[tuple[str, Any]]:
     return [(name, namespace[name]) for name in sorted(namespace) if name not in _INCIDENTAL]
 
 
 def _is_importable(cls: type) -> bool:
-    """Whether its name leads to a class. One that a library has made around user code has no such name."""
-    found: object = sys.modules.get(cls.__module__)
+    """Return whether a class can be found by its name. A class that a library has generated around user code cannot."""
+    target: object = sys.modules.get(cls.__module__)
     for name in cls.__qualname__.split("."):
-        found = getattr(found, name, None)
-    return found is cls
+        target = getattr(target, name, None)
+    return target is cls

@@ -15,8 +15,8 @@ from typing import NamedTuple
 
 from .sources import hash_file
 
-_LARGE_FILE = 2**28  # bytes from which size and time stand for the content: every worker would read it once more
-_LARGE_PACKAGE = 200  # files from which their sizes stand for their contents, which tells releases apart
+_LARGE_FILE = 2**28  # bytes from which size and time replace the hash, to spare every worker a second read
+_LARGE_PACKAGE = 200  # files from which sizes replace hashes; sizes are enough to tell releases apart
 _DIGITS = 16
 
 
@@ -24,10 +24,10 @@ class Input(NamedTuple):
     """One thing that user code has read.
 
     Attributes:
-        kind: "file"; "twin", its relative path, which leads elsewhere in a copy of the project; "listing", the names
-            in a folder; "folder", the files in it; "variable"; or "package".
-        name: Its path as the code gave it, or its name.
-        state: Hash of what was there; None if there was nothing.
+        kind: "file"; "twin", a file's relative path, which leads elsewhere in a copy of the project; "listing", the
+            names in a folder; "folder", the files in a folder; "variable"; or "package".
+        name: The path as the code gave it, or the name of the variable or package.
+        state: Hash of the content; None if the input did not exist.
     """
 
     kind: str
@@ -66,14 +66,14 @@ def read_state(kind: str, name: str) -> str | None:
 def find_change(inputs: Iterable[Sequence[str]], read: Callable[[str, str], str | None] = read_state) -> Change | None:
     """Compare recorded inputs with their present state, and return the gravest change; None if there is none."""
     changes = []
-    for kind, name, then in inputs:
-        now = read(kind, name)
-        if now == then or (kind == "twin" and now is None):
+    for kind, name, recorded in inputs:
+        current = read(kind, name)
+        if current == recorded or (kind == "twin" and current is None):
             continue
         if kind == "variable":
-            changes.append(Change(f"${name} changed", is_new_data=now is not None))
+            changes.append(Change(f"${name} changed", is_new_data=current is not None))
         else:
-            is_edit = kind not in ("package", "listing") and None not in (then, now)
+            is_edit = kind not in ("package", "listing") and None not in (recorded, current)
             changes.append(Change(f"{Path(name).absolute().name} changed", is_edit))
     return max(changes, key=lambda change: change.is_new_data, default=None)
 
@@ -99,14 +99,16 @@ def _describe_file(path: Path) -> object:
 
 def _describe_package(name: str) -> list[object] | None:
     """Describe the files of a package or subpackage, without importing it."""
-    top, *below = name.split(".")
+    top, *subpackages = name.split(".")
     if (spec := importlib.util.find_spec(top)) is None:
         return None
+
     files = [Path(spec.origin)] if spec.origin and not spec.submodule_search_locations else []
     for root in spec.submodule_search_locations or ():
-        for folder, subfolders, names in os.walk(Path(root, *below)):
+        for folder, subfolders, names in os.walk(Path(root, *subpackages)):
             subfolders[:] = sorted(set(subfolders) - {"__pycache__", "include"})  # bytecode, and headers of C
             files += [Path(folder, file) for file in sorted(names)]
+
     if len(files) >= _LARGE_PACKAGE:
         return [file.stat().st_size for file in files]
     return [_describe_file(file) for file in files]

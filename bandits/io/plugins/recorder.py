@@ -35,7 +35,7 @@ _EVENTS = frozenset({"open", "exec", "os.listdir", "os.scandir", "os.mkdir", "os
 _WRITING = os.O_WRONLY | os.O_CREAT | os.O_TRUNC
 _EVERYONE = "*"  # the owner of a read that may be kept where any cell finds it
 _WEIGHTS = (".pt", ".pth", ".bin", ".ckpt", ".safetensors")  # compiled code writes them without an event
-_MANY_FILES = 100  # of one folder, from which the folder is recorded in their place
+_MANY_FILES = 100  # beyond this many files of one folder, the folder is recorded instead
 # Modules that read for their own ends, such as the source for a traceback
 _BOOKKEEPERS = ("linecache", "inspect", "tempfile", "numba", "importlib.metadata", "bandits.numerics", __package__)
 _THREAD_POOLS = ("concurrent.futures.thread", "multiprocessing.pool")
@@ -52,54 +52,56 @@ class Recorder:
         self._variables = dict(os.environ)  # before the code sets any
         self._folder = Path.cwd()
         self._reads: dict[tuple[str, str, frozenset[str]], str | None] = {}  # first state, by kind, name and owners
-        self._mentioned: dict[Path, tuple[int, int] | None] = {}  # the stamp of each at that time
+        self._mentioned: dict[Path, tuple[int, int] | None] = {}  # size and time at the first mention
         self._opened: set[Path] = set()  # read for sure: a later change is an edit, and not the code's own output
         self._begun = time.time_ns()
         self._files_in = Counter[Path]()
         self._outputs: set[Path] = set()
-        self._prints: dict[tuple[int, ...], Fingerprint] = {}
+        self._fingerprints: dict[tuple[int, ...], Fingerprint] = {}
         self._code: Fingerprint | None = None  # of the cell that plays
-        self._homes: set[str] = set()  # packages of its classes, which are the user's even if they are installed
-        self._own: set[Input] = set()  # inputs that no other cell inherits
+        self._user_packages: set[str] = set()  # of the cell's classes; user code even if installed
+        self._cell_inputs: set[Input] = set()  # inputs that no other cell inherits
         self._busy = threading.local()
         self._read_package = cache(read_state)  # a process imports a package once
 
-        self._foreign = {*map(Path, ("/proc", "/sys", "/dev")), PACKAGE}
+        self._system_folders = {*map(Path, ("/proc", "/sys", "/dev")), PACKAGE}
         with suppress(RuntimeError):  # a container without a home folder
-            self._foreign |= {cache_folder(), Path.home() / ".cache"}
-        self._foreign |= {Path(folder) for name in _CACHE_VARIABLES if (folder := os.getenv(name))}
+            self._system_folders |= {cache_folder(), Path.home() / ".cache"}
+        self._system_folders |= {Path(folder) for name in _CACHE_VARIABLES if (folder := os.getenv(name))}
 
     def begin_cell(self, definitions: Sequence[object], parameters: object) -> None:
-        """Record for a cell from now on, given its classes and functions that are the user's, and their parameters."""
-        with self._paused():
+        """Start recording for a cell, given the user's classes and functions in the cell, and their parameters."""
+        with self._pause():
             key = tuple(map(id, definitions))
-            if key not in self._prints:
-                self._prints[key] = fingerprint(tuple(definitions))
-            self._code = code = self._prints[key]
+            if key not in self._fingerprints:
+                self._fingerprints[key] = fingerprint(tuple(definitions))
+            self._code = code = self._fingerprints[key]
             self._folder = Path.cwd()
             self._begun = time.time_ns()
             self._mentioned.clear()
-            self._homes = {str(getattr(each, "__module__", "")).partition(".")[0] for each in definitions} - {"bandits"}
+            self._user_packages = {
+                str(getattr(definition, "__module__", "")).partition(".")[0] for definition in definitions
+            } - {"bandits"}
 
             packages = {package for module in code.installed if (package := _name_package(module))}
-            self._own = {Input("package", name, self._read_package("package", name)) for name in packages}
+            self._cell_inputs = {Input("package", name, self._read_package("package", name)) for name in packages}
             folders = {Path(), *(Path(file).parent for file in code.files)} - {self._folder}  # a project may move
             for path in (folder / text for text in code.texts | fingerprint(parameters).texts for folder in folders):
-                if (stamp := read_stamp(path)) and path.is_file() and not self._is_foreign(path.absolute()):
+                if (stamp := read_stamp(path)) and path.is_file() and not self._is_system_file(path.absolute()):
                     self._mentioned.setdefault(path.absolute(), stamp)
-                    self._own.add(Input("file", str(path), read_state("file", str(path))))
+                    self._cell_inputs.add(Input("file", str(path), read_state("file", str(path))))
 
     def adopt(self, inputs: Iterable[Sequence[str]]) -> None:
-        """Add the inputs of a checkpoint from which the cell goes on."""
-        self._own.update(Input(*entry) for entry in inputs)
+        """Add the inputs of a checkpoint from which the cell resumes."""
+        self._cell_inputs.update(Input(*entry) for entry in inputs)
 
     def list_inputs(self, *, of_all_code: bool = False) -> list[Input]:
-        """Return the inputs of the cell so far; ``of_all_code`` adds those that its fingerprint stands for."""
+        """Return the inputs of the cell so far; ``of_all_code`` adds the reads of all other user code."""
         if (code := self._code) is None:
             return []
-        with self._paused():
+        with self._pause():
             is_opaque = code.digest is None or code.imports_by_name
-            inputs = set(self._own)
+            inputs = set(self._cell_inputs)
             for (kind, name, owners), state in list(self._reads.items()):
                 if of_all_code or is_opaque or _EVERYONE in owners or owners & code.names:
                     inputs.add(Input(kind, name, state))
@@ -121,7 +123,7 @@ class Recorder:
         """Note an audit event, or the call of a watched function, that comes from a frame."""
         if getattr(self._busy, "is_set", False):
             return
-        with self._paused(), suppress(TypeError, ValueError, OSError, RuntimeError):  # no path, but a descriptor, say
+        with self._pause(), suppress(TypeError, ValueError, OSError, RuntimeError):  # such as a descriptor for a path
             if event == "variable":
                 self._note_variable(arguments[0], frame)
             elif event == "exec":
@@ -140,61 +142,64 @@ class Recorder:
     def _note_variable(self, name: str, frame: FrameType) -> None:
         """Note a variable that the user's code asks for itself. Libraries read hundreds, such as those of terminals."""
         while frame.f_back and frame.f_code.co_name in ("get", "getenv", "setdefault", "__contains__", "__iter__"):
-            if self._is_users(frame):
+            if self._is_user_frame(frame):
                 break
             frame = frame.f_back
-        if self._is_users(frame) and name not in _SET_BY_SCHEDULER and (owners := self._find_owners(frame)):
+        if self._is_user_frame(frame) and name not in _SET_BY_SCHEDULER and (owners := self._find_owners(frame)):
             self._reads.setdefault(("variable", name, owners), hash_value(self._variables.get(name)))
 
     def _note_module(self, file: str, frame: FrameType) -> None:
-        """Note a local module that runs, or an installed one that the user's code imports."""
+        """Note a local module that runs, or an installed module that the user's code imports."""
         if file.startswith("<") or not (owners := self._find_owners(frame)):
             return
+
         module = getattr(frame.f_back and frame.f_back.f_locals.get("module"), "__name__", "")  # of the loader
-        if not (is_installed(module) or self._is_foreign(Path(file))):
+        if not (is_installed(module) or self._is_system_file(Path(file))):
             self._reads.setdefault(("file", file, owners), read_state("file", file))
             return
+
         while frame.f_back and _get_module(frame).startswith("importlib"):
             frame = frame.f_back
-        if self._is_users(frame) and (package := _name_package(module)):
+        if self._is_user_frame(frame) and (package := _name_package(module)):
             self._reads.setdefault(("package", package, owners), self._read_package("package", package))
 
     def _note_path(self, event: str, given: str | None, frame: FrameType) -> None:
         if not (owners := self._find_owners(frame)):
             return
+
         path = _as_path(given or ".")
-        whole = path.absolute()
+        absolute = path.absolute()
         if path.suffix in _WEIGHTS and (stamp := read_stamp(path)) and self._begun < stamp[1] <= time.time_ns():
-            self._outputs.add(whole)
-        if self._is_foreign(whole) or self._is_output(whole):
+            self._outputs.add(absolute)
+        if self._is_system_file(absolute) or self._is_output(absolute):
             return
         if self._code is not None and Path.cwd() != self._folder:
-            path = whole
+            path = absolute
 
         kind = "listing" if event in ("os.listdir", "os.scandir") else "file"
         if kind == "file" and path.is_dir():
-            if event != "expanduser" or self._folder.is_relative_to(whole) or whole == Path.home():
+            if event != "expanduser" or self._folder.is_relative_to(absolute) or absolute == Path.home():
                 return
             kind = "folder"  # a data set of several files
         if event == "open":
-            self._opened.add(whole)
+            self._opened.add(absolute)
         if (kind, str(path), owners) in self._reads:
             return
 
-        if kind == "file" and whole.parent != self._folder and self._files_in[whole.parent] >= _MANY_FILES:
+        if kind == "file" and absolute.parent != self._folder and self._files_in[absolute.parent] >= _MANY_FILES:
             kind, path = "folder", path.parent
         elif kind != "listing":
-            self._mentioned.setdefault(whole, read_stamp(whole))
+            self._mentioned.setdefault(absolute, read_stamp(absolute))
         if (key := (kind, str(path), owners)) not in self._reads:
             self._reads[key] = read_state(kind, str(path))
-            self._files_in[whole.parent] += self._reads[key] is not None
+            self._files_in[absolute.parent] += self._reads[key] is not None
 
     def _find_owners(self, frame: FrameType | None) -> frozenset[str]:
         """Return the owners of a read; none if the engine or a library reads for itself."""
         owners: set[str] = set()
         may_be_cached = False
         while frame is not None and not (module := _get_module(frame)).startswith("bandits.scheduler"):
-            if self._is_users(frame):
+            if self._is_user_frame(frame):
                 names = {frame.f_code.co_qualname, f"import {module}"}
                 owners |= names | _list_globals(frame)
                 if self._code is not None and (may_be_cached or not names & self._code.names):
@@ -208,21 +213,24 @@ class Recorder:
             frame = frame.f_back
         return frozenset(owners)
 
-    def _is_users(self, frame: FrameType) -> bool:
+    def _is_user_frame(self, frame: FrameType) -> bool:
         package = _get_module(frame).partition(".")[0]
-        return package in self._homes or not _is_installed(package)
+        return package in self._user_packages or not _is_installed(package)
 
-    def _is_foreign(self, path: Path) -> bool:
-        """Whether a file belongs to the system, a library or a cache, in which the project itself does not lie."""
-        homes = self._foreign.intersection((path, *path.parents))
-        return is_library(str(path)) or not all(map(self._folder.is_relative_to, homes))
+    def _is_system_file(self, path: Path) -> bool:
+        """Return whether a file belongs to the system, a library or a cache.
+
+        Folders that contain the project itself do not count as system or cache folders.
+        """
+        enclosing = self._system_folders.intersection((path, *path.parents))
+        return is_library(str(path)) or not all(map(self._folder.is_relative_to, enclosing))
 
     def _is_output(self, path: Path) -> bool:
         return not self._outputs.isdisjoint((path, *path.parents))
 
     @contextmanager
-    def _paused(self) -> Iterator[None]:
-        """Overlook the recorder's own reads in this thread."""
+    def _pause(self) -> Iterator[None]:
+        """Ignore the recorder's own reads in this thread."""
         self._busy.is_set = True
         try:
             yield
@@ -277,9 +285,9 @@ def _watch(owner: object, name: str, event: str) -> None:
 
     vars(watched)["unwatched"] = function  # for fingerprints
     setattr(owner, name, watched)
-    for able in (os.supports_fd, os.supports_dir_fd, os.supports_follow_symlinks):  # shutil looks there
-        if function in able:
-            able.add(watched)
+    for supported in (os.supports_fd, os.supports_dir_fd, os.supports_follow_symlinks):  # shutil looks there
+        if function in supported:
+            supported.add(watched)
 
 
 def _list_globals(frame: FrameType) -> set[str]:
@@ -287,13 +295,13 @@ def _list_globals(frame: FrameType) -> set[str]:
     if frame.f_code.co_name == "<module>":  # a fingerprint covers the values of globals
         return set()
     values = {name: frame.f_globals.get(name, os) for name in frame.f_code.co_names}
-    homes = {name: getattr(value, "__name__", "") for name, value in values.items() if isinstance(value, type(os))}
-    homes |= {name: getattr(value, "__module__", "") for name, value in values.items() if callable(value)}
-    return {name for name in values if not _is_installed(str(homes.get(name)))}
+    modules = {name: getattr(value, "__name__", "") for name, value in values.items() if isinstance(value, type(os))}
+    modules |= {name: getattr(value, "__module__", "") for name, value in values.items() if callable(value)}
+    return {name for name in values if not _is_installed(str(modules.get(name)))}
 
 
 def _name_package(module: str) -> str | None:
-    """Return the input that stands for an installed module; None if the versions in run.json do."""
+    """Return the input that represents an installed module; None if the versions in run.json cover it."""
     if module.startswith(_NEURAL_LIBRARY):
         return _NEURAL_LIBRARY
     package = module.partition(".")[0]

@@ -1,6 +1,6 @@
 """Source tracking: the sources of the package, and the local modules that a file imports.
 
-They are read, never run: a hash of them says whether a run goes on with the code that it began with, and their text
+Sources are read, never run: their hash says whether a run resumes with the code that it began with, and their text
 travels to workers that do not see our disk. Local modules are those that the user may edit: they lie in no folder
 of installed packages.
 """
@@ -26,7 +26,7 @@ from ...errors import PluginError
 
 _HOMES = tuple(str(home) for home in (PACKAGE, CHECKOUT) if home is not None)
 _CODE = (".py", *EXTENSION_SUFFIXES)
-_SETTLED = 2 * 10**9  # ns: file systems tell edits apart that are as far from each other
+_SETTLED_NS = 2 * 10**9  # file systems give different times to edits that are this far apart
 _hashes: dict[str, tuple[tuple[int, ...], str]] = {}  # stat and hash of files, by path
 
 
@@ -35,9 +35,9 @@ class Source:
     """A file of code as it was when it was read.
 
     Attributes:
-        folder: The folder from which it is imported.
-        name: Its path in that folder, such as ``helpers/ucb.py``.
-        text: Its content.
+        folder: The folder from which the file is imported.
+        name: The path in that folder, such as ``helpers/ucb.py``.
+        text: The content.
     """
 
     folder: str
@@ -51,27 +51,31 @@ class Source:
 
     @property
     def module(self) -> str:
-        """The name that it is imported by."""
+        """The name that the file is imported by."""
         return self.name.partition(".")[0].removesuffix("/__init__").replace("/", ".")
 
     @cached_property
     def sha256(self) -> str:
-        """Hash of its content."""
+        """Hash of the content."""
         return hashlib.sha256(self.text).hexdigest()
 
 
 def engine_digest(homes: Sequence[str] = _HOMES) -> str:
-    """Hash of every source of the package, the same in a checkout and where its wheel is installed.
+    """Return the hash of every source of the package, the same in a checkout and where its wheel is installed.
 
     Args:
-        homes: The folder of the package; and that of the checkout, where agents and the others lie beside it.
+        homes: The folder of the package, followed by the folder of the checkout, if any, which holds agents,
+            environments and experiments.
     """
     home, *checkout = homes
-    below = [(home, home)]
-    below += [(root, f"{root}/{folder}") for root in checkout for folder in FOLDERS]
+    folders = [(home, home)]
+    folders += [(root, f"{root}/{folder}") for root in checkout for folder in FOLDERS]
     files = {
-        file.path[len(root) :].replace(os.sep, "/"): file for root, folder in below for file in _code_below(folder)
+        file.path[len(root) :].replace(os.sep, "/"): file
+        for root, folder in folders
+        for file in _iter_code_files(folder)
     }
+
     digest = hashlib.sha256()
     for name, file in sorted(files.items()):
         digest.update(f"{name} {hash_file(file)}\n".encode())
@@ -79,54 +83,57 @@ def engine_digest(homes: Sequence[str] = _HOMES) -> str:
 
 
 def hash_file(file: os.DirEntry[str] | Path) -> str:
-    """Hash of a file, which is read again only if it may have changed: every run asks twice for hundreds of them."""
+    """Hash a file.
+
+    The file is read again only if it may have changed, because every run hashes hundreds of files twice.
+    """
     stat = file.stat()
     stamp = stat.st_ino, stat.st_size, stat.st_mtime_ns, stat.st_ctime_ns
-    known, sha256 = _hashes.get(os.fspath(file), ((), ""))
-    if known != stamp:
+    known_stamp, sha256 = _hashes.get(os.fspath(file), ((), ""))
+    if known_stamp != stamp:
         now = time.time_ns()
         sha256 = hashlib.sha256(Path(file).read_bytes()).hexdigest()
-        if now - max(stat.st_mtime_ns, stat.st_ctime_ns) > _SETTLED:
+        if now - max(stat.st_mtime_ns, stat.st_ctime_ns) > _SETTLED_NS:
             _hashes[os.fspath(file)] = stamp, sha256
     return sha256
 
 
 def local_sources(file: Path) -> tuple[Source, ...]:
-    """A file, and every local module that it imports, at any depth; of a package all modules.
+    """Read a file and every local module that it imports, at any depth. A package is read in full.
 
     Imports are resolved as Python would resolve them, so the folder of the file must be on its path.
 
     Raises:
-        PluginError: A module that lies beside the file is hidden by another of its name.
+        PluginError: A module that lies beside the file is hidden by another module of the same name.
         OSError: The file cannot be read.
     """
-    return _with_imports([(file.parent, file)])
+    return _read_with_imports([(file.parent, file)])
 
 
-def module_sources(module: str) -> tuple[Source, ...]:
+def read_module_sources(module: str) -> tuple[Source, ...]:
     """Return `local_sources` of a module by its name, without importing it; none if it is installed, or not found."""
     package = module.partition(".")[0]
     if package in sys.stdlib_module_names or package == "bandits":
         return ()
-    return _with_imports([*_files_of(package, None, Path(module))][::-1])
+    return _read_with_imports([*_find_module_files(package, None, Path(module))][::-1])
 
 
-def _with_imports(waiting: list[tuple[Path, Path]]) -> tuple[Source, ...]:
+def _read_with_imports(waiting: list[tuple[Path, Path]]) -> tuple[Source, ...]:
     """Read files, each with the folder that it is imported from, and the local modules that they import."""
     sources: dict[Path, Source] = {}
     while waiting:
         folder, path = waiting.pop()
         if path not in sources:
             sources[path] = Source(str(folder), path.relative_to(folder).as_posix(), path.read_bytes())
-            for name in _imported(sources[path].text):
-                waiting += _files_of(name, folder, path)
+            for name in _parse_imports(sources[path].text):
+                waiting += _find_module_files(name, folder, path)
     return tuple(sources.values())
 
 
-def _imported(text: bytes) -> set[str]:
-    """First parts of the names that a source imports, in functions, too; none if it does not parse."""
+def _parse_imports(text: bytes) -> set[str]:
+    """Return the top-level packages that a source imports, also inside functions; empty after a syntax error."""
     names: set[str] = set()
-    with suppress(SyntaxError, ValueError), warnings.catch_warnings(action="ignore"):  # whoever runs it says so
+    with suppress(SyntaxError, ValueError), warnings.catch_warnings(action="ignore"):  # importing reports the error
         for node in ast.walk(ast.parse(text)):
             if isinstance(node, ast.Import):
                 names |= {alias.name for alias in node.names}
@@ -136,7 +143,7 @@ def _imported(text: bytes) -> set[str]:
 
 
 def loaded_modules() -> tuple[Source, ...]:
-    """The local modules that this process has imported."""
+    """Return the local modules that this process has imported."""
     sources = []
     for name, module in sorted(sys.modules.items()):
         path = Path(getattr(module, "__file__", None) or "").as_posix()
@@ -148,7 +155,7 @@ def loaded_modules() -> tuple[Source, ...]:
 
 
 def is_installed(module: str) -> bool:
-    """Whether an imported module comes with Python, with this package, or from an installed one."""
+    """Return whether an imported module comes with Python, with this package, or from an installed one."""
     top = module.partition(".")[0]
     if top in sys.stdlib_module_names or top == "bandits":
         return True
@@ -156,14 +163,18 @@ def is_installed(module: str) -> bool:
     return path is not None and _holds_installed(Path(path).parent)
 
 
-def _files_of(name: str, beside: Path | None, importer: Path) -> Iterator[tuple[Path, Path]]:
-    """The files of a module or package, each with the folder that it is imported from; none if it is installed."""
+def _find_module_files(name: str, beside: Path | None, importer: Path) -> Iterator[tuple[Path, Path]]:
+    """Yield the files of a module or package, each with the folder that it is imported from.
+
+    Return None if it is installed.
+    """
     try:
         spec = importlib.util.find_spec(name)
     except (ImportError, ValueError, AttributeError):
         spec = None
     if spec is None:
         return
+
     packages = [Path(path) for path in spec.submodule_search_locations or ()]
     files = []
     if spec.has_location and spec.origin and not packages:
@@ -175,25 +186,26 @@ def _files_of(name: str, beside: Path | None, importer: Path) -> Iterator[tuple[
         raise PluginError(
             f"{importer} imports '{name}', which lies beside it, but Python has found another in {folder}: rename one"
         )
+
     for path in files:
         yield folder, path
     for package in packages:  # a namespace package may lie in several folders
-        for path in sorted(map(Path, _code_below(str(package)))):
+        for path in sorted(map(Path, _iter_code_files(str(package)))):
             yield package.parent, path
 
 
-def _code_below(folder: str) -> Iterator[os.DirEntry[str]]:
-    """Every file of code in a folder and its subfolders, but for what editors hide there, and copies in runs."""
+def _iter_code_files(folder: str) -> Iterator[os.DirEntry[str]]:
+    """Yield every code file below a folder, except hidden files and the source copies in run folders."""
     with suppress(OSError), os.scandir(folder) as entries:
         for entry in entries:
             if entry.is_dir(follow_symlinks=False):
                 if entry.name != "sources" or not Path(folder, "run.json").exists():
-                    yield from _code_below(entry.path)
+                    yield from _iter_code_files(entry.path)
             elif entry.name.endswith(_CODE) and entry.name[0] != "." and entry.is_file():
                 yield entry
 
 
 @cache
 def _holds_installed(folder: Path) -> bool:
-    """Whether it is a folder of installed packages."""
+    """Return whether a folder holds installed packages."""
     return folder.name in ("site-packages", "dist-packages") or any(folder.glob("*.dist-info"))

@@ -1,8 +1,8 @@
 """Trust in plug-ins: a stored run may load only those that this user has run before.
 
-``run.json`` names the plug-ins of a run, and may come from anybody. Each has a signature that only this user can
-make, with a secret key that never leaves the user's state folder: it says that the user has run the file at that path.
-A signature holds after an edit, but not once the file belongs to somebody else.
+``run.json`` names the plug-ins of a run, and may come from anybody. Each plug-in has a signature that only this user
+can make, with a secret key that never leaves the user's state folder: the signature says that the user has run the file
+at that path. A signature holds after an edit, but not once the file belongs to somebody else.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ _KEY_BYTES = 32
 def load_plugins_of(facts: Mapping[str, Any], run_path: str) -> list[str]:
     """Load the plug-ins that a run was last played with, if this user has run them before or has named them now.
 
-    A plug-in that was named now stands in for a recorded one with the same file name or content.
+    A plug-in that was named now stands in for a recorded plug-in with the same file name or content.
 
     Returns:
         A line for each file that has changed since.
@@ -43,17 +43,19 @@ def load_plugins_of(facts: Mapping[str, Any], run_path: str) -> list[str]:
         raise RunFolderError(
             f"{run_path}/run.json was not written by bandits, or was edited: its plug-ins are malformed"
         ) from error
+
     named = {plugin.path: plugin.sources[0].sha256 for plugin in plugins()}
-    elsewhere = {Path(path).name: sha256 for path, sha256 in named.items() if path not in hashes}
+    substitutes = {Path(path).name: sha256 for path, sha256 in named.items() if path not in hashes}
     for path, signed in {str(plugin["path"]): plugin.get("seal") for plugin in recorded}.items():
-        if Path(path).name not in elsewhere and hashes[path] not in elsewhere.values():
-            _check_ours(path, path in named or _is_signed(path, signed), run_path)
+        if Path(path).name not in substitutes and hashes[path] not in substitutes.values():
+            _check_trusted(path, path in named or _is_signed(path, signed), run_path)
             load_plugin(path)
+
     remark = "has changed since the run was last played; the run keeps its settings and its finished parts"
-    return [f"{name} {remark}" for name in _changed(hashes)]
+    return [f"{name} {remark}" for name in _iter_changed_files(hashes)]
 
 
-def _check_ours(path: str, trusted: bool, run_path: str) -> None:
+def _check_trusted(path: str, trusted: bool, run_path: str) -> None:
     if not Path(path).is_file():
         raise PluginError(f"the run used the plug-in {path}, which no longer exists: pass it with --plugin")
     if not trusted:
@@ -63,8 +65,8 @@ def _check_ours(path: str, trusted: bool, run_path: str) -> None:
         )
 
 
-def _changed(hashes: Mapping[str, str]) -> Iterator[str]:
-    """Names of the files that have another hash now, wherever they lie."""
+def _iter_changed_files(hashes: Mapping[str, str]) -> Iterator[str]:
+    """Yield the names of the recorded files whose content has changed, even if they have moved."""
     now = {source.path: source.sha256 for plugin in plugins() for source in plugin.sources}
     for path, sha256 in hashes.items():
         if now.get(path, sha256) != sha256 or sha256 not in now.values():
@@ -72,40 +74,41 @@ def _changed(hashes: Mapping[str, str]) -> Iterator[str]:
 
 
 def signature(path: str) -> str | None:
-    """The signature of a plug-in that runs here; None where no key can be kept."""
+    """Return the signature of a plug-in that runs here; None where no key can be kept."""
     try:
         message = f"{Path(path).stat().st_uid} {path}".encode(errors="surrogateescape")
-        return hmac.digest(_key(), message, "sha256").hex()
+        return hmac.digest(_load_key(), message, "sha256").hex()
     except (OSError, RuntimeError):  # a home that is missing or cannot be written: plug-ins must be named each time
         return None
 
 
 def _is_signed(path: str, recorded: object) -> bool:
-    """Whether a recorded signature is this user's, for this file."""
+    """Return whether a recorded signature is this user's, for this file."""
     expected = signature(path)
     return expected is not None and hmac.compare_digest(expected.encode(), str(recorded).encode())
 
 
-def _key() -> bytes:
-    """The user's key, made on first use; whoever comes first makes it for all."""
-    path = _state_folder() / "key"
+def _load_key() -> bytes:
+    """Return the user's secret key, creating it on first use. Concurrent callers all get the same key."""
+    path = _get_state_folder() / "key"
     with suppress(FileNotFoundError):
         if len(key := path.read_bytes()) == _KEY_BYTES:
             return key
         path.unlink()  # cut short when the power failed
+
     path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-    fresh = path.with_name(f".key-{secrets.token_hex(8)}")
+    temporary = path.with_name(f".key-{secrets.token_hex(8)}")
     try:
-        fresh.touch(0o600, exist_ok=False)
-        fresh.write_bytes(secrets.token_bytes(_KEY_BYTES))
+        temporary.touch(0o600, exist_ok=False)
+        temporary.write_bytes(secrets.token_bytes(_KEY_BYTES))
         with suppress(FileExistsError):
-            os.link(fresh, path)
+            os.link(temporary, path)
     finally:
-        fresh.unlink(missing_ok=True)
+        temporary.unlink(missing_ok=True)
     return path.read_bytes()
 
 
-def _state_folder() -> Path:
+def _get_state_folder() -> Path:
     """Return the package's folder in the platform's place for a user's state."""
     if sys.platform == "win32":
         return Path(os.environ.get("LOCALAPPDATA") or Path.home() / "AppData/Local") / "bandits"

@@ -1,7 +1,7 @@
 """User code for worker processes: plug-in files, and definitions from notebooks and scripts.
 
-A notebook, a script or a module of its own may register an agent. No worker finds that by its name, so definitions
-travel themselves, and are made in a worker when they are asked for.
+A notebook, a script or a local module may register an agent. A worker cannot find such an agent by name, so the
+definition is pickled, and the worker unpickles it on demand.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ class Definition:
     """A registry entry, pickled for another process.
 
     Attributes:
-        kind, name: Its kind and registered name.
+        kind, name: The entry's kind and registered name.
         data: The pickled entry; empty if it cannot be pickled.
         why_not: The reason, if it cannot be pickled.
     """
@@ -39,10 +39,10 @@ class Definition:
     why_not: str = ""
 
     def make(self) -> Entry:
-        """The entry, in the process that it was brought to.
+        """Unpickle the entry in the receiving process.
 
         Raises:
-            UnknownName: It could not be brought.
+            UnknownName: The entry could not be pickled.
         """
         if self.why_not:
             raise UnknownName(
@@ -74,23 +74,23 @@ class UserCode:
     callables: tuple[tuple[Reference, bytes], ...] = ()
 
     def __bool__(self) -> bool:
-        """Whether there is any."""
+        """Return whether there is any user code."""
         return bool(self.plugins or self.definitions or self.callables)
 
     @property
     def travels(self) -> bool:
-        """Whether another process can have all of it."""
+        """Whether all of the code can be sent to another process."""
         return not any(definition.why_not for definition in self.definitions)
 
     @property
     def state(self) -> str:
-        """Hash of it; empty where there is none."""
+        """Hash of the code; empty if there is no user code."""
         parts = [plugin.module for plugin in self.plugins] + [repr(definition) for definition in self.definitions]
         parts += map(repr, self.callables)
         return hashlib.sha256("".join(parts).encode()).hexdigest() if parts else ""
 
     def load(self) -> None:
-        """Make it known in this process; done once for the same code.
+        """Load the code in this process, unless it is loaded already.
 
         Raises:
             PluginError: A plug-in does not load here.
@@ -98,6 +98,7 @@ class UserCode:
         global _loaded
         if self == _loaded:
             return
+
         with suppress(OSError):  # on another machine
             os.chdir(self.folder)
         for plugin in self.plugins:
@@ -108,9 +109,10 @@ class UserCode:
                 if plugin.path not in self.optional:
                     raise
                 _log.info("going on without a plug-in that registers nothing to play: %s", error)
+
         make_importable(self.modules)
         receive_code(self.callables)
-        # A pool's worker runs the script that defines them, too.
+        # A pool's worker runs the script that defines these entries, too.
         known = {(entry.kind, entry.name) for entry in registered() if not entry.built_in}
         for definition in self.definitions:
             if definition.data or (definition.kind, definition.name) not in known:
@@ -132,13 +134,13 @@ def user_code() -> UserCode:
 
 
 def _registers_players(plugin: Plugin) -> bool:
-    """Whether a plug-in, or a local module that it imports, has registered anything but experiments."""
+    """Return whether a plug-in, or a local module that it imports, has registered anything but experiments."""
     modules = {plugin.module, *(source.module for source in plugin.sources)}
     return any(entry.kind != "experiment" and entry.origin in modules for entry in registered())
 
 
 def definitions() -> list[Entry]:
-    """Return the entries of notebooks and scripts: those of no package, plug-in file, or module that one imports."""
+    """Return the entries that notebooks and scripts registered, excluding packages, plug-ins and their imports."""
     imported = {source.module for plugin in plugins() for source in plugin.sources}
     return [
         entry
@@ -155,5 +157,5 @@ def _packed(entry: Entry) -> Definition:
 
     try:
         return Definition(entry.kind, entry.name, cloudpickle.dumps(entry))
-    except Exception as error:  # whatever the objects make of it that the definition refers to
+    except Exception as error:  # pickling may raise anything
         return Definition(entry.kind, entry.name, b"", in_one_line(error, 120))

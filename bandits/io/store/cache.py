@@ -16,7 +16,7 @@ STALE_S = 86_400.0
 
 
 def cache_folder() -> Path:
-    """``BANDITS_CACHE``, or ``bandits`` in the platform's folder for caches."""
+    """Return ``BANDITS_CACHE``, or ``bandits`` in the platform's folder for caches."""
     if path := os.environ.get("BANDITS_CACHE"):
         return Path(path)
     if sys.platform == "win32":
@@ -27,33 +27,35 @@ def cache_folder() -> Path:
 
 
 def write_whole(path: Path, data: bytes) -> None:
-    """Write a file whole or not at all, and remove what writers that were killed have left beside it."""
+    """Write a file atomically, and remove the temporary files that killed writers have left in its folder."""
     remove_leftovers(path.parent)
-    beside = temporary_path(path)
+    temporary = temporary_path(path)
     try:
-        beside.write_bytes(data)
-        beside.replace(path)
+        temporary.write_bytes(data)
+        temporary.replace(path)
     finally:
         with suppress(OSError):
-            beside.unlink(missing_ok=True)
+            temporary.unlink(missing_ok=True)
 
 
 def temporary_path(path: Path) -> Path:
-    """A hidden name beside a file, under which to write it; `remove_leftovers` reads the writer from it."""
-    return path.with_name(f".{path.name}.{uuid.uuid4().hex[:8]}.{_host()}-{os.getpid()}.tmp")
+    """Return a hidden temporary path beside a file. The name identifies the writer, for `remove_leftovers`."""
+    return path.with_name(f".{path.name}.{uuid.uuid4().hex[:8]}.{_get_host_name()}-{os.getpid()}.tmp")
 
 
 def remove_leftovers(folder: Path, name: str | None = None) -> None:
-    """Remove half-written files whose writer is gone, or that are older than a day; all, or those of one name.
+    """Remove half-written files whose writer is gone, or that are older than a day.
 
-    A file's name says which process of which machine writes it. Of other machines, that share the folder, nothing is
-    known but the age of the file.
+    With ``name``, only the temporary files of that file are removed.
+
+    A temporary file's name has the machine and the process of its writer. Files from other machines that share the
+    folder are judged by age alone.
     """
     pattern = ".*.tmp"
     if name is not None:
         pattern = f".{glob.escape(name)}.{'[0-9a-f]' * 8}*.tmp"
     for path in folder.glob(pattern):
-        with suppress(OSError):  # another process may be as quick, or the folder not ours
+        with suppress(OSError):  # another process may have removed the file, or the folder is read-only
             old = time.time() - path.stat().st_mtime > STALE_S
             if old or _writer_is_gone(path.name):
                 path.unlink(missing_ok=True)
@@ -61,16 +63,18 @@ def remove_leftovers(folder: Path, name: str | None = None) -> None:
 
 def _writer_is_gone(name: str) -> bool:
     match = re.search(r"\.([^.]*)-(\d+)\.tmp$", name)
-    if match is None or match[1] != _host() or sys.platform == "win32":  # there asking would end the process
+    if (
+        match is None or match[1] != _get_host_name() or sys.platform == "win32"
+    ):  # on Windows, os.kill would end the process
         return False
     try:
         os.kill(int(match[2]), 0)
     except ProcessLookupError:
         return True
-    except (OSError, OverflowError):  # it lives, and is another user's; or no number of a process
+    except (OSError, OverflowError):  # another user's process, or an invalid process ID
         return False
     return False
 
 
-def _host() -> str:
+def _get_host_name() -> str:
     return re.sub(r"[^\w-]", "_", socket.gethostname())

@@ -1,8 +1,8 @@
 """CRC-32 checksums of metadata and columns, stored with the data and checked when it is read.
 
-Facts are plain data with an entry ``crc32`` over all others, in run.json as in the metadata of Parquet files. Each
-column of a table has one over its values as they are read: whatever went wrong on the way, in a page, in the file's
-directory of pages or in a name, shows in the values, and what does not show there is harmless.
+Metadata (``facts``), in run.json and in Parquet files, has an entry ``crc32`` over all other entries. Each column of a
+table has a checksum over its decoded values. Damage to a page, to the page directory or to a name either changes these
+values or is harmless.
 """
 
 from __future__ import annotations
@@ -18,16 +18,16 @@ import pyarrow.compute as pc
 
 
 def with_checksum(facts: Mapping[str, Any]) -> dict[str, Any]:
-    """Facts with a checksum over all of them."""
+    """Return the metadata with a checksum over all entries."""
     bare = {name: value for name, value in facts.items() if name != "crc32"}
     return bare | {"crc32": crc32(json.dumps(bare).encode())}
 
 
 def verified(facts: Mapping[str, Any]) -> dict[str, Any]:
-    """Facts without their checksum, if they have one.
+    """Verify the checksum of metadata, if there is one, and return the other entries.
 
     Raises:
-        ValueError: The checksum is that of other facts.
+        ValueError: The checksum does not match.
     """
     if "crc32" in facts and with_checksum(facts)["crc32"] != facts["crc32"]:
         raise ValueError("its checksum does not match")
@@ -35,14 +35,14 @@ def verified(facts: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def in_one_piece(values: pa.Array | pa.ChunkedArray) -> pa.Array:
-    """A column as one array, which `combine_chunks` would copy even where it is one."""
+    """Return a column as one array. Unlike `combine_chunks`, this does not copy a single chunk."""
     if not isinstance(values, pa.ChunkedArray):
         return values
     return values.chunk(0) if values.num_chunks == 1 else values.combine_chunks()
 
 
 def as_numpy(values: pa.Array) -> Any:
-    """The values of an array; `to_numpy` would import pandas first, in every worker."""
+    """Return the values of an array; `to_numpy` would import pandas first, in every worker."""
     if not values.null_count and pa.types.is_boolean(values.type):
         return np.from_dlpack(values.cast(pa.uint8())).view(bool)
     if not values.null_count and (pa.types.is_integer(values.type) or pa.types.is_floating(values.type)):
@@ -51,7 +51,7 @@ def as_numpy(values: pa.Array) -> Any:
 
 
 def column_crc32(values: pa.Array | pa.ChunkedArray, start: int = 0) -> int:
-    """Checksum of numbers, texts, bytes or lists of them, with the type of what numpy makes of them."""
+    """Return the checksum of a column of numbers, texts, bytes or lists. The checksum covers the NumPy dtype."""
     values = in_one_piece(values)
     if values.null_count:
         start = crc32(as_numpy(values.is_null()), start)

@@ -1,8 +1,7 @@
 """Atomic, durable writes to a local disk: files survive a power loss.
 
-A file is written under another name, its data is flushed to the disk, and only then does it get its own: a name never
-stands for less than the whole file. New names themselves are safe after `Disk.settle`, which costs one flush for each
-folder, not for each file.
+A file is written under a temporary name, flushed to the disk, and then renamed, so the final name never refers to a
+partial file. The new names become durable with `Disk.settle`, which flushes once per folder, not once per file.
 """
 
 from __future__ import annotations
@@ -26,22 +25,22 @@ class Disk:
         self._unsettled: set[Path] = set()
 
     def write(self, path: Path, data: bytes) -> None:
-        """Write a file, or replace it: whole or not at all. Its folder must exist."""
-        beside = temporary_path(path)
+        """Write or replace a file atomically. The file's folder must exist."""
+        temporary = temporary_path(path)
         try:
-            with beside.open("xb") as file:
+            with temporary.open("xb") as file:
                 file.write(data)
                 file.flush()
                 os.fsync(file.fileno())
-            _replace(beside, path)
+            _replace(temporary, path)
         except BaseException:
             with suppress(OSError):
-                beside.unlink()
+                temporary.unlink()
             raise
         self._unsettled.add(path.parent)
 
     def move(self, path: Path, new_path: Path) -> None:
-        """Give a file another name. The folder of that must exist."""
+        """Rename a file. The target folder must exist."""
         _replace(path, new_path)
         self._unsettled |= {path.parent, new_path.parent}
 
@@ -49,7 +48,7 @@ class Disk:
         """Make a folder.
 
         Raises:
-            FileExistsError: There is one; of several callers at once, one makes it.
+            FileExistsError: The folder exists. Of several concurrent callers, exactly one succeeds.
         """
         path.mkdir()
         self._unsettled.add(path.parent)
@@ -57,32 +56,35 @@ class Disk:
     def settle(self) -> None:
         """Flush the folders that have new names."""
         for folder in list(self._unsettled):
-            with suppress(FileNotFoundError):  # then nobody needs its names
-                _flush(folder)
+            with suppress(FileNotFoundError):  # the folder was removed
+                _flush_folder(folder)
             self._unsettled.discard(folder)
 
 
-def _replace(beside: Path, path: Path) -> None:
-    """Give a file its name. Windows refuses that while a reader, such as ``bandits watch``, has the old one open."""
+def _replace(source: Path, path: Path) -> None:
+    """Rename a file, with retries on Windows.
+
+    Windows refuses while a reader, such as ``bandits watch``, has the target open.
+    """
     pauses = _PAUSES_S if sys.platform == "win32" else ()
     for pause in pauses:
         with suppress(PermissionError):
-            beside.replace(path)
+            source.replace(path)
             return
         time.sleep(pause)
-    beside.replace(path)
+    source.replace(path)
 
 
-def _flush(folder: Path) -> None:
-    """Flush a folder, where that can be done: not on Windows, nor if we may not read it, nor on some network drives."""
+def _flush_folder(folder: Path) -> None:
+    """Flush a folder if possible: Windows, unreadable folders and some network drives do not allow it."""
     if os.name == "nt":
         return
     try:
-        opened = os.open(folder, os.O_RDONLY)
+        descriptor = os.open(folder, os.O_RDONLY)
         try:
-            os.fsync(opened)
+            os.fsync(descriptor)
         finally:
-            os.close(opened)
+            os.close(descriptor)
     except OSError as error:
         if error.errno not in (errno.EACCES, errno.EBADF, errno.EINVAL):
             raise

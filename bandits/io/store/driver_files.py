@@ -2,7 +2,7 @@
 
 A function that reads a file is marked with `read_on_driver`. On a cluster, its first call raises `FileNeeded`, which
 ends the task. The driver then makes the call itself, and sends the task again with the bytes. So nothing has to list
-the files of an environment beforehand, and only those travel that are read. Everywhere else the mark has no effect.
+the files of an environment beforehand, and only files that are read are sent. Everywhere else the mark has no effect.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ class FileRequest:
 class FileNeeded(BaseException):
     """A task cannot go on without a file of the driver.
 
-    It is no `Exception`, so that it passes the handlers which would report a failure, or do without the file.
+    This is not an `Exception`, so that it bypasses handlers that would report a failure or ignore the file.
     """
 
     def __init__(self, request: FileRequest) -> None:
@@ -81,9 +81,9 @@ def reading_from(files: DriverFiles | None) -> Iterator[None]:
 
 
 def read_on_driver(reader: Reader) -> Reader:
-    """Mark a function that returns the bytes of a file, so that workers on a cluster get the driver's.
+    """Mark a function that returns the bytes of a file, so that workers on a cluster get the driver's file.
 
-    It must be a function of a module, with arguments that are plain data. For a file that it cannot read,
+    The reader must be a module-level function, with arguments that are plain data. For a file that it cannot read,
     it returns None, or raises a `BanditsError` or `OSError`.
     """
 

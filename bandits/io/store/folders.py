@@ -29,7 +29,7 @@ class Folder:
 
     def __init__(self, place: str | Path) -> None:
         self.place = str(place)
-        self._fs, self._root = _resolve(self.place)
+        self._fs, self._root = _resolve_location(self.place)
         self._disk = Disk()
 
     @property
@@ -43,35 +43,37 @@ class Folder:
         return Path(self._root)
 
     def make(self, below: str = "") -> bool:
-        """Make the folder, or one below it, with those that it lies in.
+        """Create the folder, or the subfolder ``below``, with any missing parents.
 
         Returns:
-            Whether it is new: of several callers at once, one makes a local folder; elsewhere nothing tells them apart.
+            Whether this call created the folder. Locally, only one of several concurrent callers gets True; on a remote
+            store, all do.
         """
         if not self.is_local:
             self._fs.create_dir(self._path(below), recursive=True)
             return True
-        made = False
+
+        created = False
         for folder in reversed([self.path / below, *(self.path / below).parents]):
-            made = False
+            created = False
             if not folder.is_dir():
                 with suppress(FileExistsError):
                     self._disk.make_folder(folder)
-                    made = True
-        return made
+                    created = True
+        return created
 
     def read(self, name: str) -> bytes:
-        """Bytes of a file in the folder."""
+        """Return the bytes of a file in the folder."""
         self._forget_listings()
         with self._fs.open_input_stream(self._path(name)) as stream:
             data: bytes = stream.read()
         return data
 
     def write(self, name: str, data: bytes) -> None:
-        """Write a file: whole or not at all. Folders below this one are made; this one is not, if it has gone.
+        """Write a file atomically. Missing subfolders are created, but a removed root folder is an error.
 
         Raises:
-            StoreError: It cannot be written.
+            StoreError: The file cannot be written.
         """
         try:
             if self.is_local:
@@ -86,7 +88,7 @@ class Folder:
             raise self._unwritten(name, error) from error
 
     def remove(self, name: str) -> None:
-        """Remove a file if that can be done, and the folders below this one that are empty then."""
+        """Remove a file if possible, along with the subfolders that become empty."""
         with suppress(OSError):
             self._fs.delete_file(self._path(name))
             if self.is_local:
@@ -94,10 +96,10 @@ class Folder:
                     (self.path / below).rmdir()
 
     def move(self, name: str, new_name: str) -> None:
-        """Give a file another name in this folder, and remove the folder that it leaves if that is empty.
+        """Rename a file within this folder, and remove the file's old folder if it becomes empty.
 
         Raises:
-            StoreError: It cannot be moved.
+            StoreError: The file cannot be moved.
         """
         try:
             self.make(new_name.rpartition("/")[0])
@@ -112,7 +114,7 @@ class Folder:
                 (self.path / name).parent.rmdir()
 
     def settle(self) -> None:
-        """Return when a power loss can take away none of the names written so far.
+        """Flush directory entries, so that all files written so far survive a power loss.
 
         Raises:
             StoreError: The disk fails.
@@ -124,14 +126,14 @@ class Folder:
 
     @contextmanager
     def locked(self) -> Iterator[bool]:
-        """Keep other processes from writing, where there are locks; the lock ends with the process, however it ends.
+        """Lock the folder against other writers, if the file system has locks. The lock never outlives the process.
 
         Yields:
             Whether the lock is held, so that no other process writes.
 
         Raises:
             FolderInUse: Another process is writing.
-            RunFolderError: Nobody can write there.
+            RunFolderError: The folder is not writable.
         """
         try:
             import fcntl
@@ -140,22 +142,23 @@ class Folder:
         if fcntl is None or not self.is_local:
             yield False
             return
+
         try:
             file = self.path.joinpath(".lock").open("a")  # "w" changes the file, which may be locked
         except OSError as error:
             raise RunFolderError(f"cannot write to {self.place}: {reason(error)}") from error
         with file:
-            alone = True
+            has_lock = True
             try:
                 fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
             except (BlockingIOError, PermissionError) as error:  # the latter on SMB
                 raise FolderInUse(f"another process is writing to {self.place}: wait for it, or stop it") from error
             except OSError:  # a file system without locks
-                alone = False
-            yield alone
+                has_lock = False
+            yield has_lock
 
     def is_abandoned(self) -> bool:
-        """Whether it is sure that no process holds the folder for writing; never sure of one elsewhere."""
+        """Return whether the folder's write lock is certainly free; always False for a remote folder."""
         try:
             import fcntl
 
@@ -168,24 +171,25 @@ class Folder:
     def _upload(self, name: str, data: bytes) -> None:
         """Write a file to a remote store under a temporary name, and then rename it."""
         parent, _, base = self._path(name).rpartition("/")
-        with suppress(OSError):  # what really keeps us from writing is said below
+        with suppress(OSError):  # the write below reports any real problem
             self._fs.create_dir(parent, recursive=True)
-        beside = f"{parent}/.{base}.{uuid.uuid4().hex[:8]}.tmp"
+
+        temporary = f"{parent}/.{base}.{uuid.uuid4().hex[:8]}.tmp"
         try:
-            with self._fs.open_output_stream(beside) as stream:
+            with self._fs.open_output_stream(temporary) as stream:
                 stream.write(data)
-            self._fs.move(beside, self._path(name))
+            self._fs.move(temporary, self._path(name))
         except OSError:
             with suppress(OSError):
-                self._fs.delete_file(beside)
+                self._fs.delete_file(temporary)
             raise
 
     def _unwritten(self, name: str, error: OSError) -> StoreError:
         if self.is_local and not self.path.is_dir():
             return StoreError(f"{self.place} was removed during the run: start the run again")
-        return StoreError(f"cannot write {self._place_of(name)}: {reason(error)}")
+        return StoreError(f"cannot write {self._join_location(name)}: {reason(error)}")
 
-    def _place_of(self, name: str) -> str:
+    def _join_location(self, name: str) -> str:
         return f"{self.place}/{name}" if name else self.place
 
     def _path(self, name: str) -> str:
@@ -204,7 +208,7 @@ class Folder:
         selector = fs.FileSelector(self._path(below), allow_not_found=True, recursive=recursive)
         try:
             return list(self._fs.get_file_info(selector))
-        except FileNotFoundError:  # somebody makes the folder at this moment
+        except FileNotFoundError:  # another process is creating the folder
             return []
 
     def _has(self, name: str) -> bool:
@@ -213,15 +217,16 @@ class Folder:
 
 
 def reason(error: BaseException) -> str:
-    """The operating system's words for an error, without its numbers and paths."""
+    """Return the operating system's message for an error, without its numbers and paths."""
     number = getattr(error, "errno", None)
     return os.strerror(number) if number else str(error).split("\n")[0]
 
 
-def _resolve(location: str) -> tuple[Any, str]:
-    """File system and root path of a local path or a URI."""
+def _resolve_location(location: str) -> tuple[Any, str]:
+    """Return the file system and root path of a local path or a URI."""
     if "://" not in location:
         return fs.LocalFileSystem(), str(Path(location).absolute())
+
     try:
         filesystem, root = fs.FileSystem.from_uri(location)
     except (pa.ArrowInvalid, OSError) as error:

@@ -12,7 +12,7 @@ from ...numerics.slopes import log_slopes
 
 
 def last_decades(t: IntArray, decades: float = 1.0) -> BoolArray:
-    """Which of the recorded rounds, (C,), lie in the last decades before the horizon."""
+    """Return a mask (C,) of the recorded rounds that lie in the last decades before the horizon."""
     late: BoolArray = t >= t[-1] / 10**decades
     return late
 
@@ -33,7 +33,7 @@ class Outline:
 
     @classmethod
     def of(cls, t: IntArray, values: FloatArray) -> Outline:
-        """The outline of values (R, C) at rounds t, with R >= 1."""
+        """Compute the outline of values (R, C) at rounds t, with R >= 1."""
         late = int(last_decades(t).argmax())
         mean = values.mean(axis=0)
         slopes = log_slopes(t[late:], values[:, late:])
@@ -43,7 +43,7 @@ class Outline:
 
     @classmethod
     def joined(cls, outlines: Iterable[Outline], checkpoints: int) -> Outline:
-        """The outline of the replications of several, merged as by Chan, Golub and LeVeque (1983)."""
+        """Merge the outlines of disjoint replications, by the method of Chan, Golub and LeVeque (1983)."""
         n = 0
         last = [np.zeros(0)]
         mean = np.zeros(checkpoints + 1)

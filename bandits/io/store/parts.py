@@ -1,15 +1,16 @@
 """Log parts: self-describing Parquet files, each with a range of finished replications of one cell.
 
-The metadata of its schema has the key ``bandits``: JSON that names the cell and has a checksum of each column. Both are
-checked whenever a part is read. Files of version 0.1.0 say nothing of the kind, and are read in runs of that time.
+The metadata of a part's schema has the key ``bandits``: JSON that names the cell and has a checksum of each column.
+Both are checked whenever a part is read. Files of version 0.1.0 lack this metadata, and are accepted only in runs of
+that version.
 
 Decoding a column takes about as long as playing a cheap agent. So a large part also holds the `Outline` of its regret,
 as a small Parquet file between its rows and its footer, where other readers do not look:
 
     rows | outline | length of the outline, 4 bytes | b"OUTL" | footer
 
-It has checksums and names its part, as every file does. Its reader does not read the rows, which may be gigabytes on
-another machine: damage to them shows when they are read, and `bandits verify` reads all.
+The outline has checksums and names its part, as every file does. Reading an outline skips the rows, which may be
+gigabytes on another machine: damage to the rows shows when they are read, and `bandits verify` reads all.
 """
 
 from __future__ import annotations
@@ -57,7 +58,7 @@ class Part:
 
     @classmethod
     def named(cls, folder: str, name: str) -> Part | None:
-        """The part that a file in the folder of a cell's log is; None if it is none."""
+        """Parse a file name in the folder of a cell's log; None if the file is not a part."""
         match = _NAME.fullmatch(name)
         return cls(int(match[1]), int(match[2]), f"{folder}/{name}") if match else None
 
@@ -68,7 +69,7 @@ class Part:
 
     @property
     def cell(self) -> str:
-        """Key of its cell."""
+        """Key of the part's cell."""
         return self.path.split("/")[-2].removeprefix("cell=")
 
     @property
@@ -78,28 +79,28 @@ class Part:
 
 
 def column(values: np.ndarray[Any, Any]) -> pa.Array:
-    """Numbers as a column, in the same memory; `pyarrow.array` would import pandas first, in every worker."""
+    """Wrap numbers as an Arrow column without copying; `pyarrow.array` would import pandas first, in every worker."""
     if values.dtype.kind not in "iuf":
         return pa.array(values)
     return pa.Array.from_buffers(pa.from_numpy_dtype(values.dtype), values.size, [None, pa.py_buffer(values)])
 
 
 def part_name(folder: str, cell: str, first: int, count: int) -> str:
-    """Path in the run folder of a part, or of what belongs to it."""
+    """Return the path in the run folder of a part, or of the part's tensors."""
     return f"{folder}/cell={cell}/replications-{first:06d}-{first + count - 1:06d}.parquet"
 
 
 def without_overlaps(parts: Iterable[Part]) -> list[Part]:
-    """Parts of a cell in order, each without the replications that one before it has.
+    """Sort the parts of a cell, and trim from each part the replications that an earlier part holds.
 
-    They only overlap where two processes wrote to one run and no lock kept them from it. A replication is a function
+    Parts overlap only if two processes wrote to one run without a lock. A replication is a function
     of the seed and its number, so both wrote the same rows.
     """
     disjoint: list[Part] = []
     for part in sorted(parts):
-        following = disjoint[-1].last + 1 if disjoint else 0
-        if part.last >= following:
-            disjoint.append(replace(part, first=max(part.first, following)))
+        next_replication = disjoint[-1].last + 1 if disjoint else 0
+        if part.last >= next_replication:
+            disjoint.append(replace(part, first=max(part.first, next_replication)))
     return disjoint
 
 
@@ -132,10 +133,13 @@ def encode(table: pa.Table, facts: Mapping[str, Any] | None = None) -> bytes:
 
     Args:
         table: The rows.
-        facts: Metadata to keep beside them, for `facts_of`; of a part its `identity`, too.
+        facts: Metadata to store with the rows, for `facts_of`. For a part, include the result of `identity`.
     """
-    sums = {name: column_crc32(table[name]) for name in table.column_names}
-    table = table.replace_schema_metadata({_FACTS_KEY: json.dumps(with_checksum({**(facts or {}), "columns": sums}))})
+    checksums = {name: column_crc32(table[name]) for name in table.column_names}
+    table = table.replace_schema_metadata(
+        {_FACTS_KEY: json.dumps(with_checksum({**(facts or {}), "columns": checksums}))}
+    )
+
     floats = [f.name for f in table.schema if pa.types.is_floating(f.type)]
     sink = io.BytesIO()
     pq.write_table(
@@ -146,43 +150,50 @@ def encode(table: pa.Table, facts: Mapping[str, Any] | None = None) -> bytes:
         column_encoding=dict.fromkeys(floats, "BYTE_STREAM_SPLIT"),
         write_page_checksum=True,
     )
-    return _with_outline(sink.getvalue(), table, facts or {})
+    return _embed_outline(sink.getvalue(), table, facts or {})
 
 
-def _with_outline(data: bytes, table: pa.Table, facts: Mapping[str, Any]) -> bytes:
-    """The file of a part with the outline of its regret, or else its reward, where that saves time."""
+def _embed_outline(data: bytes, table: pa.Table, facts: Mapping[str, Any]) -> bytes:
+    """Insert the outline of the regret, or else of the reward, into a part's file, if that speeds up reading."""
     names = table.column_names
     name = "regret" if "regret" in names else "reward"
     if table.num_rows < _OUTLINED_FROM or "cell" not in facts or "learner" in names or not {name, "t"} <= set(names):
         return data
+
     t = flat(table["t"])
     t = t[: t.argmax() + 1]  # the checkpoints of the first replication
     replications, rest = divmod(table.num_rows, t.size)
     first, last = facts["replications"]
     if rest or replications != last - first + 1 or 8 * (replications + 2 * t.size) > table.num_rows:
         return data  # rows are blocks of replications, or the outline would hardly be smaller than the column
+
     outline = Outline.of(t, flat(table[name]).reshape(-1, t.size))
-    small = encode(pa.table({name: column(np.concatenate([outline.mean, outline.squares, outline.last]))}), facts)
-    footer = _footer_start(pa.BufferReader(data))
-    return b"".join([data[:footer], small, len(small).to_bytes(4, "little"), _OUTLINE_MARK, data[footer:]])
+    encoded_outline = encode(
+        pa.table({name: column(np.concatenate([outline.mean, outline.squares, outline.last]))}), facts
+    )
+    footer = _find_footer(pa.BufferReader(data))
+    return b"".join(
+        [data[:footer], encoded_outline, len(encoded_outline).to_bytes(4, "little"), _OUTLINE_MARK, data[footer:]]
+    )
 
 
 def stored_outline(source: pa.NativeFile, part: Part, name: str) -> Outline | None:
-    """The outline of a column, if the file of a part has one.
+    """Return the outline of a column, if the file of a part has one.
 
     Args:
         source: The file.
-        part: The part that it should be.
+        part: The part that the file should hold.
         name: Name of the column.
 
     Raises:
-        ValueError: It is damaged, or of another part. Arrow has other errors: see `UNREADABLE`.
+        ValueError: The outline is damaged, or belongs to another part. Arrow has other errors: see `UNREADABLE`.
     """
-    footer = _footer_start(source)
+    footer = _find_footer(source)
     end = source.read_at(8, footer - 8)
     size = int.from_bytes(end[:4], "little")
     if end[4:] != _OUTLINE_MARK or size > footer - 8:
         return None
+
     rows = Rows(pa.BufferReader(source.read_at(size, footer - 8 - size)), part, checksummed=True)
     if rows.names != [name]:
         return None
@@ -190,35 +201,35 @@ def stored_outline(source: pa.NativeFile, part: Part, name: str) -> Outline | No
     return Outline(numbers[-part.count :], *np.split(numbers[: -part.count], 2))
 
 
-def _footer_start(source: pa.NativeFile) -> int:
-    """Return the offset of the footer. A Parquet file ends with it, the length of that in 4 bytes, and b"PAR1"."""
+def _find_footer(source: pa.NativeFile) -> int:
+    """Return the offset of the footer. A Parquet file ends with the footer, its length in 4 bytes, and b"PAR1"."""
     end: int = source.size() - 8
     return end - int.from_bytes(source.read_at(4, end), "little")
 
 
 def facts_of(table: pa.Table) -> dict[str, Any]:
-    """The facts that `encode` kept beside the rows; empty if there are none."""
+    """Return the metadata that `encode` kept beside the rows; empty if there is none."""
     return _facts(table.schema.metadata)
 
 
 class Rows:
     """The rows of a file that `encode` wrote, checked as they are read.
 
-    Statistics in the file are not looked at: where they are damaged, Arrow ends the process.
+    Parquet statistics are never read: damaged statistics make Arrow abort the process.
 
     Args:
         source: The file.
-        part: The part that it should be, or belong to; None for files that are of no cell.
-        checksummed: Whether it must have checksums: all files of its run have them.
+        part: The part whose rows or tensors the file should hold; None for a file that belongs to no cell.
+        checksummed: Whether to require checksums, because the run was written with them.
 
     Attributes:
-        names: Its columns.
-        schema: Their types and metadata.
+        names: Names of the columns.
+        schema: Types and metadata of the columns.
         facts: The metadata that `encode` kept.
-        checksummed: Whether it has checksums.
+        checksummed: Whether the file has checksums.
 
     Raises:
-        ValueError: It is another part, or was changed. Arrow has other errors: see `UNREADABLE`.
+        ValueError: The file holds another part, or was changed. Arrow has other errors: see `UNREADABLE`.
     """
 
     def __init__(self, source: pa.NativeFile, part: Part | None, checksummed: bool) -> None:
@@ -226,23 +237,26 @@ class Rows:
         self.schema: pa.Schema = self._file.schema_arrow
         self.names: list[str] = self.schema.names
         self.facts = facts = _facts(self._file.metadata.metadata)
-        self._sums: dict[str, int] | None = facts.get("columns")
-        self.checksummed = self._sums is not None
-        if self._sums is None:
+        self._checksums: dict[str, int] | None = facts.get("columns")
+        self.checksummed = self._checksums is not None
+
+        if self._checksums is None:
             if checksummed:
                 raise ValueError("it has no checksums, unlike the other files of the run")
-            there = part is None or self._span() <= set(range(part.file_first, part.last + 1))
+            matches_name = part is None or self._read_replication_bounds() <= set(range(part.file_first, part.last + 1))
         else:
-            if set(self._sums) != set(self.names):
+            if set(self._checksums) != set(self.names):
                 raise ValueError("its columns are not those that were written")
             if part is not None and facts.get("cell") != part.cell:
                 raise ValueError("it belongs to another cell")
-            there = part is None or facts.get("replications") == [part.file_first, part.last]
-        if not there:
+            matches_name = part is None or facts.get("replications") == [part.file_first, part.last]
+        if not matches_name:
             raise ValueError("its replications do not match its file name")
 
     def read(self, columns: Sequence[str] | None = None) -> pa.Table:
-        """Some columns, by default all, on one thread: for many small files that is several times as fast as on more.
+        """Read some columns, by default all.
+
+        Reading uses one thread, which is several times faster for many small files.
 
         Raises:
             ValueError: A column is not what was written; or, where no checksum can tell, has a regret or reward that
@@ -250,15 +264,15 @@ class Rows:
         """
         table = self._file.read(columns=None if columns is None else list(columns), use_threads=False)
         for name in table.column_names:
-            if self._sums is None:
+            if self._checksums is None:
                 if name in _FINITE and not np.isfinite(table[name].to_numpy()).all():
                     raise ValueError(f"its {name} has values that are not finite")
-            elif column_crc32(table[name]) != self._sums[name]:
+            elif column_crc32(table[name]) != self._checksums[name]:
                 raise ValueError(f"its {name} is not what was written")
         return table
 
-    def _span(self) -> set[int]:
-        """First and last replication."""
+    def _read_replication_bounds(self) -> set[int]:
+        """Return the first and last replication."""
         replications = self._file.read(columns=["replication"], use_threads=False)["replication"].to_numpy()
         return {int(replications.min()), int(replications.max())}
 
@@ -269,6 +283,6 @@ def _facts(metadata: Mapping[bytes, bytes] | None) -> dict[str, Any]:
 
 
 def flat(column: pa.ChunkedArray) -> Any:
-    """The numbers of a column: those of its lists, too, which were of fixed size in the logs of version 0.1.0."""
+    """Return a column as a flat NumPy array. Lists are flattened, including the fixed-size lists of version 0.1.0."""
     values = in_one_piece(column)
     return as_numpy(values.flatten() if pa.types.is_nested(values.type) else values)

@@ -17,10 +17,10 @@ and what the setting adds. A neural run has a trial in place of agent and enviro
 What is written can be relied on:
 
 - Files appear whole or not at all, on a local disk also after a power loss (`bandits.io.store.disk`), and finished
-  parts are never written again. Only that of a trial which a search has stopped is replaced, if the trial goes on.
+  parts are never written again. The exception is a trial that a search has stopped and then continues.
 - Every file that is read back has checksums, and a part knows its cell (`bandits.io.store.checksums`,
   `bandits.io.store.parts`).
-- One process writes to a run. A lock says so where there are locks. Elsewhere a writer replaces run.json only if it
+- One process writes to a run. A lock enforces this where possible. Elsewhere a writer replaces run.json only if it
   knows its latest content: of two writers one stops, and parts that both wrote are read once.
 """
 
@@ -83,7 +83,8 @@ class RunFolder(Folder):
         """
         if place is not None and not str(place):
             raise RunFolderError("the name of the run folder is empty: name one, or leave out --out")
-        candidates = _fresh_places(name) if place is None else [place]
+
+        candidates = _generate_run_paths(name) if place is None else [place]
         for path in candidates:
             folder = cls(path)
             if folder._begin(facts, cells):
@@ -94,7 +95,7 @@ class RunFolder(Folder):
     def reserve(cls, name: str) -> RunFolder:
         """Make the empty folder ``results/<name>-<UTC time>``, for a run that begins later."""
         try:
-            return next(folder for folder in map(cls, _fresh_places(name)) if folder.make())
+            return next(folder for folder in map(cls, _generate_run_paths(name)) if folder.make())
         except OSError as error:
             raise RunFolderError(f"cannot write to results: {reason(error)}. Name a folder with --out.") from error
 
@@ -106,21 +107,21 @@ class RunFolder(Folder):
         return RunFolderError(f"{self.place} is not empty: {remedy}")
 
     def is_run(self) -> bool:
-        """Whether the folder has a run.json."""
+        """Return whether the folder has a run.json."""
         try:
             return self._has("run.json")
-        except OSError:  # whoever writes there says what is wrong
+        except OSError:  # a later write reports the error
             return False
 
     def is_free(self) -> bool:
-        """Whether a new run can begin here."""
+        """Return whether a new run can begin here."""
         try:
             return self._holds_no_run()
         except OSError as error:
             raise RunFolderError(f"cannot write to {self.place}: {reason(error)}. Choose another --out.") from error
 
     def below(self, name: str) -> RunFolder:
-        """Return a run folder that lies in this one."""
+        """Return a run folder that is nested in this folder."""
         return RunFolder(f"{self.place.rstrip('/')}/{name}")
 
     def replaced(self) -> list[int]:
@@ -128,7 +129,7 @@ class RunFolder(Folder):
         return sorted(int(name) for name in self._names("replaced") if name.isdecimal())
 
     def move_log(self, cell: str, below: str) -> None:
-        """Move the files of a cell, damaged ones included, into a run folder that lies in this one."""
+        """Move the files of a cell, including damaged files, into a nested run folder."""
         tensors = [f"tensors/cell={cell}/{name}" for name in self._names(f"tensors/cell={cell}")]
         for path in tensors:  # copied, so that a part has its weights beside it at any moment
             self.write(f"{below}/{path}", self.read(path))
@@ -144,10 +145,11 @@ class RunFolder(Folder):
             if not self._holds_no_run():
                 return False
             self.make()
-            with self.locked() as alone:
+            with self.locked() as has_lock:
                 # Another start may have been quicker. Without locks, the one that makes the folder "log" wins.
-                if not self._holds_no_run() or not (self.make("log") or alone):
+                if not self._holds_no_run() or not (self.make("log") or has_lock):
                     return False
+
                 self.write_cells(cells)
                 try:
                     self.write_facts(facts)  # last: a folder with a run.json is a run
@@ -163,14 +165,14 @@ class RunFolder(Folder):
         return True
 
     def _holds_no_run(self) -> bool:
-        """Whether the folder is empty, or as a start leaves it that ended before it had written run.json."""
-        there = {name for name in self._names() if name != ".lock" and not name.endswith(".tmp")}
-        if TUNING in there and (self.below(TUNING).is_run() or self.below(TUNING).is_unstarted()):
-            there.remove(TUNING)  # it is played first
-        return there <= {"log", "cells.parquet"} and not self._names("log")
+        """Return whether the folder is empty, or holds only the leftovers of a start that never wrote run.json."""
+        names = {name for name in self._names() if name != ".lock" and not name.endswith(".tmp")}
+        if TUNING in names and (self.below(TUNING).is_run() or self.below(TUNING).is_unstarted()):
+            names.remove(TUNING)  # the tuning is played before the run starts
+        return names <= {"log", "cells.parquet"} and not self._names("log")
 
     def is_unstarted(self) -> bool:
-        """Whether the folder exists, but holds at most what a start writes before run.json."""
+        """Return whether the folder exists, but holds at most what a start writes before run.json."""
         exists = self.path.is_dir() if self.is_local else bool(self._names())
         return exists and self._holds_no_run()
 
@@ -179,7 +181,7 @@ class RunFolder(Folder):
         """Open an existing run folder.
 
         Raises:
-            RunFolderError: There is none, or this version cannot read it.
+            RunFolderError: There is no run, or this version cannot read it.
         """
         folder = cls(place)
         folder.facts()
@@ -189,7 +191,7 @@ class RunFolder(Folder):
         """Read the entries of run.json.
 
         Raises:
-            RunFolderError: It is missing, of another version, or not what we wrote.
+            RunFolderError: The file is missing, of another version, or damaged.
         """
         data, facts = read_run_json(self)
         self._run_json = {data}
@@ -197,39 +199,42 @@ class RunFolder(Folder):
         return facts
 
     def write_facts(self, facts: Mapping[str, Any]) -> None:
-        """Replace run.json; by then, all that was written before is safe.
+        """Flush all earlier writes to the disk, and then replace run.json.
 
         Raises:
-            StoreError: It cannot be written, or another process has written to the run since this one last looked.
+            StoreError: The file cannot be written, or another process has written to the run since the last read.
         """
         try:
-            now = self.read("run.json")
+            on_disk = self.read("run.json")
         except (FileNotFoundError, NotADirectoryError):
-            now = None
+            on_disk = None
         except OSError as error:
             raise self._unwritten("run.json", error) from error
-        if now not in self._run_json:
-            if now is None:
+
+        if on_disk not in self._run_json:
+            if on_disk is None:
                 raise StoreError(f"{self.place} was removed during the run: start the run again")
             raise StoreError(
                 f"another process writes to {self.place}, too, so this one has stopped: what both have finished "
                 f"is kept, and 'bandits resume {self.place}' plays what is missing"
             )
+
         self.settle()  # run.json must not say "complete" of parts that a power loss could still take away
         data = as_run_json(facts)
-        self._run_json = {now, data}  # Ctrl-C may come before or after it is there
+        self._run_json = {on_disk, data}  # Ctrl-C may come before or after the write
         self.write("run.json", data)
         self.settle()
 
     def cells(self) -> pa.Table:
         """Read cells.parquet: one row per cell."""
         try:
-            cells = self._rows("cells.parquet")
+            cells = self._read_table("cells.parquet")
         except UNREADABLE as error:
             raise RunFolderError(
                 f"cannot read {self.place}/cells.parquet ({reason(error)}): 'bandits resume {self.place}' writes it "
                 "again"
             ) from error
+
         missing = min((needed - set(cells.column_names) for needed in _CELL_COLUMNS), key=len)
         if missing:
             raise RunFolderError(f"{self.place}/cells.parquet was not written by bandits: no column {min(missing)}")
@@ -240,59 +245,69 @@ class RunFolder(Folder):
         self.write("cells.parquet", encode(cells))
 
     def write_part(self, cell: str, first: int, count: int, data: bytes) -> None:
-        """Write one finished part: whole or not at all.
+        """Write one finished part atomically.
 
         Args:
-            cell: Key of its cell.
-            first: Its first replication.
-            count: Number of its replications.
-            data: Its rows, as `encode` returns them.
+            cell: Key of the cell.
+            first: First replication of the part.
+            count: Number of replications.
+            data: The rows, as `encode` returns them.
         """
         self.write(part_name("log", cell, first, count), data)
 
     def write_tensors(self, cell: str, first: int, count: int, data: bytes) -> None:
-        """Write the tensors of a part, with the arguments of `write_part`. Call this first: a part marks the end."""
+        """Write the tensors of a part, with the arguments of `write_part`.
+
+        Call this first: the part marks its task as complete.
+        """
         self.write(part_name("tensors", cell, first, count), data)
 
     def tensors(self, cell: str) -> Iterator[pa.Table]:
-        """Tensors kept of the finished parts of a cell, part by part."""
+        """Yield the saved tensors of a cell, one table per finished part."""
         return (table for part in self.unopened_parts(cell) if (table := self.read_tensors(part)) is not None)
 
     def read_tensors(self, part: Part) -> pa.Table | None:
         """Read the tensors and files that belong to a part; None if it has none."""
         name = part.path.replace("log/", "tensors/", 1)
         try:
-            return self._rows(name, part) if self._has(name) else None
+            return self._read_table(name, part) if self._has(name) else None
         except UNREADABLE as error:
             raise DamagedPart(self.place, name, reason(error)) from error
 
     def parts(self, cell: str) -> list[Part]:
-        """Finished parts of a cell, in order of replications; a file that is not what its name says does not count."""
-        return without_overlaps(part for part in self.listed(cell) if self._opens(part))
+        """Return the finished parts of a cell, in order of replications.
+
+        A file that is not what its name says does not count.
+        """
+        return without_overlaps(part for part in self.listed(cell) if self._can_open(part))
 
     def unopened_parts(self, cell: str) -> list[Part]:
-        """Like `parts`, but nothing is opened: `read_part` finds out which of them are damaged."""
+        """Return the parts of a cell without opening their files. `read_part` detects any damage."""
         return without_overlaps(self.listed(cell))
 
     def listed(self, cell: str) -> list[Part]:
-        """Parts of a cell by their names alone, damaged and overlapping ones included, in order of replications."""
+        """List a cell's parts by file name, in order of replications, including damaged and overlapping parts."""
         folder = f"log/cell={cell}"
         named = [Part.named(folder, name) for name in self._names(folder)]
         return sorted(part for part in named if part)
 
     def unfit(self, cell: str) -> list[tuple[Part, str]]:
-        """Parts of a cell that should be set aside, and why; each is read whole, with the tensors that belong to it."""
-        whole = []
+        """Return a cell's damaged or overlapping parts, each with the reason.
+
+        This reads every part and its tensors in full.
+        """
+        intact = []
         damaged = []
         for part in self.listed(cell):
             try:
                 self.read_part(part)
                 self.read_tensors(part)
-                whole.append(part)
+                intact.append(part)
             except DamagedPart as error:
                 damaged.append((part, f"is damaged ({error.reason})"))
-        needed = without_overlaps(whole)
-        return damaged + [(part, "overlaps another") for part in whole if part not in needed]
+
+        needed = without_overlaps(intact)
+        return damaged + [(part, "overlaps another") for part in intact if part not in needed]
 
     def set_aside(self, part: Part) -> str:
         """Rename a part, so that no reader takes it for a log, pandas included, and return its new name."""
@@ -302,18 +317,20 @@ class RunFolder(Folder):
         return aside
 
     def remove_unfinished(self) -> None:
-        """Remove the files that a writer was killed in the middle of. The caller must hold the lock."""
+        """Remove the temporary files of killed writers. The caller must hold the lock."""
         for pattern in (".run.json.*.tmp", ".cells.parquet.*.tmp", "log/*/.*.tmp", "tensors/*/.*.tmp"):
             for path in self.path.glob(pattern):
-                with suppress(OSError):  # they are in nobody's way
+                with suppress(OSError):  # leftovers are harmless
                     path.unlink()
 
     def logged_cells(self) -> set[str]:
-        """Keys of the cells that have a log."""
+        """Return the keys of the cells that have a log."""
         return {name.removeprefix("cell=") for name in self._names("log") if name.startswith("cell=")}
 
     def dataset(self, cells: Collection[str]) -> Any:
-        """Finished parts of some cells as a `pyarrow.dataset.Dataset` with the column ``cell``; None without parts.
+        """Return the finished parts of cells as a `pyarrow.dataset.Dataset` with the column ``cell``.
+
+        Return None without parts.
 
         Raises:
             RunFolderError: Parts overlap, and a dataset would have their rows twice.
@@ -321,39 +338,43 @@ class RunFolder(Folder):
         from pyarrow import dataset
 
         parts = [part for cell in sorted(cells) for part in self.unopened_parts(cell)]
-        if twice := [part.path for part in parts if part.first > part.file_first]:
+        if overlapping := [part.path for part in parts if part.first > part.file_first]:
             raise RunFolderError(
-                f"{self.place}: {twice[0]} overlaps another, because two processes wrote to the run: 'bandits resume "
-                f"{self.place}' repairs it"
+                f"{self.place}: {overlapping[0]} overlaps another, because two processes wrote to the run: "
+                f"'bandits resume{self.place}' repairs it"
             )
-        kind = dataset.partitioning(pa.schema([("cell", pa.string())]), flavor="hive")
+
+        partitioning = dataset.partitioning(pa.schema([("cell", pa.string())]), flavor="hive")
         if not parts:
             return None
         return dataset.dataset(
             [self._path(part.path) for part in parts],
             format="parquet",
             filesystem=self._fs,
-            partitioning=kind,
+            partitioning=partitioning,
             partition_base_dir=self._path("log"),
         )
 
     def read_part(self, part: Part, columns: Sequence[str] | None = None) -> pa.Table:
-        """Rows of one part.
+        """Return the rows of one part.
 
         Raises:
             DamagedPart: The file is truncated, was changed, or is not what its name says.
-            NotLogged: It lacks a column.
+            NotLogged: The part lacks a column.
         """
         try:
             with self._fs.open_input_file(self._path(part.path)) as source:
                 rows = Rows(source, part, self._checksummed)
-                if lacking := [name for name in columns or () if name not in rows.names]:
+                if missing := [name for name in columns or () if name not in rows.names]:
                     raise NotLogged(
-                        f"{self.place}/{part.path} has no column '{lacking[0]}', only {', '.join(rows.names)}"
+                        f"{self.place}/{part.path} has no column '{missing[0]}', only {', '.join(rows.names)}"
                     )
+
                 table = rows.read(columns)
-                each = None if rows.checksummed else self._rows_each.get(part.cell)
-                if each is not None and table.num_rows != each * (part.last - part.file_first + 1):
+                per_replication = None if rows.checksummed else self._rows_per_replication.get(part.cell)
+                if per_replication is not None and table.num_rows != per_replication * (
+                    part.last - part.file_first + 1
+                ):
                     raise ValueError("it does not have one row for each replication and checkpoint")
                 if part.first == part.file_first:
                     return table
@@ -362,35 +383,38 @@ class RunFolder(Folder):
             raise DamagedPart(self.place, part.path, reason(error)) from error
 
     def schema(self, part: Part) -> pa.Schema | None:
-        """The columns of a part, from its footer alone; None if it is damaged, which `read_part` reports."""
+        """Return the columns of a part, from its footer alone; None if it is damaged, which `read_part` reports."""
         with suppress(*UNREADABLE), self._fs.open_input_file(self._path(part.path)) as source:
             return Rows(source, part, self._checksummed).schema
         return None
 
     def part_facts(self, part: Part) -> dict[str, Any]:
-        """The metadata of a part, from its footer alone; none if it is damaged."""
+        """Return the metadata of a part, from its footer alone; none if it is damaged."""
         with suppress(*UNREADABLE), self._fs.open_input_file(self._path(part.path)) as source:
             return Rows(source, part, self._checksummed).facts
         return {}
 
     def outline(self, part: Part, column: str) -> Outline | None:
-        """The outline that a part holds of a column; None if `read_part` must be asked, which also names damage."""
+        """Return a part's stored outline of a column.
+
+        Return None means that the caller must use `read_part`, which also reports damage.
+        """
         if part.first > part.file_first:
             return None
         with suppress(*UNREADABLE), self._fs.open_input_file(self._path(part.path)) as source:
             return stored_outline(source, part, column)
         return None
 
-    def _rows(self, name: str, part: Part | None = None) -> pa.Table:
-        """Rows of a file other than a log's.
+    def _read_table(self, name: str, part: Part | None = None) -> pa.Table:
+        """Return the rows of a file other than a log's.
 
-        The bytes go to Arrow as a file of its own: it may read on threads, and one that lets go of a Python file while
-        the interpreter shuts down, after an error that ends the command at once, aborts the process.
+        Arrow gets a native buffer, not a Python file. An Arrow thread that releases a Python file while the interpreter
+        shuts down, as after a fatal error of a command, aborts the process.
         """
         return Rows(pa.BufferReader(self.read(name)), part, self._checksummed).read()
 
     @cached_property
-    def _rows_each(self) -> dict[str, int]:
+    def _rows_per_replication(self) -> dict[str, int]:
         """Log rows of each replication, by cell; nothing for neural runs, and where cells.parquet is lost."""
         try:
             cells = self.cells().to_pylist()
@@ -399,7 +423,7 @@ class RunFolder(Folder):
         logs = [row for row in cells if "checkpoints" in row]
         return {row["cell"]: len(row["checkpoints"]) * (row.get("learners") or 1) for row in logs}
 
-    def _opens(self, part: Part) -> bool:
+    def _can_open(self, part: Part) -> bool:
         try:
             with self._fs.open_input_file(self._path(part.path)) as file:
                 Rows(file, part, self._checksummed)
@@ -408,7 +432,7 @@ class RunFolder(Folder):
         return True
 
 
-def _fresh_places(name: str) -> Iterator[Path]:
+def _generate_run_paths(name: str) -> Iterator[Path]:
     stem = Path("results") / f"{name}-{datetime.now(UTC):%Y%m%dT%H%M%SZ}"
     yield stem
     yield from (stem.with_name(f"{stem.name}-{n}") for n in count(2))
@@ -422,6 +446,7 @@ def warn_of_failures(folders: Sequence[RunFolder], stacklevel: int) -> None:
     failures = {failure["cell"]: (failure, folder) for folder in folders for failure in folder.facts()["failures"]}
     if not failures:
         return
+
     first, folder = next(iter(failures.values()))
     more = f", and {len(failures) - 1} more" if len(failures) > 1 else ""
     message = (
@@ -434,7 +459,7 @@ def warn_of_failures(folders: Sequence[RunFolder], stacklevel: int) -> None:
 
 
 def why_empty(folders: Sequence[RunFolder]) -> str:
-    """One line that says why there is nothing to look at in runs."""
+    """Return one line that explains why these runs have no results."""
     paths = ", ".join(folder.place for folder in folders) or "the log"
     failures = [failure for folder in folders for failure in folder.facts()["failures"]]
     if not failures:

@@ -13,32 +13,33 @@ from .folders import Folder, reason
 
 SCHEMA_VERSION = 1
 
-_FACTS = {
+_REQUIRED_ENTRIES = {
     "experiment": dict, "schema": int, "streams": int, "status": str, "left_out": list, "failures": list,
     "timing": dict, "plugins": list, "versions": dict,
 }  # fmt: skip  # a table of columns
 
-_ENTRIES = {"left_out": {"environment", "agent", "reason"}, "failures": {"cell", "label", "cause"}}  # all texts
+_REQUIRED_FIELDS = {"left_out": {"environment", "agent", "reason"}, "failures": {"cell", "label", "cause"}}  # all texts
 
 
 def as_run_json(facts: Mapping[str, Any]) -> bytes:
-    """The content of run.json, with its checksum."""
+    """Return the content of run.json, with its checksum."""
     return (json.dumps(with_checksum(facts), indent=2) + "\n").encode()
 
 
 def read_run_json(folder: Folder) -> tuple[bytes, dict[str, Any]]:
-    """The bytes of a folder's run.json, and its facts.
+    """Return the bytes of a folder's run.json, and the parsed entries.
 
     Raises:
-        RunFolderError: It is missing, of another version, or not what we wrote.
+        RunFolderError: The file is missing, of another version, or damaged.
     """
     try:
         data = folder.read("run.json")
         facts = json.loads(data)
     except (FileNotFoundError, NotADirectoryError) as error:
-        raise RunFolderError(f"{folder.place} is not a run folder: {_why_no_run(folder.place)}") from error
+        raise RunFolderError(f"{folder.place} is not a run folder: {_explain_missing_run(folder.place)}") from error
     except (OSError, ValueError, RecursionError) as error:
         raise RunFolderError(f"cannot read {folder.place}/run.json: {reason(error)}") from error
+
     if not _is_complete(facts):
         raise RunFolderError(f"{folder.place}/run.json was not written by bandits, or was edited: entries are missing")
     if facts["schema"] != SCHEMA_VERSION:
@@ -46,6 +47,7 @@ def read_run_json(folder: Folder) -> tuple[bytes, dict[str, Any]]:
             f"{folder.place} has log schema {facts['schema']}, and this version reads {SCHEMA_VERSION}: "
             f"use bandits {facts['versions'].get('bandits', 'of the time')}"
         )
+
     try:
         return data, verified(facts)
     except ValueError as error:
@@ -55,7 +57,7 @@ def read_run_json(folder: Folder) -> tuple[bytes, dict[str, Any]]:
         ) from error
 
 
-def _why_no_run(location: str) -> str:
+def _explain_missing_run(location: str) -> str:
     """Describe a path that has no run.json, for the error message."""
     path = Path(location)
     if path.joinpath("tuning", "run.json").is_file():
@@ -71,11 +73,13 @@ def _why_no_run(location: str) -> str:
 
 
 def _is_complete(facts: Any) -> bool:
-    """Whether the entries that every run.json has are there, with their types."""
-    if not isinstance(facts, dict) or not all(isinstance(facts.get(name), kind) for name, kind in _FACTS.items()):
+    """Return whether the entries that every run.json has are there, with their types."""
+    if not isinstance(facts, dict) or not all(
+        isinstance(facts.get(name), kind) for name, kind in _REQUIRED_ENTRIES.items()
+    ):
         return False
     return all(
         isinstance(entry, dict) and all(isinstance(entry.get(name), str) for name in names)
-        for key, names in _ENTRIES.items()
+        for key, names in _REQUIRED_FIELDS.items()
         for entry in facts[key]
     )

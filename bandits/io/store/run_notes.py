@@ -25,21 +25,23 @@ def run_notes(folder: RunFolder) -> list[str]:
     if facts.get("role") == "replaced":
         return [f"An update of the run has replaced these results: {folder.place}."]
     try:
-        return [*_tuning_notes(folder, facts), *_change_notes(folder, facts)]
+        return [*_describe_tuning(folder, facts), *_describe_changed_files(folder, facts)]
     except (KeyError, TypeError, ValueError, AttributeError):
         return [f"{folder.place}/run.json has a malformed record of its sources or its tuning: they are not checked."]
 
 
-def _tuning_notes(folder: RunFolder, facts: Mapping[str, Any]) -> list[str]:
+def _describe_tuning(folder: RunFolder, facts: Mapping[str, Any]) -> list[str]:
     """Name the data on which settings were chosen, and each agent's choice."""
     if "tuning" not in facts:
         return []
+
     tuning = facts["tuning"]
     if tuning["other_instances"]:
         where = count(tuning["environments"], "tuning instance")
         data = f"{where}, {count(tuning['replications'], 'replication')} each"
     else:
         data = f"{count(tuning['replications'], 'other replication')} of {count(tuning['environments'], 'environment')}"
+
     lines = [f"Settings were chosen by mean {tuning['metric']} on {data} ({folder.below(TUNING).place}):"]
     for choice in tuning["agents"]:
         if choice["settings"] == 1:
@@ -59,6 +61,7 @@ def _tuning_notes(folder: RunFolder, facts: Mapping[str, Any]) -> list[str]:
             "Not held out: the tuning used the same rows of the table as these results, so tuned agents can look too "
             "good. Split the table, and tune on the other part: --tune 'NAME.data=[\"other.csv\"]'."
         )
+
     short = round_labels(lines)
     return [short[line] for line in lines]
 
@@ -66,7 +69,7 @@ def _tuning_notes(folder: RunFolder, facts: Mapping[str, Any]) -> list[str]:
 def _list_tables(declarations: Iterable[Any]) -> set[str]:
     """Return the digests or names of the tables that declared environments read, also nested ones."""
     tables = set()
-    for declared in (one for one in declarations if isinstance(one, dict) and "parameters" in one):
+    for declared in (value for value in declarations if isinstance(value, dict) and "parameters" in value):
         parameters = declared.get("defaults", {}) | declared["parameters"]
         if parameters.get("data"):
             tables.add(str(parameters.get("digest") or parameters["data"]))
@@ -74,7 +77,7 @@ def _list_tables(declarations: Iterable[Any]) -> set[str]:
     return tables
 
 
-def _change_notes(folder: RunFolder, facts: Mapping[str, Any]) -> list[str]:
+def _describe_changed_files(folder: RunFolder, facts: Mapping[str, Any]) -> list[str]:
     """Name the files that have changed since they were played, and the agents and environments that came from them."""
     sources = facts.get("sources")
     if sources is None:  # earlier releases recorded plug-ins only
@@ -83,10 +86,12 @@ def _change_notes(folder: RunFolder, facts: Mapping[str, Any]) -> list[str]:
     changed = [source for source in sources if _has_changed(source, folder)]
     if not changed:
         return []
+
     hashes = {source["sha256"] for source in changed}
     files = list(dict.fromkeys(Path(source["path"]).name for source in changed))
     names = list(dict.fromkeys(code["name"] for code in facts.get("user_code", ()) if hashes & set(code["sources"])))
     since = f"the numbers of {some(names, 'and')} were made" if names else "the run began"
+
     remedy = "to see the effect, start a new run"
     if facts.get("role") == "tuning":
         remedy = "to update them, tune the study again"
@@ -97,14 +102,20 @@ def _change_notes(folder: RunFolder, facts: Mapping[str, Any]) -> list[str]:
 
 
 def can_be_updated(facts: Mapping[str, Any]) -> bool:
-    """Whether a run is a whole study of fixed size with one seed: no search, and no archive of replaced results."""
+    """Return whether a run is a whole study of fixed size with one seed.
+
+    No search, and no archive of replaced results.
+    """
     if "part" in facts or "sequential" in facts or "tuned" in facts or facts.get("role") == "replaced":
         return False
     return isinstance(facts["experiment"].get("seed"), int)
 
 
 def _has_changed(source: Mapping[str, Any], folder: RunFolder) -> bool:
-    """Whether a file has another content. One that is not on this machine is not known to have changed."""
+    """Return whether a file's content differs from the record.
+
+    A file that is not on this machine counts as unchanged.
+    """
     paths = [source["path"]]
     if source.get("from_run") and folder.is_local:  # first: the project may have been moved, or copied
         paths.insert(0, os.path.normpath(folder.path.resolve() / source["from_run"]))

@@ -17,11 +17,12 @@ _Files = set[tuple[str, int, int | None]]  # name, size and time: a file keeps t
 
 
 class RunView(RunFolder):
-    """A run for reading. It grows as the run goes on; after an update, it follows its files to ``replaced``.
+    """A run for reading. The view grows as the run goes on; after an update, it follows its files to ``replaced``.
 
     Args:
         place: Path or URI of the run folder.
-        beside_others: Whether other runs are read with it. Replaced results then get keys and labels of their own.
+        beside_others: Whether other runs are read with this run. Replaced results then get keys and labels of their
+            own.
     """
 
     def __init__(self, place: str | Path, *, beside_others: bool = False) -> None:
@@ -29,6 +30,7 @@ class RunView(RunFolder):
         self._facts = super().facts()
         self._archives = self.replaced()
         self._known = self._list_files("log")
+
         self._tag = ""
         is_neural = self._facts["experiment"].get("kind") == "neural"  # trials of two runs are never joined
         if beside_others and self._facts.get("role") == "replaced" and not is_neural:
@@ -51,10 +53,11 @@ class RunView(RunFolder):
         """Return the parts of a cell, wherever they are now.
 
         Raises:
-            RunFolderError: An update has replaced them, and they are not to be found.
+            RunFolderError: An update has replaced the parts, and no archive has them.
         """
         if not cell.endswith(self._tag):
             return []
+
         name = f"cell={cell.removesuffix(self._tag)}"
         folder = f"log/{name}"
         present = self._list_files(folder)[name]
@@ -64,13 +67,13 @@ class RunView(RunFolder):
         known = self._known[name]
         if not known <= present:
             archived = (f"replaced/{number}/log/{name}" for number in self.replaced())
-            folder = next((each for each in archived if known <= self._list_files(each)[name]), "")
+            folder = next((candidate for candidate in archived if known <= self._list_files(candidate)[name]), "")
         if not folder:
             raise RunFolderError(f"an update of {self.place} has replaced the results of this log: load the run again")
         return sorted(part for file, _, _ in known if (part := Part.named(folder, file)))
 
     def _is_updated(self) -> bool:
-        """Whether the study has been run into the folder again. If not, take note of the latest run.json."""
+        """Return whether the study has been run into the folder again. If not, take note of the latest run.json."""
         facts = super().facts()
         if facts.get("id") != self._facts.get("id") or set(self.replaced()).difference(self._archives):
             return True

@@ -2,8 +2,8 @@
 
     policy.safetensors             a file
     results/training               the only such file of a run
-    results/training/wide/2        that of the trial "wide" in replication 2
-    results/search/best            that of the winner of a search; front/2 for a trial of its Pareto front
+    results/training/wide/2        the file of the trial "wide" in replication 2
+    results/search/best            the file of the winner of a search; front/2 for a trial of its Pareto front
     results/training@3fa1c2d4e5f6  the same, as long as its content has this digest
 
 After the run folder come, in any order, as many of the trial (its label, name or key), the replication and the file's
@@ -48,11 +48,11 @@ def pin_weights(reference: str) -> str:
     """Return the reference with the digest of its content, so that other weights give a cell another key."""
     if _PINNED.fullmatch(reference):
         return reference
-    return f"{reference.rstrip('/')}@{_digest(_read_file(reference))}"
+    return f"{reference.rstrip('/')}@{_hash_content(_read_file(reference))}"
 
 
 def read_weights(reference: str) -> bytes:
-    """Return the content of the file. On a cluster, it is that of the driver.
+    """Return the content of the file. On a cluster, the driver's file is read.
 
     Raises:
         BadParameter: The reference names no file or several, or the content has changed since it was pinned.
@@ -66,15 +66,15 @@ def read_weights(reference: str) -> bytes:
 @lru_cache(maxsize=2)  # every batch builds its agent anew
 def _read_unchanged(place: str, digest: str) -> bytes:
     content = _read_file(place)
-    if _digest(content) != digest:
+    if _hash_content(content) != digest:
         raise BadParameter(
-            f"the weights at {place} have changed: their digest is {_digest(content)}, expected {digest}. Restore "
-            "them, or declare the agent anew"
+            f"the weights at {place} have changed: their digest is {_hash_content(content)}, expected {digest}. "
+            "Restore them, or declare the agent anew"
         )
     return content
 
 
-def _digest(content: bytes) -> str:
+def _hash_content(content: bytes) -> str:
     return hashlib.sha256(content).hexdigest()[:_DIGITS]
 
 
@@ -101,19 +101,24 @@ def _read_from_run(run: RunFolder, parts: Sequence[str]) -> bytes:
     wanted = _resolve_winner(run, parts)
     saved = []
     selected = []
-    found = b""
-    for file, content in _saved_files(run):
+    selected_content = b""
+    for file, content in _iter_saved_files(run):
         saved.append(file)
         if file.matches(wanted):
             selected.append(file)
-            found = content
+            selected_content = content
+
     if len(selected) == 1:
-        return found
+        return selected_content
     if not saved:
         raise BadParameter(f"{run.place} holds no weights: let a trial write a {_SUFFIX} file into batch.folder()")
     if not selected:
-        raise BadParameter(f"{run.place} holds no weights of '{'/'.join(parts)}'. It has {_examples(run, saved)}")
-    raise BadParameter(f"{run.place} holds {len(selected)} files of weights. Which one? {_examples(run, selected)}")
+        raise BadParameter(
+            f"{run.place} holds no weights of '{'/'.join(parts)}'. It has {_format_examples(run, saved)}"
+        )
+    raise BadParameter(
+        f"{run.place} holds {len(selected)} files of weights. Which one? {_format_examples(run, selected)}"
+    )
 
 
 def _resolve_winner(run: RunFolder, parts: Sequence[str]) -> Sequence[str]:
@@ -128,7 +133,7 @@ def _resolve_winner(run: RunFolder, parts: Sequence[str]) -> Sequence[str]:
     return parts
 
 
-def _saved_files(run: RunFolder) -> Iterator[tuple[_SavedFile, bytes]]:
+def _iter_saved_files(run: RunFolder) -> Iterator[tuple[_SavedFile, bytes]]:
     for cell in run.cells().to_pylist():
         for table in run.tensors(cell["cell"]):
             if "file" not in table.column_names:
@@ -139,7 +144,7 @@ def _saved_files(run: RunFolder) -> Iterator[tuple[_SavedFile, bytes]]:
                     yield _SavedFile(*trial, str(row["replication"]), row["name"]), row["file"]
 
 
-def _examples(run: RunFolder, files: Sequence[_SavedFile]) -> str:
+def _format_examples(run: RunFolder, files: Sequence[_SavedFile]) -> str:
     """Return references to some of the files, of different trials first."""
     several_names = len({file.name for file in files}) > 1
     references = []
