@@ -1,7 +1,7 @@
 """Neural adapter: runs torch, diffusers and PEFT models on the engine's scheduler, as batches of seeds on a GPU share.
 
 Nothing here is imported by ``import bandits``: it needs the extra ``neural``, see `bandits.text.installing`.
-Declarations and jobs (`experiment`, `trial_cells`, `trial_job`) do without torch until a job runs.
+Declarations and jobs (`experiment`, `trials.cells`, `trials.job`) do without torch until a job runs.
 """
 
 NOISE_VERSION = 2  # raised when the same seed and replication log other numbers: other draws, or their precision

@@ -74,7 +74,7 @@ class NumericalError(PlayError):
         t: Index of the schedule, or round.
         step: Number of the step, from 0.
         which: The first quantity that was not finite.
-        state: The last state that was, for diagnosis.
+        state: The last finite state, for diagnosis.
     """
 
     def __init__(

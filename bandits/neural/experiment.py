@@ -105,16 +105,16 @@ class NeuralExperiment:
 
     def __post_init__(self) -> None:
         """Check what was declared and bring it into its plain form; the declaration is frozen from then on."""
-        if unknown := [name for name in self.smoke if name not in _SMOKED and "." not in name]:
+        if unknown := [name for name in self.smoke if name not in _SMOKE_FIELDS and "." not in name]:
             raise BadParameter(
-                f"smoke may contain {', '.join(_SMOKED)} and parameters such as '*.steps'; got {unknown[0]!r}"
+                f"smoke may contain {', '.join(_SMOKE_FIELDS)} and parameters such as '*.steps'; got {unknown[0]!r}"
             )
         vars(self).update(
             common(self.name, self.replications, self.seed),
             trials=declared("trial", self.trials, self.name),
             keep=whole("keep", self.keep, 0, MAX_REPLICATIONS),
         )
-        for name in _CHOSEN:
+        for name in _MARKED_TRIAL_FIELDS:
             specs = getattr(self, name)
             vars(self)[name] = declared("trial", specs, self.name) if specs else ()
 
@@ -124,10 +124,10 @@ class NeuralExperiment:
 
     def smoked(self) -> NeuralExperiment:
         """Return the small version. By default it has at most 2 replications."""
-        fields = {name: value for name, value in self.smoke.items() if name in _SMOKED}
+        fields = {name: value for name, value in self.smoke.items() if name in _SMOKE_FIELDS}
         small = self.replace(**(fields or {"replications": min(2, self.replications)}))
         for target, value in self.smoke.items():
-            if target not in _SMOKED:
+            if target not in _SMOKE_FIELDS:
                 small = small.override(target, value)
         return small
 
@@ -154,16 +154,18 @@ class NeuralExperiment:
         """Replace each trial that the targets name by one trial for each row of values."""
         check_targets(rows[0], {"*", *(spec.name for spec in self.trials)}, "trial", "psld.steps=100")
         for parameter in (target[2:] for target in rows[0] if target.startswith("*.")):
-            self._need(parameter)
+            self._require_parameter(parameter)
 
         def changed(specs: Sequence[Spec]) -> list[Spec]:
             """Set the values. Trials that differed in these parameters alone become one."""
             new = expanded(specs, rows)
             return list({key_of({spec.name: spec.identity}): spec for spec in new}.values())
 
-        chosen: dict[str, Sequence[Spec]] = dict.fromkeys(_CHOSEN, ())  # a sweep leaves no single trial to mark
+        chosen: dict[str, Sequence[Spec]] = dict.fromkeys(
+            _MARKED_TRIAL_FIELDS, ()
+        )  # a sweep leaves no single trial to mark
         if len(rows) == 1:
-            chosen = {name: changed(getattr(self, name)) for name in _CHOSEN}
+            chosen = {name: changed(getattr(self, name)) for name in _MARKED_TRIAL_FIELDS}
         return self.replace(trials=changed(self.trials), **chosen)
 
     def on(self, model: str, weights: str) -> NeuralExperiment:
@@ -177,23 +179,23 @@ class NeuralExperiment:
         return self.placed(model=model, weights=weights)
 
     def takes(self, parameter: str) -> bool:
-        """Whether a trial has this parameter."""
+        """Return whether a trial has this parameter."""
         return any(spec.takes(parameter) for spec in self.trials)
 
-    def _need(self, parameter: str) -> None:
+    def _require_parameter(self, parameter: str) -> None:
         if not self.takes(parameter):
             raise BadParameter(f"no trial of this experiment has the parameter '{parameter}'")
 
     def placed(self, **places: str) -> NeuralExperiment:
         """Return a copy whose trials find their data or model elsewhere, as in ``placed(images="FOLDER")``.
 
-        Titles do not mention it: it is the same for all.
+        Titles do not mention the location, which is the same for all trials.
 
         Raises:
             BadParameter: No trial has such a parameter.
         """
         for name in places:
-            self._need(name)
+            self._require_parameter(name)
 
         def moved(spec: Spec) -> Spec:
             if not all(map(spec.takes, places)):
@@ -202,7 +204,7 @@ class NeuralExperiment:
 
         changes: dict[str, Any] = {}
         smoke = dict(self.smoke)
-        for name in ("trials", *_CHOSEN):
+        for name in ("trials", *_MARKED_TRIAL_FIELDS):
             changes[name] = [moved(spec) for spec in getattr(self, name)]
             if name in smoke:
                 smoke[name] = [moved(spec) for spec in smoke[name]]
@@ -218,21 +220,23 @@ class NeuralExperiment:
         """
         from .pipelines.pretrained import examine, location_of
 
-        if self.pretrained is None and (using := [spec for spec in self.trials if spec.takes("model")]):
-            if len({str(spec.parameters["model"]) for spec in using}) > 1:
+        if self.pretrained is None and (model_trials := [spec for spec in self.trials if spec.takes("model")]):
+            if len({str(spec.parameters["model"]) for spec in model_trials}) > 1:
                 raise BadParameter(f"'{self.name}' compares several models: --sweep '*.model=[A,B]' replaces them")
-            if TrialCell(using[0], 0, 1).attribute("where", {}).get("model") == "weights":
+            if TrialCell(model_trials[0], 0, 1).attribute("where", {}).get("model") == "weights":
                 weights = examine(model).digest
                 return self.on(location_of(model), weights)
             if (model.startswith(".") or Path(model).is_absolute()) and not Path(model).exists():
                 raise BadParameter(f"there is no model at '{model}': give a folder, or a name on the Hugging Face Hub")
             return self.placed(model=location_of(model))
+
         if self.pretrained is None:
-            having = [e.name for e in entries("experiment") if getattr(e.target, "pretrained", None) is not None]
+            supported = [e.name for e in entries("experiment") if getattr(e.target, "pretrained", None) is not None]
             raise BadParameter(
-                f"'{self.name}' has no trials for a pre-trained model: --model works with {', '.join(sorted(having))}, "
-                "and with trials that have the parameter 'model'"
+                f"'{self.name}' has no trials for a pre-trained model: --model works with "
+                f"{', '.join(sorted(supported))}, and with trials that have the parameter 'model'"
             )
+
         pipeline = examine(model)
         chosen = self.pretrained
         if pipeline.family == "pixels" and self.on_pixels is not None:
@@ -240,7 +244,7 @@ class NeuralExperiment:
         return chosen.on(location_of(model), pipeline.digest)
 
     def moved(self, *, model: str | None = None, **data: str) -> NeuralExperiment:
-        """Return a copy with new paths for the pipeline, and for images or text. They must hold the same.
+        """Return a copy with new paths for the pipeline, and for images or text. The content must be unchanged.
 
         Raises:
             BadParameter: No trial uses a pipeline, or such data.
@@ -251,14 +255,14 @@ class NeuralExperiment:
             return placed
         from .pipelines.pretrained import examine, location_of
 
-        used = next((str(s.parameters["weights"]) for s in self.trials if s.parameters.get("weights")), "")
-        if not used and (names := [s.parameters["model"] for s in self.trials if s.parameters.get("model")]):
+        digest = next((str(s.parameters["weights"]) for s in self.trials if s.parameters.get("weights")), "")
+        if not digest and (names := [s.parameters["model"] for s in self.trials if s.parameters.get("model")]):
             raise BadParameter(
                 f"the run knows its model only by the name '{names[0]}', and cannot tell whether '{model}' is the "
                 "same: leave out --model, or start a new run"
             )
-        examine(model, used)
-        return placed.on(location_of(model), used)
+        examine(model, digest)
+        return placed.on(location_of(model), digest)
 
     def options_for(self, declared: Mapping[str, Any]) -> dict[str, Any] | None:
         """Return the options of ``bandits run`` that repeat a declared experiment; None if there are none."""
@@ -273,6 +277,7 @@ class NeuralExperiment:
             if name == "model" and self.pretrained is not None:
                 candidates = [version for version in (self.pretrained, self.on_pixels) if version]
             candidates = [version.placed(**{name: used[name], digest: used[digest]}) for version in candidates]
+
         for full in candidates:
             for size, version in (("full", full), ("smoke", full.smoked())):
                 if alike(version.replace(**sizes).as_json()["trials"], declared["trials"]):
@@ -280,29 +285,30 @@ class NeuralExperiment:
         return None
 
     def plan(self, *, lenient: bool = False, workers: int = 1) -> tuple[list[TrialCell | TrainingCell], list[LeftOut]]:
-        """Build every trial once, as a check. Return the cells, and the trials left out: none, if it is not lenient.
+        """Build every trial once, as a check. Return the cells, and the trials that ``lenient`` has left out.
 
         This also runs the checks of each trial. Models that trials need come first, each once.
 
         Args:
-            lenient: Leave out what is wrong, with the error as the reason.
+            lenient: Leave out invalid trials, with the error as the reason.
             workers: Has no effect: a batch that does not fit into memory is halved.
 
         Raises:
             UsageError: A name or a parameter is wrong, or a trial is declared twice.
         """
         excused = (UsageError,) if lenient else ()
-        marked: dict[str, set[str]] = {name: set() for name in _CHOSEN}
+        marked: dict[str, set[str]] = {name: set() for name in _MARKED_TRIAL_FIELDS}
         for name, keys in marked.items():
             for spec in getattr(self, name):
                 with suppress(*excused):
                     keys.add(TrialCell(spec, self.seed, 1).key)
+
         cells: dict[str, TrialCell] = {}
         trainings: dict[str, TrainingCell] = {}
         left_out = []
         for spec in self.trials:
             try:
-                cell = self._checked(spec)
+                cell = self._build_checked_cell(spec)
                 trainings |= {training.key: training for training in cell.trainings}
             except excused as error:
                 left_out.append(LeftOut("", spec.label, str(error)))
@@ -313,7 +319,7 @@ class NeuralExperiment:
             cells[cell.key] = dataclasses.replace(cell, reference=reference, claimed=claimed)
         return [*trainings.values(), *cells.values()], left_out
 
-    def _checked(self, spec: Spec) -> TrialCell:
+    def _build_checked_cell(self, spec: Spec) -> TrialCell:
         built = spec.build()
         if not supports(built, SupportsRun):
             raise BadParameter(f"trial {spec.label} has no method run(batch)")
@@ -350,19 +356,23 @@ class NeuralExperiment:
         need_torch(f"experiment '{self.name}'")
         if any(isinstance(cell, TrainingCell) for cell in cells):
             need_packages(f"experiment '{self.name}', which trains models,", "safetensors")
+
         trials: list[Job] = []
-        most = 0.0
+        largest_share = 0.0
         for cell in cells:
             if isinstance(cell, TrialCell):
                 need_packages(f"trial '{cell.trial.name}'", *cell.libraries)
                 device = device_for(settings, cell.gpus)
                 share = 0.0 if device == "cpu" else settings.gpus_per_job or cell.gpus
                 kernels = DEFAULT_KERNELS if device == "cpu" else settings.kernels
-                most = max(most, share)
+                largest_share = max(largest_share, share)
                 requires = tuple(training.key for training in cell.trainings)
                 trials.append(TrialJob(cell, device, share, batch, requires, kernels=kernels))
-        where = "cuda" if most else "cpu"
-        trainings: list[Job] = [TrainingJob(cell, where, most) for cell in cells if isinstance(cell, TrainingCell)]
+
+        training_device = "cuda" if largest_share else "cpu"
+        trainings: list[Job] = [
+            TrainingJob(cell, training_device, largest_share) for cell in cells if isinstance(cell, TrainingCell)
+        ]
         return trainings + trials
 
     def as_json(self) -> dict[str, Any]:
@@ -376,18 +386,21 @@ class NeuralExperiment:
             "seed": self.seed,
             "keep": self.keep,
             "claim": self.claim,
-            **{name: [spec.as_json() for spec in getattr(self, name)] for name in _CHOSEN},
+            **{name: [spec.as_json() for spec in getattr(self, name)] for name in _MARKED_TRIAL_FIELDS},
         }
 
     @staticmethod
     def from_json(data: Mapping[str, Any]) -> NeuralExperiment:
         """Read the output of `as_json`."""
         fields: dict[str, Any] = {name: data[name] for name in ("name", "summary", "replications", "seed", "keep")}
-        only_known(data, (*fields, "kind", "trials", *_CHOSEN, "claim"), "the experiment")
-        for name in ("trials", *_CHOSEN):  # a run's file may lack the claim, and the trials that it is about
+        only_known(data, (*fields, "kind", "trials", *_MARKED_TRIAL_FIELDS, "claim"), "the experiment")
+        for name in (
+            "trials",
+            *_MARKED_TRIAL_FIELDS,
+        ):  # a run's file may lack the claim, and the trials that it is about
             fields[name] = [Spec.from_json("trial", spec) for spec in data.get(name, ())]
         return NeuralExperiment(**fields, claim=data.get("claim", ""))
 
 
-_CHOSEN = ("against", "about")  # some of the trials
-_SMOKED = ("replications", "trials", "seed", "keep", *_CHOSEN)
+_MARKED_TRIAL_FIELDS = ("against", "about")  # some of the trials
+_SMOKE_FIELDS = ("replications", "trials", "seed", "keep", *_MARKED_TRIAL_FIELDS)

@@ -36,35 +36,35 @@ class Noise:
     ) -> None:
         self.device = torch.device(device)
         self.dtype = dtype
-        words = [_word(part) for part in salt]
+        words = [_encode_salt(part) for part in salt]
         self._generators = [np.random.Generator(np.random.PCG64([seed, i, *words])) for i in samples]
 
     def __len__(self) -> int:
-        """Number of samples B."""
+        """Return the number of samples B."""
         return len(self._generators)
 
     def normal(self, *shape: int) -> Tensor:
-        """Standard normal draws, (B, *shape)."""
+        """Return standard normal draws, (B, *shape)."""
         return self._draw(np.random.Generator.standard_normal, shape)
 
     def uniform(self, *shape: int) -> Tensor:
-        """Draws from [0, 1), (B, *shape)."""
+        """Return uniform draws from [0, 1), (B, *shape)."""
         draws = self._draw(np.random.Generator.random, shape)
         return draws.clamp_(max=1 - torch.finfo(self.dtype).eps / 2)  # rounded, one in 2^25 would be 1
 
     def permutation(self, n: int) -> Tensor:
-        """A random order of 0 .. n-1 for each sample, int64 (B, n)."""
+        """Return a random order of 0 .. n-1 for each sample, int64 (B, n)."""
         orders = np.stack([generator.permutation(n) for generator in self._generators])
         return torch.from_numpy(orders).to(self.device)
 
     def seeds(self) -> list[int]:
-        """A seed for each sample, for what draws by itself, such as torch's own generator."""
+        """Return a seed for each sample, for code that draws by itself, such as torch's own generator."""
         return [int(generator.integers(2**63)) for generator in self._generators]
 
     def _draw(self, fill: Callable[..., object], shape: tuple[int, ...]) -> Tensor:
-        """Draw float64 by a method of the generators, and bring it to the device and the dtype, (B, *shape).
+        """Draw float64 by a method of the generators, and convert the draws to the device and the dtype, (B, *shape).
 
-        A GPU fetches it from locked memory while the host goes on, and rounds it: the host would wait for its own copy.
+        A GPU copies the draws asynchronously from pinned memory, and rounds them itself, so the host need not wait.
         """
         pinned = self.device.type == "cuda"
         draws = torch.empty((len(self), *shape), dtype=torch.float64, device="cpu", pin_memory=pinned)
@@ -73,7 +73,7 @@ class Noise:
         return draws.to(self.device, non_blocking=True).to(self.dtype)
 
 
-def _word(salt: int | str) -> int:
-    """A positive word of a seed: `numpy.random.SeedSequence` pads with zeros, so that a zero would change nothing."""
+def _encode_salt(salt: int | str) -> int:
+    """Encode a salt as a positive integer: `numpy.random.SeedSequence` pads with zeros, so 0 would have no effect."""
     number = zlib.crc32(salt.encode()) if isinstance(salt, str) else salt
     return 1 + number

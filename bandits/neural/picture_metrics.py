@@ -50,7 +50,7 @@ def judge_pictures(log: NeuralLog, judge: str) -> pd.DataFrame:
     """Compare the images of each trial with the real ones: one row per trial.
 
     Args:
-        log: Of a run whose trials kept images, and what they should look like.
+        log: Log of a run whose trials kept images and their ground truth.
         judge: "lpips"; or, for KID, "inception" or an image model of transformers, as a folder or a name in the local
             cache of the hub.
 
@@ -65,22 +65,26 @@ def judge_pictures(log: NeuralLog, judge: str) -> pd.DataFrame:
 
     need_torch("computing KID or LPIPS")
     if judge == "lpips":
-        compare = _lpips()
+        compare = _load_lpips()
     elif judge == "inception":
-        compare = _kid(_inception())
+        compare = _make_kid(_load_inception())
     else:
-        compare = _kid(_features_of(judge))
+        compare = _make_kid(_load_feature_model(judge))
+
     rows = []
     white = find_white_levels(map(log.kept, log.trials))
     for facts in log.trials:
         tensors = standardise_images(log.kept(facts), white)
-        made, real = (next((tensors[name] for name in names if name in tensors), {}) for names in (MADE, REAL))
-        both = sorted(made.keys() & real.keys())
-        if len(both) < FEWEST or made[both[0]].ndim != 3:
+        generated, real = (next((tensors[name] for name in names if name in tensors), {}) for names in (MADE, REAL))
+        paired = sorted(generated.keys() & real.keys())
+        if len(paired) < FEWEST or generated[paired[0]].ndim != 3:
             continue
-        interval = mean_interval(compare(*(np.stack([_levels(part[r]) for r in both]) for part in (made, real))))
+        interval = mean_interval(
+            compare(*(np.stack([_to_rgb_bytes(part[r]) for r in paired]) for part in (generated, real)))
+        )
         metric = "lpips" if judge == "lpips" else "kid"
-        rows.append((facts.trial, metric, float(interval.mean), float(interval.low), float(interval.high), len(both)))
+        rows.append((facts.trial, metric, float(interval.mean), float(interval.low), float(interval.high), len(paired)))
+
     if not rows:
         raise NotLogged(
             f"no trial of this run kept {FEWEST} images and their real counterparts: 'bandits run ... --keep 100' "
@@ -101,30 +105,30 @@ def kid_parts(x: FloatArray, y: FloatArray) -> FloatArray:
     pairs = kernel(x, x) + kernel(y, y) - crossed - crossed.T
     np.fill_diagonal(pairs, 0.0)
     total = pairs.sum()
-    without = (total - 2 * pairs.sum(1)) / ((n - 1) * (n - 2))
-    parts: FloatArray = total / (n - 1) - (n - 1) * without
+    leave_one_out = (total - 2 * pairs.sum(1)) / ((n - 1) * (n - 2))
+    parts: FloatArray = total / (n - 1) - (n - 1) * leave_one_out
     return parts
 
 
-def _kid(features: Callable[[Images], FloatArray]) -> Callable[[Images, Images], FloatArray]:
-    """Each image's part of KID. Real images are the same for many trials, and looked at once."""
-    known: dict[bytes, FloatArray] = {}
+def _make_kid(features: Callable[[Images], FloatArray]) -> Callable[[Images, Images], FloatArray]:
+    """Return a function that computes KID's pseudo-values. Features of real images, which trials share, are cached."""
+    real_features: dict[bytes, FloatArray] = {}
 
-    def seen(images: Images) -> FloatArray:
+    def extract_features(images: Images) -> FloatArray:
         parts = [features(images[first : first + AT_ONCE]) for first in range(0, len(images), AT_ONCE)]
         return np.concatenate(parts).astype(np.float64)
 
-    def compare(made: Images, real: Images) -> FloatArray:
+    def compare(generated: Images, real: Images) -> FloatArray:
         key = sha256(real.tobytes()).digest()
-        if key not in known:
-            known[key] = seen(real)
-        return kid_parts(seen(made), known[key])
+        if key not in real_features:
+            real_features[key] = extract_features(real)
+        return kid_parts(extract_features(generated), real_features[key])
 
     return compare
 
 
-def _features_of(model: str) -> Callable[[Images], FloatArray]:
-    """Features by an image model of transformers: what it has for the whole image."""
+def _load_feature_model(model: str) -> Callable[[Images], FloatArray]:
+    """Return a function that computes the pooled features of an image model of transformers."""
     import torch
 
     from .errors import AdapterError
@@ -147,9 +151,9 @@ def _features_of(model: str) -> Callable[[Images], FloatArray]:
     return features
 
 
-def _inception() -> Callable[[Images], FloatArray]:
-    """Features of the Inception network with which papers measure KID."""
-    weights = _weights_of("inception")
+def _load_inception() -> Callable[[Images], FloatArray]:
+    """Return a function that computes features of the Inception network with which papers measure KID."""
+    weights = _find_weights("inception")
     import torch
     from torchmetrics.image.fid import NoTrainInceptionV3
 
@@ -157,16 +161,16 @@ def _inception() -> Callable[[Images], FloatArray]:
     return lambda images: network(torch.from_numpy(images)).numpy()
 
 
-def _lpips() -> Callable[[Images, Images], FloatArray]:
-    """LPIPS of images and their counterparts, by AlexNet."""
-    _weights_of("lpips")
+def _load_lpips() -> Callable[[Images, Images], FloatArray]:
+    """Return a function that computes the LPIPS of images and their counterparts, by AlexNet."""
+    _find_weights("lpips")
     import torch
     from torch.nn.functional import interpolate
     from torchmetrics.functional.image import learned_perceptual_image_patch_similarity as lpips
 
-    def compare(made: Images, real: Images) -> FloatArray:
-        pairs = [torch.from_numpy(images).float() / 255 for images in (made, real)]
-        if made.shape[-1] < SMALLEST:
+    def compare(generated: Images, real: Images) -> FloatArray:
+        pairs = [torch.from_numpy(images).float() / 255 for images in (generated, real)]
+        if generated.shape[-1] < SMALLEST:
             pairs = [interpolate(images, SMALLEST) for images in pairs]
         distances: FloatArray = lpips(*pairs, net_type="alex", reduction="none", normalize=True).double().numpy()
         return distances
@@ -174,11 +178,11 @@ def _lpips() -> Callable[[Images, Images], FloatArray]:
     return compare
 
 
-def _weights_of(judge: str) -> Path:
-    """The weights of a usual network where torch keeps downloads. Nothing is downloaded.
+def _find_weights(judge: str) -> Path:
+    """Return the path of a standard network's weights in torch's download cache. Nothing is downloaded.
 
     Raises:
-        UsageError: They are not there, or a package is not installed.
+        UsageError: The weights are missing, or a package is not installed.
     """
     import torch
 
@@ -192,7 +196,7 @@ def _weights_of(judge: str) -> Path:
     return path
 
 
-def _levels(picture: NDArray[Any]) -> Images:
-    """An image (C, H, W) in [-1, 1] with three colours in 256 levels, as networks expect photographs."""
+def _to_rgb_bytes(picture: NDArray[Any]) -> Images:
+    """Convert an image (C, H, W) in [-1, 1] to 8-bit RGB, which the networks expect."""
     levels = np.clip(np.rint((picture + 1) * 127.5), 0, 255).astype(np.uint8)
     return np.broadcast_to(levels, (3, *levels.shape[1:]))

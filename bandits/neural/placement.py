@@ -20,10 +20,12 @@ def on_device(model: Any, device: torch.device) -> Any:
         return model if _is_placed(model, device) else model.to(device)
     if not isinstance(model, tuple | list | dict):
         return model
+
     members = model.items() if isinstance(model, dict) else enumerate(model)
     moved = {key: new for key, member in members if (new := on_device(member, device)) is not member}
     if not moved:  # modules move in place
         return model
+
     if isinstance(model, tuple):
         items = [moved.get(i, member) for i, member in enumerate(model)]
         return getattr(model, "_make", tuple)(items)  # a named tuple stays one
@@ -34,12 +36,13 @@ def on_device(model: Any, device: torch.device) -> Any:
 
 
 def _is_placed(model: Any, device: torch.device) -> bool:
-    """Whether a model, or an object that holds some, such as a pipeline of diffusers, must stay where it is."""
+    """Return whether a model, or an object that holds models, such as a diffusers pipeline, must stay where it is."""
     networks = [part for part in (model, *getattr(model, "__dict__", {}).values()) if isinstance(part, nn.Module)]
     modules = [module for network in networks for module in network.modules()]
     # accelerate leaves these marks, also below a wrapper such as PEFT's
     if any(getattr(part, "hf_device_map", None) or hasattr(part, "_hf_hook") for part in (model, *modules)):
         return True
+
     tensors = chain.from_iterable(chain(network.parameters(), network.buffers()) for network in networks)
     gpus = {tensor.device.index for tensor in tensors if tensor.is_cuda}
     if device.type != "cuda" or not gpus:

@@ -33,15 +33,15 @@ def states(device: torch.device) -> tuple[list[Tensor], str]:
 
 
 def put_back(generators: Sequence[Tensor], text: str | None) -> None:
-    """Go on from `states`, for the GPUs that there are. Generators that a checkpoint lacks stay as they are."""
+    """Restore the result of `states`, for the visible GPUs. Generators that a checkpoint lacks stay as they are."""
     for on_cpu in generators[:1]:
         torch.set_rng_state(on_cpu)
     for i, on_gpu in enumerate(generators[1 : 1 + torch.cuda.device_count()]):
         torch.cuda.set_rng_state(on_gpu, i)
     if text is not None:
-        (version, words, following), numpys = json.loads(text)
-        random.setstate((version, tuple(words), following))
-        np.random.set_state(tuple(numpys))  # noqa: NPY002 - trials may draw from it
+        (version, words, next_gaussian), numpy_state = json.loads(text)
+        random.setstate((version, tuple(words), next_gaussian))
+        np.random.set_state(tuple(numpy_state))  # noqa: NPY002 - trials may draw from it
 
 
 @contextmanager
@@ -52,7 +52,7 @@ def randomness_kept(device: torch.device, seed: int | None = None) -> Iterator[N
         device: The device on which the block draws.
         seed: A seed for all generators; None leaves them as they are.
     """
-    of_python, of_numpy = random.getstate(), np.random.get_state()  # noqa: NPY002 - trials may draw from it
+    python_state, numpy_state = random.getstate(), np.random.get_state()  # noqa: NPY002 - trials may draw from it
     gpus = range(torch.cuda.device_count()) if device.type == "cuda" else []  # a seed reaches all that are visible
     with torch.random.fork_rng(devices=gpus):
         try:
@@ -60,5 +60,5 @@ def randomness_kept(device: torch.device, seed: int | None = None) -> Iterator[N
                 seed_everything(seed)
             yield
         finally:
-            random.setstate(of_python)
-            np.random.set_state(of_numpy)  # noqa: NPY002 - trials may draw from it
+            random.setstate(python_state)
+            np.random.set_state(numpy_state)  # noqa: NPY002 - trials may draw from it

@@ -1,4 +1,4 @@
-"""Validation of the tensors and ranks that neural methods get; `bandits.checks` has that of plain parameters.
+"""Validation of the tensors and ranks that neural methods get; `bandits.checks` validates plain parameters.
 
 Each error is one line that names the argument, and comes before any work is done. Nothing here imports torch.
 """
@@ -18,7 +18,7 @@ def rank(value: int, n_in: int, n_out: int, *, field: str = "rank") -> None:
     """Refuse the rank of an adapter that its layer cannot have.
 
     Raises:
-        AdapterError: Below 1, or above the smaller side of a layer with n_in inputs and n_out outputs.
+        AdapterError: The rank is below 1, or above the smaller side of a layer with n_in inputs and n_out outputs.
     """
     if not is_whole(value) or not 1 <= value <= min(n_in, n_out):
         most = min(n_in, n_out)
@@ -31,7 +31,7 @@ def finite(field: str, values: Tensor) -> None:
     """Refuse NaN and infinity in data, and point at the first.
 
     Raises:
-        RangeError: With the index of the first bad entry.
+        RangeError: An entry is not finite; the message has its index.
     """
     bad = ~values.isfinite()
     if bool(bad.any()):
@@ -43,7 +43,7 @@ def same_batch(**fields: Tensor) -> None:
     """Refuse tensors whose first axes differ.
 
     Raises:
-        ShapeError: With all the shapes.
+        ShapeError: The first axes differ; the message lists all shapes.
     """
     if len({values.shape[0] for values in fields.values()}) > 1:
         shapes = ", ".join(f"{name} {tuple(values.shape)}" for name, values in fields.items())

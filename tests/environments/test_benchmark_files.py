@@ -14,7 +14,7 @@ from bandits.applications.serving.scales import make_rescaler
 from bandits.errors import BadParameter
 from bandits.io.tables.files import read_log_table, read_sparse_table, read_table
 from bandits.io.tables.frames import digest_of
-from bandits.runs.declarations import _versions
+from bandits.runs.declarations import _list_candidate_versions
 
 NUMBERS = tuple(str(k) for k in range(1, 13))
 NUMBERED = {
@@ -235,9 +235,9 @@ def test_identifiers_are_features_only_in_stored_runs_of_their_time(name, roles)
     text = "id,x,y\n" + "".join(f"{i},{i * 7 % 5},{i % 2}\n" for i in range(30))
     new = environment(name, data=saved(text), **roles)
     declared = new.with_parameters(digest=digest_of(text.encode()))
-    stored = _versions(declared, "0.3.0")[0]
+    stored = _list_candidate_versions(declared, "0.3.0")[0]
     assert stored.identity == declared.identity != new.identity
-    assert _versions(declared, "0.4.0")[0] == declared
+    assert _list_candidate_versions(declared, "0.4.0")[0] == declared
 
     def features(spec):
         world = spec.build(Streams(0, 2))

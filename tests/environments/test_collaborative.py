@@ -21,7 +21,7 @@ from bandits import Streams, agent, environment, load, simulate
 from bandits.agents import GosineContextUnaware
 from bandits.errors import BadParameter, UnsupportedProblem
 from bandits.network import Design
-from bandits.runs.declarations import _versions
+from bandits.runs.declarations import _list_candidate_versions
 from bandits.simulation.cell import Cell
 
 HORIZON, SOONER = 64_000, 27_000
@@ -462,5 +462,5 @@ def test_a_cell_has_a_new_key_only_where_the_versions_differ(spec, differs):
 
 @pytest.mark.parametrize(("release", "version"), [("0.2.0", 0), ("0.3.0", 0), ("0.4.0", 1)])
 def test_the_release_of_a_run_decides_between_versions_with_one_key(release, version):
-    candidates = _versions(RANDOM_GRAPH, release)
+    candidates = _list_candidate_versions(RANDOM_GRAPH, release)
     assert next(spec.version for spec in candidates if spec.version is not None) == version

@@ -49,7 +49,7 @@ class Steps(TrainerCallback):
 @pytest.fixture
 def steps(own_cache, monkeypatch):
     """Registers the trial ``tuned``, and returns its `Steps`."""
-    monkeypatch.setattr(TrialJob, "_twice", lambda *_: [])
+    monkeypatch.setattr(TrialJob, "_check_repeatable", lambda *_: [])
     steps = Steps()
 
     @register_trial("tuned")

@@ -32,7 +32,7 @@ GPU = torch.device("cuda:0")
 @pytest.fixture
 def job_of(own_cache, monkeypatch):
     """Makes the job of a trial from its function ``run(batch)``. Each batch runs once, as a slow one does."""
-    monkeypatch.setattr(TrialJob, "_twice", lambda *_: [])
+    monkeypatch.setattr(TrialJob, "_check_repeatable", lambda *_: [])
     monkeypatch.setattr(devices, "_indeterminate", set())
 
     def make(function, gpus=1.0):

@@ -19,7 +19,7 @@ MOST_BYTES = 2 * 10**9  # of the files of a task: a page of Parquet holds less t
 
 
 def rows_of(batches: list[Batch]) -> pa.Table:
-    """Long table, one row per (replication, step, metric)."""
+    """Build a long table with one row per (replication, step, metric)."""
     tables = []
     for batch in batches:
         if not batch.rows:
@@ -47,8 +47,8 @@ _TENSORS = pa.schema(
 )
 
 
-def tensors_of(batches: list[Batch], keep: int) -> pa.Table | None:
-    """One row per (replication, tensor) of the replications below ``keep``, and per file of any replication."""
+def build_tensor_table(batches: list[Batch], keep: int) -> pa.Table | None:
+    """Build a table with a row per tensor of each replication below ``keep``, and per file of any replication."""
     rows: list[dict[str, Any]] = []
     for batch in batches:
         for i, replication in enumerate(batch.replications):
@@ -59,21 +59,22 @@ def tensors_of(batches: list[Batch], keep: int) -> pa.Table | None:
                 words = batch.words[name][i] if name in batch.words else None
                 row = {"replication": replication, "name": name, "shape": values.shape, "values": values.ravel()}
                 rows.append(row | {"words": words})
+
     files = [
         {"replication": batch.replications[0], "name": name, "file": path.read_bytes()}
         for batch in batches
-        for name, path in _files(batch).items()
+        for name, path in _list_files(batch).items()
     ]
     schema = _TENSORS.append(pa.field("file", pa.large_binary())) if files else _TENSORS
     return pa.Table.from_pylist(rows + files, schema=schema) if rows or files else None
 
 
 def set_large_folders_aside(batches: list[Batch]) -> list[str]:
-    """Rename the folders whose files the table of these batches cannot hold, so that they stay. Return warnings."""
+    """Rename the folders that are too large for the table, so that they are not deleted. Return a warning for each."""
     room = MOST_BYTES
     warnings = []
     for batch in batches:
-        size = sum(path.stat().st_size for path in _files(batch).values())
+        size = sum(path.stat().st_size for path in _list_files(batch).values())
         if batch.scratch is not None and size > room:
             aside = batch.scratch.rename(f"{batch.scratch}-kept")
             warnings.append(
@@ -85,8 +86,8 @@ def set_large_folders_aside(batches: list[Batch]) -> list[str]:
     return warnings
 
 
-def _files(batch: Batch) -> dict[str, Path]:
-    """The files that a batch of one replication wrote into its folder, by relative path; none if it was stopped."""
+def _list_files(batch: Batch) -> dict[str, Path]:
+    """Return the files in a batch's folder, by relative path; empty if the batch was stopped."""
     if (root := batch.scratch) is None or batch.stopped:
         return {}
     return {path.relative_to(root).as_posix(): path for path in sorted(root.rglob("*")) if path.is_file()}

@@ -31,17 +31,18 @@ _CELLS = pa.schema(
 
 
 def describe(cells: Sequence[TrialCell | TrainingCell]) -> tuple[list[dict[str, Any]], pa.Schema]:
-    """Rows of cells.parquet and its schema."""
-    return [_row(cell) for cell in cells], _CELLS
+    """Return the rows of cells.parquet and its schema."""
+    return [_build_row(cell) for cell in cells], _CELLS
 
 
-def _row(cell: TrialCell | TrainingCell) -> dict[str, Any]:
+def _build_row(cell: TrialCell | TrainingCell) -> dict[str, Any]:
     common = {"cell": cell.key, "trial": cell.label, "replications": cell.replications, "seed": str(cell.seed)}
     if isinstance(cell, TrialCell):
         properties = properties_of(cell.trial) | {"reference": cell.reference, "claimed": cell.claimed}
         parameters = json.dumps(cell.trial.declared)
         return common | {"kind": "trial", "trial_name": cell.trial.name, "parameters": parameters} | properties
+
     training = cell.training
     parameters = json.dumps(training.parameters)
-    own = {"kind": "training", "trial_name": training.recipe, "parameters": parameters}
-    return common | own | {name: [] for name in LISTS} | dict.fromkeys(("control", "reference", "claimed"), False)
+    specific = {"kind": "training", "trial_name": training.recipe, "parameters": parameters}
+    return common | specific | {name: [] for name in LISTS} | dict.fromkeys(("control", "reference", "claimed"), False)

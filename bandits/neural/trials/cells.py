@@ -84,7 +84,7 @@ class TrainingCell:
 
     @property
     def requires(self) -> tuple[str, ...]:
-        """Keys of the trainings that its data come from."""
+        """Keys of the trainings that produce this training's data."""
         recipe, seed = self.training.recipe, self.training.seed
         needed = lookup("recipe", recipe).target.needs(changed(recipe, self.training.settings))
         return tuple(TrainingCell(Training(name, seed, settings)).key for name, settings in needed)
@@ -96,7 +96,7 @@ class TrainingCell:
 
     @cached_property
     def key(self) -> str:
-        """Hash of what the cell is."""
+        """Hash of the cell's declaration."""
         return key_of({"training": self.training.recipe, "parameters": self.training.parameters})
 
 
@@ -128,7 +128,7 @@ class TrialCell:
 
     @cached_property
     def key(self) -> str:
-        """Hash of what the cell is: a letter and 15 hexadecimal digits."""
+        """Hash of the cell's declaration: a letter and 15 hexadecimal digits."""
         name, parameters, *version = self.trial.identity
         for location, content in self.attribute("where", {}).items():
             if parameters.get(content):
@@ -145,7 +145,7 @@ class TrialCell:
         """The models that the trial needs.
 
         Raises:
-            UsageError: Its ``needs`` fails, or returns no trainings, or an unknown recipe or setting.
+            UsageError: The trial's ``needs`` fails, or returns no trainings, or an unknown recipe or setting.
         """
         built = self.trial.build()
         if not supports(built, SupportsNeeds):
@@ -172,11 +172,13 @@ class TrialCell:
         return getattr(lookup("trial", self.trial.name).target, name, default)
 
 
-_OWN = ("items", "networks", "control")
+_SCALAR_PROPERTIES = ("items", "networks", "control")
 
 
 def properties_of(trial: Spec) -> dict[str, Any]:
-    """Everything that the class of a trial declares, with "control"; "items" and "networks" where it says so.
+    """Return the validated properties of a trial.
+
+    "control" is always present; "items" and "networks" only if the class declares them.
 
     Raises:
         BadParameter: An attribute has the wrong type, or names an unknown parameter.
@@ -185,10 +187,11 @@ def properties_of(trial: Spec) -> dict[str, Any]:
     where = f"the class of trial '{trial.name}':"
     built = trial.build()
     try:
-        own = {name: getattr(built, name) for name in (*LISTS, *_OWN) if hasattr(target, name)}
+        declared = {name: getattr(built, name) for name in (*LISTS, *_SCALAR_PROPERTIES) if hasattr(target, name)}
     except Exception as error:
         raise BadParameter(f"{where} reading one of its attributes raised an error: {in_one_line(error)}") from error
-    lists: dict[str, Any] = {name: _names(where, name, own.pop(name, ())) for name in LISTS}
+
+    lists: dict[str, Any] = {name: _check_names(where, name, declared.pop(name, ())) for name in LISTS}
     for name in ("pooled", "task"):
         if unknown := [parameter for parameter in lists[name] if parameter not in trial.parameters]:
             hint = did_you_mean(unknown[0], trial.parameters)
@@ -196,14 +199,15 @@ def properties_of(trial: Spec) -> dict[str, Any]:
     for first, second in (("pooled", "task"), ("larger_is_better", "smaller_is_better"), ("counts", "headline")):
         if both := set(lists[first]) & set(lists[second]):
             raise BadParameter(f"{where} '{min(both)}' is in both {first} and {second}: remove it from one of them")
+
     for name in ("items", "networks"):
-        if own.get(name) is not None:
-            checks.count(f"{where} {name}", own[name], 1)
-    checks.yes_or_no(f"{where} control", own.setdefault("control", False))
-    return lists | own
+        if declared.get(name) is not None:
+            checks.count(f"{where} {name}", declared[name], 1)
+    checks.yes_or_no(f"{where} control", declared.setdefault("control", False))
+    return lists | declared
 
 
-def _names(where: str, field: str, names: Any) -> list[str]:
+def _check_names(where: str, field: str, names: Any) -> list[str]:
     if not isinstance(names, list | tuple) or not all(isinstance(name, str) for name in names):
         raise BadParameter(f"{where} {field} must be a tuple of names, such as ('seed',), got {names!r:.60}")
     return list(names)

@@ -1,6 +1,6 @@
 """Checkpoints inside a trial: if its process is killed, a batch resumes from the last one.
 
-They lie in the folder of caches, `bandits.io.store.cache.cache_folder`, until their batch is finished. A batch
+Checkpoints stay in the cache folder, `bandits.io.store.cache.cache_folder`, until their batch is finished. A batch
 finds only what the same trial, with the same code and data, left on the same kind of device with the same torch.
 """
 
@@ -33,9 +33,9 @@ from ..randomness import put_back, states
 from .cells import TrialCell
 from .early_stopping import Until
 
-EVERY_S = 10.0  # no checkpoint is written sooner after another
-_SHARE = 0.05  # of the time that checkpoints may take
-_STALE_S = 30 * 86_400.0  # one that nobody came back for is removed
+EVERY_S = 10.0  # least time between two checkpoints
+_MAX_TIME_SHARE = 0.05  # of the time that checkpoints may take
+_STALE_S = 30 * 86_400.0  # age at which an abandoned checkpoint is removed
 
 
 class Checkpoint:
@@ -44,13 +44,13 @@ class Checkpoint:
     Args:
         cell: The trial's cell.
         first: First replication of the batch.
-        size: Number of its replications.
+        size: Number of replications.
         device: The torch device.
         until: When the batch is stopped; a checkpoint from beyond that, which another search has left, is ignored.
         kernels: The choice of kernels on a GPU.
 
     Attributes:
-        folder: A folder for the checkpoints that a library writes itself. It is removed with this one.
+        folder: A folder for the checkpoints that a library writes itself. The folder is removed with the checkpoint.
     """
 
     def __init__(
@@ -67,15 +67,16 @@ class Checkpoint:
         name = hashlib.sha256(repr(identity).encode()).hexdigest()[:16]
         self._path = cache_folder() / "trials" / f"{cell.key}-{name}.checkpoint"
         self.folder = self._path.with_suffix(".files")
+
         self._device = device
-        self._next = 0.0
-        self._tried = False
+        self._due_at = 0.0
+        self._is_read_back = False
         self._until = until
 
     @property
     def due(self) -> bool:
-        """Whether it is time for another one."""
-        return time.monotonic() >= self._next
+        """Whether it is time for another checkpoint."""
+        return time.monotonic() >= self._due_at
 
     def save(self, state: dict[str, Any], files: str = "") -> None:
         """Write plain data and tensors, with the state of the global generators; warn if writing fails.
@@ -85,33 +86,41 @@ class Checkpoint:
             files: The name of something in `folder` without which the checkpoint is void.
 
         Raises:
-            BadParameter: There is something else in it.
+            BadParameter: The state holds other types.
         """
         begun = time.monotonic()
-        generators, others = states(self._device)
+        generators, other_generators = states(self._device)
         devices = [tensor.get_device() for tensor in tensors_in(state)]
-        state = state | {"generators": generators, "other_generators": others, "devices": devices, "files": files}
+        state = state | {
+            "generators": generators,
+            "other_generators": other_generators,
+            "devices": devices,
+            "files": files,
+        }
         if recorder := get_recorder():
             state["inputs"] = [list(entry) for entry in recorder.list_inputs()]
             state["all_inputs"] = [list(entry) for entry in recorder.list_inputs(of_all_code=True)]
-        written = io.BytesIO()
+
+        buffer = io.BytesIO()
         try:
-            torch.save(state, written)
-            if not self._tried:  # what cannot be read back should be known before it is needed
-                _read(io.BytesIO(written.getvalue()))
+            torch.save(state, buffer)
+            if not self._is_read_back:  # what cannot be read back should be known before it is needed
+                _read(io.BytesIO(buffer.getvalue()))
         except Exception as error:
             raise BadParameter(
                 "a checkpoint can hold only tensors, numbers, text, and lists and dicts of these, such as what "
                 f"state_dict() returns: {in_one_line(error, 120)}"
             ) from error
-        self._tried = True
+        self._is_read_back = True
+
         try:
             self._path.parent.mkdir(parents=True, exist_ok=True)
-            write_whole(self._path, written.getvalue())
+            write_whole(self._path, buffer.getvalue())
         except OSError as error:
             warnings.warn(f"no checkpoint was written to {self._path.parent}: {error.strerror}", stacklevel=3)
+
         now = time.monotonic()
-        self._next = now + max(EVERY_S, (now - begun) / _SHARE)
+        self._due_at = now + max(EVERY_S, (now - begun) / _MAX_TIME_SHARE)
 
     def load(self) -> dict[str, Any] | None:
         """Return the last checkpoint, and restore the global generators; None if there is none.
@@ -120,6 +129,7 @@ class Checkpoint:
         """
         if not self._path.is_file():
             return None
+
         state: dict[str, Any] = _read(self._path)
         if self._until is not None and any(self._until.is_reached(*row) for row in state["rows"]):
             return None
@@ -139,24 +149,24 @@ class Checkpoint:
         return state
 
     def remove(self) -> None:
-        """Remove this checkpoint and abandoned ones."""
+        """Remove this checkpoint and any abandoned checkpoints."""
         _remove(self._path)
         _remove(self.folder)
-        for other in _all_files():
-            with suppress(OSError):  # another process may be as quick
+        for other in _list_checkpoints():
+            with suppress(OSError):  # another process may have removed it
                 if time.time() - other.stat().st_mtime > _STALE_S:
                     _remove(other)
 
 
 def remove_checkpoints(keys: Collection[str]) -> None:
     """Remove the checkpoints that these cells have on this machine."""
-    for path in _all_files():
+    for path in _list_checkpoints():
         if path.name.partition("-")[0] in keys:
             _remove(path)
 
 
-def _all_files() -> list[Path]:
-    """The checkpoints on this machine, and their folders."""
+def _list_checkpoints() -> list[Path]:
+    """Return the checkpoints on this machine, and their folders."""
     try:
         return [path for path in (cache_folder() / "trials").iterdir() if path.suffix in (".checkpoint", ".files")]
     except OSError:
@@ -176,7 +186,10 @@ def _read(file: Path | io.BytesIO) -> Any:
 
 
 def _code(cell: TrialCell) -> str:
-    """The file that defines the trial, and plug-ins with what they import; or all code that is not the package's."""
+    """Return a text that identifies the trial's code.
+
+    Its file, and the hashes of the plug-ins. For a trial without a file, return the hash of all user code.
+    """
     target = lookup("trial", cell.trial.name).target
     try:
         return Path(inspect.getfile(target)).read_text(encoding="utf-8") + "".join(

@@ -9,7 +9,7 @@ import numpy as np
 
 
 class Stopped(BaseException):
-    """Ends a trial early. It is no `Exception`, which the trial might catch."""
+    """Ends a trial early. This is not an `Exception`, which the trial might catch."""
 
 
 @dataclass(frozen=True)
@@ -18,14 +18,14 @@ class Until:
 
     Attributes:
         metric: The metric that is watched. After step 0, a value that is NaN or infinite stops the trial.
-        step: The first value at or after this step stops it; None lets it run to its end.
+        step: The first value at or after this step stops the trial; None lets it run to its end.
     """
 
     metric: str
     step: int | None = None
 
     def is_reached(self, step: int, metric: str, values: Any) -> bool:
-        """Whether these logged values stop the trial."""
+        """Return whether these logged values stop the trial."""
         if metric != self.metric:
             return False
         return (self.step is not None and step >= self.step) or (step > 0 and not np.isfinite(np.asarray(values)).all())

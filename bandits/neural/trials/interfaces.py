@@ -1,6 +1,6 @@
 """The methods of a trial as typed protocols, for `supports`. `Trial` describes them for users.
 
-`SupportsNeeds` stands beside `Training`, in `trial_cells`.
+`SupportsNeeds` stands beside `Training`, in `cells`.
 """
 
 from __future__ import annotations
@@ -25,4 +25,4 @@ class SupportsCheck(Protocol):
 
     @abstractmethod
     def check(self) -> None:
-        """Raise a `UsageError` if it is missing."""
+        """Raise a `UsageError` if the dependency is missing."""

@@ -23,13 +23,13 @@ import pyarrow.compute as pc
 from ...errors import BanditsError, PlayError, in_one_line
 from ...io.store.parts import encode, facts_of
 from ...scheduler.calls import collected_warnings
-from ...scheduler.gpu_state import garbage_freed, memory_remedy
+from ...scheduler.gpu_state import garbage_freed, suggest_memory_remedy
 from ...scheduler.gpus import DEFAULT_KERNELS, Kernels
 from ...scheduler.jobs import Estimate, Output, Replayed
 from ...scheduler.replay import compare_rows
 from ...simulation.definitions import SpecifiedJob
 from ..devices import computing, describe, deterministic, torch_device
-from .batch_tables import rows_of, set_large_folders_aside, tensors_of
+from .batch_tables import build_tensor_table, rows_of, set_large_folders_aside
 from .cells import TrialCell
 from .early_stopping import Stopped, Until
 from .listeners import Listeners
@@ -103,36 +103,38 @@ class TrialJob(SpecifiedJob):
         """Time one batch of the trial's pilot, and scale it up."""
         seconds = None
         with suppress(Exception, SystemExit):  # the GPUs are in the cluster, or the trial breaks: the run says how
-            seconds = self._seconds()
+            seconds = self._time_pilot()
         if self.device == "cuda":  # this process may be the driver, and the memory that of its workers
             _free_memory()
         known = seconds is not None
         return Estimate(seconds or _GUESS_S, rows=256, chunk=self.at_once, grain=self.at_once, measured=known)
 
-    def _seconds(self) -> float | None:
-        """Seconds per replication; None for a trial without a pilot."""
+    def _time_pilot(self) -> float | None:
+        """Return the seconds per replication; None for a trial without a pilot."""
         pilot = self.cell.attribute("pilot", None)
         if not pilot:
             return None
+
         full = self.cell.trial.parameters
-        less = {name: min(value, full[name]) for name, value in pilot.items()}
-        ratio = float(np.prod([full[name] / value for name, value in less.items()]))
-        small = replace(self, cell=replace(self.cell, trial=self.cell.trial.with_parameters(**less), keep=0))
+        reduced = {name: min(value, full[name]) for name, value in pilot.items()}
+        ratio = float(np.prod([full[name] / value for name, value in reduced.items()]))
+        pilot_job = replace(self, cell=replace(self.cell, trial=self.cell.trial.with_parameters(**reduced), keep=0))
+
         size = min(self.at_once, self.replications)
-        small._run([(0, 1)])  # loads models and compiles
+        pilot_job._run([(0, 1)])  # loads models and compiles
         start = time.perf_counter()
-        small._run([(0, size)])
+        pilot_job._run([(0, size)])
         return max(time.perf_counter() - start, 1e-6) * ratio / size
 
     def rehearse(self, cold: bool) -> Estimate:
-        """Time a real batch, and weigh its log.
+        """Time a real batch, and measure the size of its log.
 
         Args:
-            cold: This process has not run such a trial yet. If there is a second batch, that is timed, and what the
-                first one took more is for loading.
+            cold: Whether this process has not run such a trial yet. If so, a second batch is timed, if there is one,
+                and the extra time of the first batch counts as loading.
 
         Raises:
-            PlayError: With the replications.
+            PlayError: The trial failed; the message names the replications.
         """
         start = time.perf_counter()
         self.prepare()
@@ -146,15 +148,18 @@ class TrialJob(SpecifiedJob):
             outputs.append(self._run([(first, size)]))
             times.append(time.perf_counter())
         seconds = times[-1] - times[-2]
-        kept = outputs[0].tensors
+
+        tensors = outputs[0].tensors
         batches = -(-self.replications // size)
-        written = len(encode(outputs[0].rows)) - len(encode(outputs[0].rows.slice(0, 1)))
-        files = 0  # bytes of every batch
-        once = 0  # bytes of the tensors, which only the first replications keep
-        if kept is not None:
-            if "file" in kept.column_names and (files := kept["file"].nbytes):
-                kept = kept.drop_columns(["file"])
-            once = len(encode(kept))
+        row_bytes = len(encode(outputs[0].rows)) - len(encode(outputs[0].rows.slice(0, 1)))
+        file_bytes = 0  # bytes of every batch
+        tensor_bytes = 0  # bytes of the tensors, which only the first replications keep
+        if tensors is not None:
+            file_bytes = tensors["file"].nbytes if "file" in tensors.column_names else 0
+            if file_bytes:
+                tensors = tensors.drop_columns(["file"])
+            tensor_bytes = len(encode(tensors))
+
         return Estimate(
             seconds=seconds / size,
             rows=256,
@@ -162,7 +167,7 @@ class TrialJob(SpecifiedJob):
             grain=self.at_once,
             measured=bool(self.cell.attribute("pilot", None)),  # in the run
             warm_up=max(0.0, times[1] - start - seconds),
-            size=((written + files) * batches + once) / self.replications,
+            size=((row_bytes + file_bytes) * batches + tensor_bytes) / self.replications,
         )
 
     def run(self, first: int, count: int) -> Output:
@@ -172,12 +177,12 @@ class TrialJob(SpecifiedJob):
             Rows sorted by (replication, step, metric), tensors kept, and as facts: device, torch, batches and notes.
 
         Raises:
-            PlayError: With the replications.
+            PlayError: The trial failed; the message names the replications.
         """
-        return self._run(_grid(first, first + count, self.at_once), live=True)
+        return self._run(_split_at_multiples(first, first + count, self.at_once), live=True)
 
     def _run(self, ranges: Iterable[tuple[int, int]], *, live: bool = False) -> Output:
-        """Run batches, given as (first, size); live ones write checkpoints and call listeners."""
+        """Run batches, given as (first, size); live batches write checkpoints and call listeners."""
         import torch
 
         device = torch_device(self.device)
@@ -188,9 +193,10 @@ class TrialJob(SpecifiedJob):
             with collected_warnings() as warned:
                 for start, size in ranges:
                     begun = time.perf_counter()
-                    batches += self._halving(start, size, notes, listeners)
+                    batches += self._run_within_memory(start, size, notes, listeners)
                     if live and time.perf_counter() - begun < _QUICK_S:
-                        notes += self._twice(batches[-1])
+                        notes += self._check_repeatable(batches[-1])
+
             left_out = set_large_folders_aside(batches) if live else []
             notes += [f"{self.label}: {line}" for line in (*warned, *left_out)]
             facts: dict[str, Any] = {
@@ -201,51 +207,58 @@ class TrialJob(SpecifiedJob):
                 "notes": notes,
                 **self.kernels.as_facts(),
             }
+
         if self.cell.libraries:
             facts["libraries"] = {name: metadata.version(name) for name in self.cell.libraries}
         if resumed := min((batch.resumed_step for batch in batches), default=0):
             facts["resumed"] = resumed
         if self.until is not None and any(batch.stopped for batch in batches):
             facts["stopped"] = asdict(self.until)
-        return Output(rows_of(batches), tensors_of(batches, self.cell.keep), facts)
+        return Output(rows_of(batches), build_tensor_table(batches, self.cell.keep), facts)
 
     def replay(self, logged: pa.Table, replication: int, beside: int = 0) -> Replayed:
         """Run the batch that holds a replication again, and compare its rows.
 
-        To the bit on the same device with the same torch and libraries of the trial; within `TOLERANCE` elsewhere, and
-        if determinism was off. It takes the kernels that the run took.
+        Rows must match to the bit on the same device with the same torch and libraries of the trial; within `TOLERANCE`
+        elsewhere, and if determinism was off. The replay uses the run's kernels.
         """
-        then = facts_of(logged)
-        until = Until(**then["stopped"]) if "stopped" in then else None
-        kernels = Kernels.from_facts(then)
+        recorded = facts_of(logged)
+        until = Until(**recorded["stopped"]) if "stopped" in recorded else None
+        kernels = Kernels.from_facts(recorded)
         job = replace(self, until=until, kernels=kernels)
-        now = job._run([(first, size) for first, size in then["batches"] if first <= replication < first + size])
-        used = _by_digest(then["weights"])
-        here = _by_digest(now.facts["weights"])
-        if not here.keys() <= used.keys():  # other batches may have used more
-            lacking = ", ".join(sorted(used[digest] for digest in used.keys() - here.keys()))
+        output = job._run([(first, size) for first, size in recorded["batches"] if first <= replication < first + size])
+
+        recorded_weights = _index_by_digest(recorded["weights"])
+        current_weights = _index_by_digest(output.facts["weights"])
+        if not current_weights.keys() <= recorded_weights.keys():  # other batches may have used more
+            lacking = ", ".join(
+                sorted(recorded_weights[digest] for digest in recorded_weights.keys() - current_weights.keys())
+            )
             return Replayed(False, why=f"the weights here differ from those of the run ({lacking})")
-        same_setup = all(now.facts.get(name) == then.get(name) for name in ("device", "torch", "libraries"))
-        mine = pc.equal(now.rows["replication"], replication)
+
+        same_setup = all(output.facts.get(name) == recorded.get(name) for name in ("device", "torch", "libraries"))
+        is_wanted = pc.equal(output.rows["replication"], replication)
         rows = logged.filter(pc.equal(logged["replication"], replication)).replace_schema_metadata(None)
         tolerance = 0.0 if same_setup and kernels.determinism != "off" else TOLERANCE
-        replayed = compare_rows(rows, now.rows.filter(mine), tolerance)
+        replayed = compare_rows(rows, output.rows.filter(is_wanted), tolerance)
         if not replayed.same and kernels.determinism == "off":
             return replace(replayed, why="the run had --determinism off")
         if not replayed.same and kernels.tf32 and not same_setup:
             return replace(replayed, why="the run had --tf32, whose rounding depends on the device")
         return replayed
 
-    def _twice(self, done: Batch) -> list[str]:
+    def _check_repeatable(self, done: Batch) -> list[str]:
         """Run a quick batch of a user's trial again, and say what `replay` would find to differ."""
         name = self.cell.trial.name
         if self.built_in or name in _repeated or self.kernels.determinism == "off":
             return []
         _repeated.add(name)
+
         try:
-            again = self._batch(done.replications[0], done.size, None)
+            again = self._run_batch(done.replications[0], done.size, None)
         except (PlayError, RuntimeError, MemoryError) as error:
             return [f"{name} cannot be run twice, as 'bandits verify' does: {in_one_line(error, 200)}"]
+
         logged, repeated = ({(step, metric): v.tobytes() for step, metric, v in run.rows} for run in (done, again))
         differing = sorted({metric for step, metric in logged if logged[step, metric] != repeated.get((step, metric))})
         if not differing:
@@ -255,8 +268,10 @@ class TrialJob(SpecifiedJob):
             "numbers from batch.noise, or seed your generators with batch.torch_seeds"
         ]
 
-    def _halving(self, first: int, size: int, notes: list[str], listeners: Listeners | None) -> Iterator[Batch]:
-        """Run a batch; if it does not fit into memory, first without the models of others, and then in halves."""
+    def _run_within_memory(
+        self, first: int, size: int, notes: list[str], listeners: Listeners | None
+    ) -> Iterator[Batch]:
+        """Run a batch. If memory runs out, first drop the cached models, and then halve the batch."""
         from .model_cache import holds_models
 
         job = f"{self.key} {self.device}"
@@ -264,21 +279,22 @@ class TrialJob(SpecifiedJob):
         emptied = False
         while first < stop:
             size = min(_fits.get(job, size), stop - first)
-            crowded = not emptied and holds_models()
+            can_free_models = not emptied and holds_models()
             try:
-                batch = self._batch(first, size, listeners)
+                batch = self._run_batch(first, size, listeners)
             except (RuntimeError, MemoryError) as error:
-                if not _out_of_memory(error):
+                if not _is_out_of_memory(error):
                     raise
-                if size == 1 and not crowded:
-                    why = in_one_line(error, 120) + memory_remedy(self.gpus)
+                if size == 1 and not can_free_models:
+                    why = in_one_line(error, 120) + suggest_memory_remedy(self.gpus)
                     raise PlayError(f"replication {first}: out of memory even with a batch of one: {why}") from error
             else:
                 yield batch
                 first += size
                 emptied = False
                 continue
-            if not crowded:
+
+            if not can_free_models:
                 _fits[job] = size // 2
                 notes.append(
                     f"{self.label}: out of memory with {size} replications at once, continuing with {size // 2}"
@@ -286,7 +302,7 @@ class TrialJob(SpecifiedJob):
             _free_memory()  # only now is the error gone, and with it the tensors that it held
             emptied = True
 
-    def _batch(self, first: int, size: int, listeners: Listeners | None) -> Batch:
+    def _run_batch(self, first: int, size: int, listeners: Listeners | None) -> Batch:
         """Run one batch, with deterministic kernels where there are any. Pilots and replays have no listeners."""
         from ..batch import Batch
         from ..randomness import randomness_kept
@@ -318,17 +334,19 @@ class TrialJob(SpecifiedJob):
                 tell=tell,
                 parameters=self.cell.trial.declared,
             )
+
             followed = nullcontext() if listeners is None else listeners.following(batch)
             # built-in trials only read their models
             restored = nullcontext() if self.built_in else models.restoring(size, outside=(Batch,))
             try:
-                with followed, randomness_kept(device, batch.torch_seeds[0]), restored, _stoppable(batch):
+                with followed, randomness_kept(device, batch.torch_seeds[0]), restored, _catch_stop(batch):
                     self.cell.trial.build().run(batch)
             except (Exception, SystemExit) as error:
-                if _out_of_memory(error):
+                if _is_out_of_memory(error):
                     raise
                 why = error if isinstance(error, BanditsError) else in_one_line(error)
                 raise PlayError(f"replications {first}-{replications[-1]}: {why}") from error
+
             if checkpoint is not None and not batch.stopped:  # else a search may let it go on from there
                 checkpoint.remove()
             return batch
@@ -338,7 +356,7 @@ class TrialJob(SpecifiedJob):
 
 
 @contextmanager
-def _stoppable(batch: Batch) -> Iterator[None]:
+def _catch_stop(batch: Batch) -> Iterator[None]:
     """Catch `Stopped`, or the error that a trial's ``except`` or ``finally`` makes of it."""
     try:
         yield
@@ -347,18 +365,21 @@ def _stoppable(batch: Batch) -> Iterator[None]:
             raise
 
 
-def _by_digest(weights: Sequence[str]) -> dict[str, str]:
-    """Models used, such as ``ae16-a3c2: 8ea1``, by their digests: a recipe that moves has another key."""
+def _index_by_digest(weights: Sequence[str]) -> dict[str, str]:
+    """Index models, such as ``ae16-a3c2: 8ea1``, by digest. Unlike the key, the digest survives moving a recipe."""
     return {model.rpartition(": ")[2]: model for model in weights}
 
 
-def _out_of_memory(error: BaseException) -> bool:
-    """Whether memory ran out: torch has an error for it on GPUs, libraries below it and the CPU only words."""
+def _is_out_of_memory(error: BaseException) -> bool:
+    """Return whether memory ran out.
+
+    Torch has an error type for GPUs; the CPU and lower-level libraries only say so in the message.
+    """
     import torch
 
     words = ("out of memory", "CUBLAS_STATUS_ALLOC_FAILED", "can't allocate memory")
-    known = isinstance(error, torch.cuda.OutOfMemoryError | MemoryError)
-    return known or (isinstance(error, RuntimeError) and any(word in str(error) for word in words))
+    has_memory_type = isinstance(error, torch.cuda.OutOfMemoryError | MemoryError)
+    return has_memory_type or (isinstance(error, RuntimeError) and any(word in str(error) for word in words))
 
 
 def _free_memory() -> None:
@@ -371,7 +392,7 @@ def _free_memory() -> None:
     torch.cuda.empty_cache()  # does nothing where no GPU was used
 
 
-def _grid(first: int, stop: int, size: int) -> Iterator[tuple[int, int]]:
+def _split_at_multiples(first: int, stop: int, size: int) -> Iterator[tuple[int, int]]:
     """Cut a range at the multiples of a size."""
     while first < stop:
         following = min(stop, (first // size + 1) * size)

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 class Listeners:
-    """Calls every registered listener. One that raises an error is disabled, and the run continues.
+    """Calls every registered listener. A listener that raises an error is disabled, and the run continues.
 
     Args:
         notes: List that receives a note when a listener is disabled.
@@ -31,7 +31,7 @@ class Listeners:
     def __init__(self, notes: list[str]) -> None:
         self._notes = notes
         self._listeners = {entry.name: entry.target for entry in listeners()}
-        self._begun: dict[str, list[Any]] = {}  # of each class, an object for each replication of the batch
+        self._trackers: dict[str, list[Any]] = {}  # of each class, an object for each replication of the batch
 
     @contextmanager
     def following(self, batch: Batch) -> Iterator[None]:
@@ -45,34 +45,34 @@ class Listeners:
             status = "finished"
         finally:
             status = "stopped" if batch.stopped else status
-            begun, self._begun = self._begun, {}
+            begun, self._trackers = self._trackers, {}
             for name, objects in begun.items():
-                for each in objects:
-                    with self._guarded(name):  # one that was disabled has missed metrics
-                        each.end(status if name in self._listeners else "failed")
+                for tracker in objects:
+                    with self._disable_on_error(name):  # a disabled listener has missed metrics
+                        tracker.end(status if name in self._listeners else "failed")
 
     def _begin(self, name: str, batch: Batch) -> None:
-        objects = self._begun[name] = []
-        with self._guarded(name):
+        objects = self._trackers[name] = []
+        with self._disable_on_error(name):
             for replication in batch.replications:
-                each = self._listeners[name]()
-                each.begin(batch, replication)
-                objects.append(each)
+                tracker = self._listeners[name]()
+                tracker.begin(batch, replication)
+                objects.append(tracker)
 
     def __call__(self, batch: Batch, step: int, metric: str, values: FloatArray) -> None:
         """Pass a logged metric to every listener."""
         from ..randomness import randomness_kept  # it imports torch
 
         for name, listener in list(self._listeners.items()):
-            with self._guarded(name), randomness_kept(batch.device):
-                if name in self._begun:
-                    for each, value in zip(self._begun[name], values.tolist(), strict=True):
-                        each.log(step, metric, value)
+            with self._disable_on_error(name), randomness_kept(batch.device):
+                if name in self._trackers:
+                    for tracker, value in zip(self._trackers[name], values.tolist(), strict=True):
+                        tracker.log(step, metric, value)
                 else:
                     listener(batch, step, metric, values)
 
     @contextmanager
-    def _guarded(self, name: str) -> Iterator[None]:
+    def _disable_on_error(self, name: str) -> Iterator[None]:
         try:
             yield
         except Exception as error:

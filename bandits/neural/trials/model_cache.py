@@ -19,7 +19,7 @@ from .snapshot import Snapshot
 T = TypeVar("T")
 
 _caches: dict[str, ModelCache] = {}  # by type of device
-_APART = "set at_once = 1 in the trial's class, or change a copy.deepcopy of the model"
+_SHARING_REMEDY = "set at_once = 1 in the trial's class, or change a copy.deepcopy of the model"
 
 
 class ModelCache:
@@ -47,12 +47,12 @@ class ModelCache:
         The members of a tuple, list or dict are only moved. See `on_device` for what stays where it is.
 
         Raises:
-            PlayError: Inside `restoring`, the model was changed and cannot be had as it was loaded.
+            PlayError: Inside `restoring`, the model was changed and cannot be restored.
         """
         full_key = (key, str(device))
         if full_key not in self._models:
             with randomness_kept(device, seed=0):
-                self._models[full_key] = _ready(load(), device)
+                self._models[full_key] = _prepare_model(load(), device)
             unused = [other for other in self._models if other != full_key and other not in (self._lent or ())]
             while unused and self.held > self.limit:
                 self._forget(unused.pop(0))
@@ -60,13 +60,14 @@ class ModelCache:
         model: T = self._models[full_key]
         if self._lent is None:
             return model
+
         if full_key not in self._lent:
-            self._lent[full_key] = self._snapshots.get(full_key) or self._snapshot(full_key)
+            self._lent[full_key] = self._snapshots.get(full_key) or self._take_snapshot(full_key)
             self._lent[full_key].watch()
         elif self._shared and self._lent[full_key].trained():
             raise PlayError(
                 f"batch.model({key!r}) is asked for again after it was changed, and the replications of a batch share "
-                f"it: {_APART}"
+                f"it: {_SHARING_REMEDY}"
             )
         return model
 
@@ -83,6 +84,7 @@ class ModelCache:
         self._lent = lent
         self._shared = replications > 1
         known = set(self._snapshots)
+
         try:
             yield
         finally:
@@ -93,7 +95,7 @@ class ModelCache:
                 self.clear()
                 raise
 
-    def _snapshot(self, full_key: tuple[Hashable, str]) -> Snapshot:
+    def _take_snapshot(self, full_key: tuple[Hashable, str]) -> Snapshot:
         lost = self._lost.get(full_key, {})
         snapshot = Snapshot(self._models[full_key], self._outside, copied=lost)
         now = {position: state.checksum for position, state in enumerate(snapshot.tensors)}
@@ -106,23 +108,25 @@ class ModelCache:
         return snapshot
 
     def _restore(self, lent: dict[Any, Snapshot], known: set[Hashable]) -> None:
-        """Restore models, those with older snapshots last: models may share parts, which a newer one saw changed."""
+        """Restore models, oldest snapshots last: models may share parts, which a newer snapshot saw changed."""
         new = [full_key for full_key in lent if full_key not in known]
         notes = []
         if self._shared:
             notes = [
-                f"batch.model({key!r}) was changed, and the replications of a batch share it: {_APART}"
+                f"batch.model({key!r}) was changed, and the replications of a batch share it: {_SHARING_REMEDY}"
                 for (key, _), snapshot in lent.items()
                 if snapshot.trained()
             ]
+
         for full_key in [*reversed(new), *(full_key for full_key in lent if full_key in known)]:
             if (lost := lent[full_key].restore()) is not None:
                 self._lost[full_key] = self._lost.get(full_key, {}) | lost
-                self.clear()  # others may share the tensors
+                self.clear()  # other models may share the tensors
                 cause = "was changed in place without gradients" if lost else "has lazy modules"
                 notes.append(f"batch.model({full_key[0]!r}) {cause}, and is loaded again: change a copy.deepcopy of it")
+
         for full_key in new:
-            # It was made by changing another model, and will be made so again.
+            # The model was made by changing another model, and will be made so again.
             if len(lent) > 1 and lent[full_key].differs():
                 self._forget(full_key)
         for note in notes:
@@ -133,7 +137,7 @@ class ModelCache:
         self._snapshots.pop(full_key, None)
 
     def __len__(self) -> int:
-        """Number of models."""
+        """Return the number of models."""
         return len(self._models)
 
     @property
@@ -148,7 +152,7 @@ class ModelCache:
 
 
 def models_on(device: torch.device, share: float) -> ModelCache:
-    """The cache of this process for a device: half of its share of the GPU's memory, or 2 GiB on the CPU."""
+    """Return the cache of this process for a device: half of its share of the GPU's memory, or 2 GiB on the CPU."""
     limit = 2 * 2**30
     if device.type == "cuda":
         limit = int(torch.cuda.get_device_properties(device).total_memory * min(share or 1.0, 1.0) / 2)
@@ -159,7 +163,7 @@ def models_on(device: torch.device, share: float) -> ModelCache:
 
 
 def holds_models() -> bool:
-    """Whether `forget_models` would free any memory."""
+    """Return whether `forget_models` would free any memory."""
     return any(map(len, _caches.values()))
 
 
@@ -170,7 +174,10 @@ def forget_models() -> None:
 
 
 def size_of(model: Any, _seen: set[int] | None = None) -> int:
-    """Bytes of the tensors of a module, or of those that an object holds in its attributes; each counts once."""
+    """Return the bytes of the tensors of a module, or of those that an object holds in its attributes.
+
+    Each counts once.
+    """
     seen = set[int]() if _seen is None else _seen
     if id(model) in seen:
         return 0
@@ -179,6 +186,7 @@ def size_of(model: Any, _seen: set[int] | None = None) -> int:
         if nn.parameter.is_lazy(model) or model.is_meta:
             return 0
         return model.numel() * model.element_size()
+
     parts: Iterable[Any] = ()
     if isinstance(model, nn.Module):
         parts = (*model.parameters(), *model.buffers())
@@ -191,7 +199,7 @@ def size_of(model: Any, _seen: set[int] | None = None) -> int:
     return sum(size_of(part, seen) for part in parts)
 
 
-def _ready(model: Any, device: torch.device) -> Any:
+def _prepare_model(model: Any, device: torch.device) -> Any:
     model = on_device(model, device)
     if callable(getattr(model, "eval", None)):
         model.eval()

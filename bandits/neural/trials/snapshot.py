@@ -1,9 +1,9 @@
 """Snapshot of a cached model, from which it is restored in place after a trial has changed it.
 
-It has a shallow copy of every container and object in the model, and so its submodules, hooks, train mode and
-configuration. Tensors are copied only up to `COPIED` bytes. The others have a checksum, and are copied when their first
-gradient arrives, which is before an optimiser changes them: a large frozen model is held once. Copies are kept
-in the memory of the host.
+A snapshot has a shallow copy of every container and object in the model, and so its submodules, hooks, train mode and
+configuration. Tensors are copied only up to `COPIED` bytes. Further tensors have a checksum, and are copied when their
+first gradient arrives, which is before an optimiser changes them: a large frozen model is held once. Copies are kept in
+the memory of the host.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from torch import Tensor, nn
 COPIED = 32 * 2**20  # bytes per model
 _COLUMNS = 1021  # of a checksum; a prime, so that rows of weights that change places are noticed
 _PLAIN = frozenset({str, int, float, bool, bytes, type(None)})
-_OF_THE_PROCESS = (type, ModuleType, logging.Logger, Thread)
+_PROCESS_WIDE_TYPES = (type, ModuleType, logging.Logger, Thread)
 
 
 class Snapshot:
@@ -49,8 +49,9 @@ class Snapshot:
         self._resets: list[Callable[[], object]] = []
         self._layers: list[tuple[nn.Module, list[nn.Module]]] = []
         self._lazy = False
-        for part in _parts(model, _OF_THE_PROCESS + outside):
+        for part in _iter_parts(model, _PROCESS_WIDE_TYPES + outside):
             self._record(part)
+
         room = COPIED
         for state in sorted(self.tensors, key=lambda state: (isinstance(state.tensor, nn.Parameter), state.size)):
             room -= state.size  # buffers first: they change without a gradient
@@ -62,7 +63,7 @@ class Snapshot:
 
     def _record(self, part: Any) -> None:
         if isinstance(part, dict | list | set | deque):
-            self._contents.append((part, _items(part)))
+            self._contents.append((part, _list_items(part)))
         elif isinstance(part, Tensor):
             if nn.parameter.is_lazy(part):
                 self._lazy = True
@@ -96,14 +97,14 @@ class Snapshot:
             state.watch()
 
     def trained(self) -> bool:
-        """Whether values of tensors have changed, or submodules were added or replaced."""
-        replaced = any(not _same(list(module.children()), layers) for module, layers in self._layers)
+        """Return whether values of tensors have changed, or submodules were added or replaced."""
+        replaced = any(not _are_identical(list(module.children()), layers) for module, layers in self._layers)
         return replaced or any(state.changed() for state in self.tensors)
 
     def differs(self) -> bool:
-        """Whether the model is in another state, in any respect."""
+        """Return whether the model is in another state, in any respect."""
         return (
-            any(not _same(_items(container), items) for container, items in self._contents)
+            any(not _are_identical(_list_items(container), items) for container, items in self._contents)
             or any(state.tensor.requires_grad != state.requires_grad for state in self.tensors)
             or self.trained()
         )
@@ -118,7 +119,7 @@ class Snapshot:
             if type(module) is not kind:
                 module.__class__ = kind
         for container, items in self._contents:
-            if not _same(_items(container), items):
+            if not _are_identical(_list_items(container), items):
                 _refill(container, items)
         for reset in self._resets:
             reset()
@@ -135,20 +136,21 @@ class TensorState:
         self._leaf = tensor.is_leaf
         self._data = tensor.data
         self._grad = tensor.grad if tensor.is_leaf else None
-        self._hooks = {key for hooks in _hooks_of(tensor) for key in hooks}
+        self._hooks = {key for hooks in _list_hooks(tensor) for key in hooks}
+
         self._values = self._data
         if tensor.layout == torch.strided and 0 in tensor.stride():  # an expanded tensor cannot be written to
             self._values = self._data[tuple(slice(None if stride else 1) for stride in tensor.stride())]
         self.size = self._values.numel() * self._values.element_size()
-        self.checksum = _checksum(self._values)
+        self.checksum = _compute_checksum(self._values)
         self.copy: Tensor | None = None
 
     def changed(self) -> bool:
-        """Whether the memory was written to. Torch's version counter would miss writes through ``.data``."""
-        return not torch.equal(_checksum(self._values), self.checksum)
+        """Return whether the memory was written to. Torch's version counter would miss writes through ``.data``."""
+        return not torch.equal(_compute_checksum(self._values), self.checksum)
 
     def keep(self) -> None:
-        """Copy the values, unless it is too late."""
+        """Copy the values, unless they have changed already."""
         if self.copy is None and not self.changed():
             self.copy = self._values.to("cpu", copy=True)
 
@@ -161,11 +163,12 @@ class TensorState:
             tensor.requires_grad_(required)
 
     def restore(self) -> bool:
-        """Put the tensor back into this state, and return whether its values are those of then."""
+        """Put the tensor back into this state, and return whether its values could be restored."""
         tensor = self.tensor
-        for hooks in _hooks_of(tensor):
+        for hooks in _list_hooks(tensor):
             for key in hooks.keys() - self._hooks:
                 del hooks[key]
+
         with torch.inference_mode(self._data.is_inference()):
             if self._leaf:
                 if not tensor.is_leaf:
@@ -181,15 +184,19 @@ class TensorState:
         return self.copy is not None
 
 
-def _hooks_of(tensor: Tensor) -> list[dict[int, Any]]:
+def _list_hooks(tensor: Tensor) -> list[dict[int, Any]]:
     return [hooks for hooks in (tensor._backward_hooks, tensor._post_accumulate_grad_hooks) if hooks]
 
 
-def _checksum(tensor: Tensor) -> Tensor:
-    """Column sums, modulo 2^64, of the bytes as a table of words: one pass over the memory, on its device."""
+def _compute_checksum(tensor: Tensor) -> Tensor:
+    """Return the column sums, modulo 2^64, of the bytes as a table of words.
+
+    One pass over the memory, on its device.
+    """
     if tensor.layout != torch.strided:
         entries = tensor.to_sparse().coalesce()
-        return torch.cat([_checksum(entries.indices()), _checksum(entries.values())])
+        return torch.cat([_compute_checksum(entries.indices()), _compute_checksum(entries.values())])
+
     plain = tensor.int_repr() if tensor.is_quantized else tensor.resolve_conj().resolve_neg()
     plain = plain.contiguous()
     octets = plain.as_strided((plain.numel(),), (1,)).view(torch.uint8)
@@ -200,8 +207,8 @@ def _checksum(tensor: Tensor) -> Tensor:
     return torch.cat([table.view(torch.int64).view(-1, _COLUMNS).sum(0).view(torch.uint8), octets[whole:]])
 
 
-def _parts(model: Any, outside: tuple[type, ...]) -> Iterator[Any]:
-    """Everything in a model, once each; the attributes of an object come as their dict."""
+def _iter_parts(model: Any, outside: tuple[type, ...]) -> Iterator[Any]:
+    """Yield every object in a model once; the attributes of an object come as their dict."""
     seen: dict[int, Any] = {}  # holds the parts, so that no id is used twice
     waiting = [model]
     while waiting:
@@ -210,14 +217,17 @@ def _parts(model: Any, outside: tuple[type, ...]) -> Iterator[Any]:
             continue
         seen[id(part)] = part
         yield part
+
         if isinstance(part, dict | list | set | deque | tuple):
-            waiting += _items(part)
+            waiting += _list_items(part)
         elif isinstance(part, torch.jit.ScriptModule):  # its tensors are not in its attributes
             waiting += chain(part.parameters(), part.buffers())
         elif isinstance(part, Tensor) and part.is_leaf:
             waiting.append(part.grad)
         elif isinstance(part, FunctionType):  # the rest of a closure may be the state of a library
-            waiting += (own for own in gc.get_referents(*part.__closure__ or ()) if isinstance(own, nn.Module | Tensor))
+            waiting += (
+                held for held in gc.get_referents(*part.__closure__ or ()) if isinstance(held, nn.Module | Tensor)
+            )
             continue
         elif isinstance(part, MethodType | partial) or getattr(type(part), "__slots__", None):
             waiting += gc.get_referents(part)
@@ -225,15 +235,15 @@ def _parts(model: Any, outside: tuple[type, ...]) -> Iterator[Any]:
             waiting.append(attributes)
 
 
-def _items(container: Any) -> list[Any]:
-    """The items of a container; of a dict, keys and values in turn."""
+def _list_items(container: Any) -> list[Any]:
+    """Return the items of a container; of a dict, keys and values in turn."""
     if isinstance(container, dict):
         return list(chain.from_iterable(container.items()))
     return list(container)
 
 
-def _same(these: list[Any], those: list[Any]) -> bool:
-    return len(these) == len(those) and all(map(operator.is_, these, those))
+def _are_identical(left: list[Any], right: list[Any]) -> bool:
+    return len(left) == len(right) and all(map(operator.is_, left, right))
 
 
 def _refill(container: Any, items: list[Any]) -> None:

@@ -46,6 +46,7 @@ class MetricCallback(TrainerCallback):  # type: ignore[misc]  # mypy skips trans
         """Log the numbers among ``logs``: all of them, even if one stops the trial."""
         numbers = {metric: float(value) for metric, value in (logs or {}).items() if isinstance(value, Real)}
         self._diverged = self._diverged or _has_diverged(model, numbers)
+
         step = state.global_step
         stopped = False
         for metric, value in numbers.items():
@@ -65,9 +66,9 @@ class MetricCallback(TrainerCallback):  # type: ignore[misc]  # mypy skips trans
 class ResumableCallback(MetricCallback):
     """Logs metrics so that a ``Trainer`` which continues from a checkpoint gives the log of an uninterrupted one.
 
-    A stop takes effect before the next step, when the ``Trainer`` has finished this one and saved it. Its mean of the
-    ``loss`` begins anew after a resume, so it is made to report that whenever it evaluates or saves. ``train_loss``,
-    the mean since the last start, is left out.
+    A stop takes effect before the next step, when the ``Trainer`` has finished and saved the current step. The mean
+    ``loss`` begins anew after a resume, so the ``Trainer`` is made to report the loss whenever it evaluates or saves.
+    ``train_loss``, the mean since the last start, is left out.
 
     Args:
         log: Receives step, metric and value.
@@ -134,12 +135,12 @@ def train(trainer: Any, callback: ResumableCallback, folder: Path, checkpoint: o
 
     Args:
         trainer: The ``Trainer``.
-        callback: Logs its metrics.
+        callback: Logs the metrics.
         folder: The folder that must be its ``output_dir``.
         checkpoint: The name of a checkpoint in that folder; None to start.
 
     Raises:
-        BadParameter: It writes to another folder, or the trial has saved a checkpoint of its own.
+        BadParameter: The ``Trainer`` writes to another folder, or the trial has saved a checkpoint of its own.
     """
     if Path(trainer.args.output_dir).resolve() != folder.resolve():
         raise BadParameter(
@@ -148,6 +149,7 @@ def train(trainer: Any, callback: ResumableCallback, folder: Path, checkpoint: o
         )
     if not isinstance(checkpoint, str | None):
         raise BadParameter("batch.run_trainer writes the trial's checkpoint itself: remove batch.checkpoint")
+
     if checkpoint is None:
         for stale in folder.glob(f"{_CHECKPOINT}*"):  # the Trainer would count them towards its save_total_limit
             shutil.rmtree(stale, ignore_errors=True)
@@ -158,7 +160,7 @@ def train(trainer: Any, callback: ResumableCallback, folder: Path, checkpoint: o
 
 
 def _has_diverged(model: Any, numbers: Mapping[str, float]) -> bool:
-    """Whether a trained weight is not finite, or no loss was since the last report.
+    """Return whether a trained weight is not finite, or no loss was finite since the last report.
 
     In the second case the weights may stay finite: clipping, or the scaler of half precision, skips the updates. A
     single NaN loss or gradient is no divergence, since a batch without labels or an overflow gives one, too.

@@ -69,7 +69,7 @@ def test_faults_reach_the_network_and_rejoining_costs_an_adapter(job):
 
 def test_a_killed_trial_goes_on_to_the_same_bits_without_repeating_a_forward_pass(job, monkeypatch):
     monkeypatch.setattr(checkpoints, "EVERY_S", 0.0)
-    monkeypatch.setattr(checkpoints, "_SHARE", 1e9)
+    monkeypatch.setattr(checkpoints, "_MAX_TIME_SHARE", 1e9)
     faulty = job(message_loss=0.3, away=[[0, 1, 2]])
     whole = faulty.run(0, 1)
     step = Workers.step
