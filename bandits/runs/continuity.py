@@ -45,7 +45,7 @@ def continued(folder: RunFolder, facts: Mapping[str, Any], plan: Planned) -> Con
     Args:
         folder: The run folder.
         facts: The entries of run.json.
-        plan: The plan of its declaration, made by this version.
+        plan: The plan of the run's declaration, made by this version.
 
     Raises:
         RunFolderError: No cell can be played, or cells differ and cells.parquet, which describes them, is lost.
@@ -136,9 +136,8 @@ def check_sample(
     reason = change.reason if change and change.is_new_data else None
     if reason is None:
         with IsolatedCall.of(settings, progress) as call_isolated:
-            check = StalenessCheck(
-                folder, facts, PresentCode.of(read_declaration(facts["experiment"]), call_isolated), call_isolated
-            )
+            code = PresentCode.of(read_declaration(facts["experiment"]), call_isolated)
+            check = StalenessCheck(folder, facts, code, call_isolated)
             reason = next((why for _, why in check.find_discontinued(jobs, progress)), None)
     if reason is not None:
         raise RunFolderError(

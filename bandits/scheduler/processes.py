@@ -12,6 +12,7 @@ import threading
 from collections.abc import Callable, Collection, Iterator
 from contextlib import AbstractContextManager, contextmanager, suppress
 from multiprocessing import forkserver, resource_tracker, util
+from multiprocessing.connection import Connection
 from typing import Any
 
 PRELOADED = "bandits.simulation.warm"  # what every process needs, imported once
@@ -63,7 +64,7 @@ def stop_workers_here() -> None:
 
 
 def _run_in_child(
-    environment: dict[str, str], target: Callable[..., None], connection: Any, arguments: tuple[Any, ...]
+    environment: dict[str, str], target: Callable[..., None], connection: Connection, arguments: tuple[Any, ...]
 ) -> None:
     """Set up a new process, and call ``target(connection, *arguments)``."""
     gc.freeze()  # garbage collection then neither scans nor copies what the fork server has imported

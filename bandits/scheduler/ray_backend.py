@@ -12,8 +12,9 @@ import time
 from collections.abc import Callable, Generator
 from contextlib import suppress
 from dataclasses import replace
+from multiprocessing.connection import Connection
 from threading import Event
-from typing import Any, cast
+from typing import cast
 
 from ..errors import BackendLost, UsageError
 from ..io.plugins.user_code import NOTHING, UserCode
@@ -144,7 +145,7 @@ class _RelayPipe:
         address: Address of the cluster's head; None for a Ray that the relay starts.
     """
 
-    def __init__(self, connection: Any, address: str | None) -> None:
+    def __init__(self, connection: Connection, address: str | None) -> None:
         self._connection = connection
         self._head = None if address == "auto" else address
         self._checked_at = time.monotonic()

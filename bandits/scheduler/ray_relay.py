@@ -22,8 +22,10 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from importlib import import_module
+from multiprocessing.connection import Connection
 from pathlib import Path
 from pickle import PickleBuffer
+from types import ModuleType
 from typing import Any
 
 import numpy as np
@@ -61,7 +63,7 @@ class Delivery:
     content: bytes | None
 
 
-def relay(connection: Any, address: str | None, workers: int, code: UserCode) -> None:
+def relay(connection: Connection, address: str | None, workers: int, code: UserCode) -> None:
     """Connect to Ray, and serve the driver until it closes the connection.
 
     Args:
@@ -99,7 +101,7 @@ def relay(connection: Any, address: str | None, workers: int, code: UserCode) ->
             _remove_session(Path(session_folder))
 
 
-def report_gpus(connection: Any, address: str) -> None:
+def report_gpus(connection: Connection, address: str) -> None:
     """Send the driver the number of GPUs of a cluster's largest node, or the error of connecting."""
     _leave_current_folder()
     ray = import_module("ray")
@@ -115,7 +117,7 @@ def report_gpus(connection: Any, address: str) -> None:
 class _Outbox:
     """Messages to the driver, written by a separate thread so that Ray's thread can keep handing out tasks."""
 
-    def __init__(self, connection: Any) -> None:
+    def __init__(self, connection: Connection) -> None:
         self._connection = connection
         self._thread = ThreadPoolExecutor(1)
 
@@ -178,7 +180,7 @@ class _Dispatcher:
         on_cluster: Whether Ray was running before. Its nodes may then come and go, and lack the driver's files.
     """
 
-    def __init__(self, ray: Any, outbox: _Outbox, code: UserCode, *, on_cluster: bool) -> None:
+    def __init__(self, ray: ModuleType, outbox: _Outbox, code: UserCode, *, on_cluster: bool) -> None:
         self._ray = ray
         self._outbox = outbox
         self._on_cluster = on_cluster
@@ -315,7 +317,7 @@ def leave_out_api_server() -> None:
         import_module("ray._private.node").Node.start_api_server = lambda *node, **options: None
 
 
-def _connect_to_ray(ray: Any, address: str | None, workers: int) -> str | None:
+def _connect_to_ray(ray: ModuleType, address: str | None, workers: int) -> str | None:
     """Join the cluster at an address. Without an address, start a local Ray and return its log folder.
 
     Raises:
@@ -354,7 +356,7 @@ def _explain_gpu_shortage(task: Task, may_grow: bool) -> str:
     return f"{asks}: waiting for a node that has them; to do without, stop this run and use --device cpu"
 
 
-def _translate_error(ray: Any, error: BaseException, task: Task, since: float) -> Result | BackendLost:
+def _translate_error(ray: ModuleType, error: BaseException, task: Task, since: float) -> Result | BackendLost:
     """Translate an error of Ray into a failed task, or into the end of the run.
 
     Args:

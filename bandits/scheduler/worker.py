@@ -18,6 +18,7 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, nullcontext, suppress
 from importlib import import_module
+from multiprocessing.connection import Connection
 from pathlib import Path
 from typing import Any
 
@@ -173,7 +174,7 @@ def _find_user_line(dump: str) -> str:
     return ""
 
 
-def _serve(connection: Any, crash_pipe: Any, code: UserCode) -> None:
+def _serve(connection: Connection, crash_pipe: Connection, code: UserCode) -> None:
     """Run the worker's loop until the driver has no more work, or is gone.
 
     Args:
