@@ -11,7 +11,7 @@ from .numbers import p_value, percent, rounded_up, whole, with_error
 
 
 def pair_line(pair: Mapping[str, Any]) -> str:
-    """A comparison in plain words.
+    """Describe a comparison of two agents in one sentence.
 
     Args:
         pair: The fields of `bandits.analysis.statistics.comparison.Comparison`.
@@ -25,36 +25,40 @@ def pair_line(pair: Mapping[str, Any]) -> str:
         pairs = f"{whole(pair['replications'])} {design} {noun}"
     if pair["replications"] < 2:
         return f"{agent} and {other} cannot be compared: {pairs}"
+
     when = pair["when"]
     if not when:
         letter = "T" if pair["at_horizon"] else "t"
         when = f"{letter} = {whole(pair['t'])}"
-    what = f"{pair['column']} at {when}"
+    quantity = f"{pair['column']} at {when}"
     if math.isnan(pair["gain"]):
-        return f"{agent} and {other} cannot be compared: {what} is NaN or infinite in some replications; {pairs}"
+        return f"{agent} and {other} cannot be compared: {quantity} is NaN or infinite in some replications; {pairs}"
     if math.isnan(pair["low"]):  # one item, or one network, played several times
         return f"{agent} and {other} cannot be compared: {pairs}"
     if pair["gain"] == pair["low"] == pair["high"] == 0:
-        return f"{agent} and {other} are equal: the same {what} throughout; {pairs}"
-    by = f"{_gain(pair['gain'], pair['low'], pair['high'])} {what}; {p_value(pair['p_holm'])}, {pairs}"
+        return f"{agent} and {other} are equal: the same {quantity} throughout; {pairs}"
+
+    difference = (
+        f"{_format_gain(pair['gain'], pair['low'], pair['high'])} {quantity}; {p_value(pair['p_holm'])}, {pairs}"
+    )
     if pair["separated"]:
         relation = "better" if pair["judged"] else "lower"
-        return f"{agent} is {relation} than {other} by {by}"
+        return f"{agent} is {relation} than {other} by {difference}"
     if math.isinf(pair["replications_90"]):
-        return f"{agent} and {other} are not separated: difference {by}"
+        return f"{agent} and {other} are not separated: difference {difference}"
     for_80, for_90 = (whole(rounded_up(pair[f"replications_{power}"])) for power in (80, 90))
     return (
-        f"{agent} and {other} are not separated: difference {by}; if that is the true difference, "
+        f"{agent} and {other} are not separated: difference {difference}; if that is the true difference, "
         f"{for_80} {unit}s would separate them with power 80 %, {for_90} with 90 %"
     )
 
 
 def verdict_line(verdict: Mapping[str, Any], column: str, margin: float) -> str:
-    """A row of `Log.verdicts` in plain words."""
+    """Describe a row of `Log.verdicts` in one sentence."""
     agent = verdict["agent"]
     other = verdict["other"]
     played = whole(verdict["replications"])
-    gain = _gain(verdict["gain"], verdict["low"], verdict["high"])
+    gain = _format_gain(verdict["gain"], verdict["low"], verdict["high"])
     when = f"{gain} {column} at look {verdict['look']}, {played} paired replications"
     return {
         "separated": f"{agent} is better than {other} by {when}",
@@ -69,8 +73,8 @@ def sequential_note(alpha: float, fewest: int) -> str:
 
     Args:
         alpha: Bound on the probability of any wrong claim.
-        fewest: Fewest replications behind a verdict. With probability 95 %, a failure that comes in more than 3 of so
-            many runs has been seen (the rule of three).
+        fewest: Smallest number of replications behind a verdict. By the rule of three, a failure with a rate above 3 /
+            fewest has been observed with probability 95 %.
     """
     return (
         "The number of replications of this run was not fixed in advance, so use these results. Other p-values and "
@@ -85,7 +89,7 @@ def claim_line(about: str, other: str, metric: str, gain: Mapping[str, Any]) -> 
 
     Args:
         about: Label of the variant.
-        other: Label of the one that it is compared with.
+        other: Label of the reference variant.
         metric: The metric.
         gain: The fields of `bandits.analysis.statistics.comparison.Gain`.
     """
@@ -97,37 +101,40 @@ def claim_line(about: str, other: str, metric: str, gain: Mapping[str, Any]) -> 
     if math.isnan(low):
         return f"{about} and {other} cannot be compared by {metric}"
     if gain["separated"]:
-        by = _gain(abs(mean), *sorted((abs(low), abs(high))))
+        difference = _format_gain(abs(mean), *sorted((abs(low), abs(high))))
         relation = "better" if mean > 0 else "worse"
-        return f"{about} is {relation} than {other} by {by} {metric}"
+        return f"{about} is {relation} than {other} by {difference} {metric}"
     if mean == low == high == 0:
         return f"{about} and {other} have the same {metric} throughout"
-    return f"{about} and {other} are not separated: difference {_gain(mean, low, high)} {metric}"
+    return f"{about} and {other} are not separated: difference {_format_gain(mean, low, high)} {metric}"
 
 
 def who_won(chances: Mapping[str, Mapping[str, float]], column: str, surely: float = 0.9) -> str:
     """Name the winners of a run and how sure that is, in one sentence; empty if no agents can be compared.
 
     Args:
-        chances: Of each environment, how likely each agent's mean is the best; see `bandits.Log.best`.
-        column: What the mean is of.
-        surely: Above this chance an agent is separated from all others.
+        chances: For each environment, the probability that each agent's mean is the best; see `bandits.Log.best`.
+        column: The log column whose means are compared.
+        surely: The probability above which an agent counts as a clear winner.
     """
     ranked = [sorted(agents.items(), key=lambda entry: -entry[1]) for agents in chances.values()]
     ranked = [agents for agents in ranked if len(agents) > 1 and not math.isnan(agents[0][1])]
     won = Counter(agents[0][0] for agents in ranked if agents[0][1] > surely)
+
     if len(ranked) == 1:
-        (first, chance), (second, less), *_ = ranked[0]
+        (first, chance), (second, second_chance), *_ = ranked[0]
         if won:
             return f"{first} won: its mean {column} is the best with a probability of {percent(chance)}."
-        leading = f"{first} is the best with a probability of {percent(chance)}, {second} with {percent(less)}"
+        leading = f"{first} is the best with a probability of {percent(chance)}, {second} with {percent(second_chance)}"
         return f"No agent won clearly: {leading}."
     if not ranked:
         return ""
-    of = f"of {len(ranked)} environments"
+
+    out_of = f"of {len(ranked)} environments"
     if not won:
         leaders = Counter(agents[0][0] for agents in ranked).most_common(3)
-        return f"No agent won clearly on any {of}: {', '.join(f'{agent} leads on {n}' for agent, n in leaders)}."
+        return f"No agent won clearly on any {out_of}: {', '.join(f'{agent} leads on {n}' for agent, n in leaders)}."
+
     least = min(0.99, *(agents[0][1] for agents in ranked if agents[0][1] > surely))
     sure = f"at least {math.floor(100 * least)} % sure"
     unclear = len(ranked) - won.total()
@@ -135,20 +142,21 @@ def who_won(chances: Mapping[str, Mapping[str, float]], column: str, surely: flo
     if unclear:
         ((leader, leads),) = Counter(agents[0][0] for agents in ranked if agents[0][1] <= surely).most_common(1)
         rest = f"; on {unclear} no agent won clearly, and {leader} leads on {leads} of these"
+
     appearances = Counter(agent for agents in ranked for agent, _ in agents)
     if max(appearances.values()) == 1:  # "won on 1 of 3" would suggest that an agent lost on the others
         return f"Winners, each on its own environment: {', '.join(won)}; {sure}{rest}."
     wins = [f"{agent} won on {n}" for agent, n in won.most_common()]
-    wins[0] += f" {of}"
+    wins[0] += f" {out_of}"
     return f"{', '.join(wins)} ({sure}){rest}."
 
 
 def gain_text(gain: Mapping[str, Any]) -> str:
-    """The fields of `bandits.analysis.statistics.comparison.Gain` as a difference with its interval."""
-    return _gain(gain["mean"], gain["low"], gain["high"])
+    """Format the fields of `bandits.analysis.statistics.comparison.Gain` as a difference with its interval."""
+    return _format_gain(gain["mean"], gain["low"], gain["high"])
 
 
-def _gain(gain: float, low: float, high: float) -> str:
+def _format_gain(gain: float, low: float, high: float) -> str:
     middle, lower, upper = with_error(gain, low, high)
     if math.isnan(low):
         return f"{middle} (no interval)"

@@ -6,7 +6,7 @@ from .wording import visible
 
 
 def csv_cell(value: object) -> object:
-    """Put an apostrophe before text that begins like a formula and is no number: spreadsheets show it as it is."""
+    """Prefix an apostrophe to non-numeric text that begins like a formula, so that spreadsheets show it literally."""
     if not isinstance(value, str):
         return value
     if value[:1] in tuple("=+-@") and not _is_number(value):

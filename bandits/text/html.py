@@ -26,12 +26,12 @@ def html(template: str, **values: Any) -> Html:
 
 
 def joined(parts: Iterable[Html], between: str = "") -> Html:
-    """Pieces of HTML one after the other."""
+    """Concatenate pieces of HTML, with an optional separator."""
     return Html(between.join(parts))
 
 
 def _as_html(value: Any) -> Html:
     if isinstance(value, Html):
         return value
-    lines = str(value).split("\n")  # which are kept, as in the text of a program
+    lines = str(value).split("\n")  # keep line breaks, which source code needs
     return Html("\n".join(escape(visible(line)) for line in lines))

@@ -13,9 +13,9 @@ DISTRIBUTION = "bandits-engine"  # what pip calls us; "bandits" on the package i
 
 
 def install_command(extra: str) -> str:
-    """The command that installs an extra of ours, such as ``pip install 'bandits-engine[neural]'``.
+    """Return the command that installs an extra of ours, such as ``pip install 'bandits-engine[neural]'``.
 
-    In a checkout it names the checkout's folder, so that it works wherever it is pasted.
+    In a checkout the command names the checkout's folder, so that it works wherever it is pasted.
     """
     root = Path(__file__).resolve().parents[2]
     if (root / "pyproject.toml").is_file():
@@ -27,7 +27,7 @@ def import_of_extra(module: str, extra: str) -> Any:
     """Import a module that an extra of ours installs.
 
     Raises:
-        UsageError: It is not installed.
+        UsageError: The module is not installed.
     """
     try:
         return importlib.import_module(module)

@@ -10,14 +10,14 @@ from collections.abc import Collection, Iterable, Sequence
 
 _NUMBER = r"-?\d+\.\d+(?:e[+-]?\d+)?"
 _VALUE = re.compile(rf"(?:^|(?<=[=\[(])|(?<=[,:=] )){_NUMBER}(?![\w./-])")
-_TYPED_DIGITS = 6  # a number with more was computed, as by np.logspace
+_TYPED_DIGITS = 6  # a number with more digits was computed, as by np.logspace
 _FEWEST_DIGITS = 3
-_EXACT_DIGITS = 12  # numbers that agree in so many differ by rounding errors
+_EXACT_DIGITS = 12  # numbers that agree in this many digits differ only by rounding errors
 _LONGEST_VALUE = 24  # letters
 
 
 def round_labels(labels: Iterable[str]) -> dict[str, str]:
-    """Map each label to one whose computed values have the fewest digits that tell all labels and settings apart."""
+    """Map each label to a copy with computed values rounded to the fewest digits that keep all settings distinct."""
     exact = {label: _round_values(label, _EXACT_DIGITS) for label in labels}
     uses = Counter(exact.values())
     texts = {*uses, *(setting for label in uses for setting in re.findall(rf"\w+={_NUMBER}", label))}
@@ -33,7 +33,7 @@ def _round_values(label: str, digits: int) -> str:
         if float(f"{value:.{_TYPED_DIGITS}g}") == value:
             return match[0]
         kept = max(digits, len(f"{abs(value):.0f}"))
-        if 0.9 < value < 1.1:  # of a discount such as 0.99968, the distance from 1 matters
+        if 0.9 < value < 1.1:  # for a discount such as 0.99968, the distance from 1 matters
             kept = min(kept - 1 - math.floor(math.log10(abs(1 - value))), _EXACT_DIGITS)
         return f"{value:.{kept}g}"
 
@@ -45,7 +45,8 @@ def format_values(values: Iterable[object]) -> list[str]:
     texts = [value if isinstance(value, str) else json.dumps(value) for value in values]
     rounded = round_labels(texts)
     cut = {
-        text: one if len(one) <= _LONGEST_VALUE else f"{one[: _LONGEST_VALUE - 4]} ..." for text, one in rounded.items()
+        text: short if len(short) <= _LONGEST_VALUE else f"{short[: _LONGEST_VALUE - 4]} ..."
+        for text, short in rounded.items()
     }
     shown = cut if len(set(cut.values())) == len(cut) else rounded
     return [shown[text] for text in texts]
@@ -76,24 +77,26 @@ def names_in(lists: Sequence[str], titles: Collection[str | None] = ()) -> list[
 
 
 def tell_apart(labels: Sequence[str]) -> tuple[list[str], list[str]]:
-    """Shorten labels to the parameters that distinguish them. Return these, and lines with the shared parameters.
+    """Shorten labels to their distinguishing parameters. Return the short labels, and lines on shared parameters.
 
-    The parameters of a mapping stand for themselves, and what is None or empty is left out. Where all labels have one
-    name it stands in the line alone. Labels that would not be told apart so are left as they are.
+    A mapping is replaced by its items, and None or empty values are dropped. A name that all labels share moves to the
+    line on shared parameters. If the short labels would not be distinct, the labels are returned unchanged.
     """
-    taken = [read_label(label) for label in labels]
-    own = []
+    parsed = [read_label(label) for label in labels]
+    distinct = []
     shared: dict[str, list[str]] = {}
-    for name, inside in taken:
-        alike = [parts for other, parts in taken if other == name]
-        common = [part for part in inside if len(alike) > 1 and all(part in parts for parts in alike)]
+    for name, arguments in parsed:
+        namesakes = [parts for other, parts in parsed if other == name]
+        common = [part for part in arguments if len(namesakes) > 1 and all(part in parts for parts in namesakes)]
         shared[name] = common
-        own.append([part for part in inside if part not in common])
+        distinct.append([part for part in arguments if part not in common])
+
     one_name = len(shared) == 1 and len(labels) > 1
     if one_name:
-        short = [", ".join(inside) or name for (name, _), inside in zip(taken, own, strict=True)]
+        short = [", ".join(arguments) or name for (name, _), arguments in zip(parsed, distinct, strict=True)]
     else:
-        short = [as_call(name, inside) for (name, _), inside in zip(taken, own, strict=True)]
+        short = [as_call(name, arguments) for (name, _), arguments in zip(parsed, distinct, strict=True)]
+
     if len(set(short)) < len(set(labels)):
         return list(labels), []
     if one_name:
@@ -104,18 +107,18 @@ def tell_apart(labels: Sequence[str]) -> tuple[list[str], list[str]]:
 
 def drop_settings(label: str, paths: Collection[str]) -> str:
     """Return a label without some parameters, such as ``draw`` or ``of.draw``."""
-    title, bracket, inside = label.partition("(")
-    if not (paths and bracket and inside.endswith(")")):
+    title, bracket, arguments = label.partition("(")
+    if not (paths and bracket and arguments.endswith(")")):
         return label
     kept = []
-    for name, equals, value in (part.partition("=") for part in split(inside[:-1])):
+    for name, equals, value in (part.partition("=") for part in split(arguments[:-1])):
         nested = [path.removeprefix(f"{name}.") for path in paths if path.startswith(f"{name}.")]
         if name not in paths:
             kept.append(name + equals + drop_settings(value, nested))
     return as_call(title, kept)
 
 
-def prefixed(subject: str, text: str) -> str:
+def add_prefix(subject: str, text: str) -> str:
     """Return "subject: text", or the text alone if the subject is empty."""
     return f"{subject}: {text}" if subject else text
 
@@ -128,9 +131,9 @@ def as_call(name: str, arguments: Sequence[str]) -> str:
 def wrapped(label: str, width: int) -> str:
     """Wrap a label to a width, breaking it only between parameters; a longer parameter has its own line."""
     name = label.partition("(")[0]
-    inside = label.partition("(")[2]
-    lines = [f"{name}("] if inside else [""]
-    for part in split(inside or name):
+    arguments = label.partition("(")[2]
+    lines = [f"{name}("] if arguments else [""]
+    for part in split(arguments or name):
         start = "" if not lines[-1] or lines[-1].endswith("(") else ", "
         if lines[-1] and len(lines[-1] + start + part) > width:
             lines[-1] += "," if start else ""
@@ -145,6 +148,7 @@ def read_label(label: str) -> tuple[str, list[str]]:
     call = re.fullmatch(r"([^()=]+)\((.*)\)", label, re.DOTALL)
     if call is None:
         return label, []
+
     parts: list[str] = []
     for part in split(call[2]):
         name, equals, value = part.partition("=")
@@ -159,6 +163,6 @@ def read_label(label: str) -> tuple[str, list[str]]:
 
 
 def _as_assignments(inner: str) -> str:
-    """``'gamma': 0.1`` as ``gamma=0.1``."""
+    """Convert ``'gamma': 0.1`` to ``gamma=0.1``."""
     name, _, value = inner.partition(":")
     return f"{name.strip().strip(chr(39))}={value.strip().strip(chr(39))}"

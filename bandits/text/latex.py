@@ -37,13 +37,13 @@ _LETTERS_OF_WIDTH = {
     1.03: "MW\u2014",
 }
 _WIDTHS = {letter: width for width, letters in _LETTERS_OF_WIDTH.items() for letter in letters}
-_OTHER_WIDTH = 0.79  # of capitals and signs
+_OTHER_WIDTH = 0.79  # width of capitals and signs
 BOLD = 1.15  # width of a bold digit over that of a plain one
-TEXT_WIDTH = 31.3  # of article at 11 points, the narrowest in em, less the indent of a paragraph
-_LONGEST_WORD = 7.5  # a longer one may be broken anywhere
+TEXT_WIDTH = 31.3  # text width of article at 11 points (the narrowest in em), minus a paragraph indent
+_LONGEST_WORD = 7.5  # a longer word may be broken anywhere
 _WIDE_HEAD = 7.5  # a wider head is wrapped, if its numbers are narrower
 _WIDE_NAME = 12.0  # a wider name of a row is wrapped, if the table needs the room
-_PAGE_LINES = 34  # of a table's body, on a page of article at 12 points
+_PAGE_LINES = 34  # table rows that fit on a page of article at 12 points
 NEEDS_BOOKTABS = "% needs \\usepackage{booktabs}\n"
 
 Titled = tuple[str, Sequence[Sequence[str]]]
@@ -66,31 +66,33 @@ _SIZES = (
 
 
 def latex_text(text: str) -> str:
-    """Text that LaTeX prints as it stands; Greek and symbols as mathematics, what its fonts lack by its number."""
+    """Escape text for LaTeX. Greek letters and symbols become mathematics, and missing glyphs become "U+XXXX"."""
     letters: list[str] = []
     for c in unicodedata.normalize("NFC", text):
         if c in _ACCENTS and letters:
             letters[-1] = f"$\\{_ACCENTS[c]}{{\\mbox{{{letters[-1]}}}}}$"
         else:
-            letters.append(_SPECIAL.get(c) or _letter(c))
+            letters.append(_SPECIAL.get(c) or _escape_character(c))
     return "".join(letters)
 
 
-def _letter(c: str) -> str:
+def _escape_character(c: str) -> str:
     if c.isascii():
         return c if c.isprintable() else " "
     if "\u00c0" <= c <= "\u017e" and c.isalpha():
         return c
     if c in _SYMBOLS:
         return f"$\\{_SYMBOLS[c]}$"
+
     words = unicodedata.name(c, "").replace("LAMDA", "LAMBDA").split()
     if len(words) == 4 and words[0] == "GREEK":
         if words[1] == "SMALL" and words[3] != "OMICRON":
             return f"$\\{words[3].lower()}$"
         if words[3] in _GREEK_CAPITALS:  # the others look like Latin letters
             return f"$\\{words[3].capitalize()}$"
+
     base = "".join(part for part in unicodedata.normalize("NFKD", c) if not unicodedata.combining(part))
-    base = base.replace("\u2044", "/")  # of fractions
+    base = base.replace("\u2044", "/")  # the fraction slash
     if base.isprintable() and unicodedata.normalize("NFC", base) != c and "U+" not in (spelt := latex_text(base)):
         script = _SCRIPTS.get(unicodedata.decomposition(c).partition(" ")[0])
         return f"{script}{{{spelt}}}" if script else spelt
@@ -98,13 +100,13 @@ def _letter(c: str) -> str:
 
 
 def text_width(text: str) -> float:
-    """Width of plain text, rather too large than too small."""
+    """Estimate the width of plain text in em, erring on the wide side."""
     spelt = "".join(latex_text(c) if latex_text(c).startswith("U+") else c for c in text)
     return sum(_WIDTHS.get(c, _OTHER_WIDTH) for c in spelt)
 
 
 class Piece(NamedTuple):
-    """LaTeX within which no line ends, and its width."""
+    """A piece of LaTeX that cannot be broken across lines, with its width."""
 
     latex: str
     width: float
@@ -118,20 +120,20 @@ class Entry:
 
     @classmethod
     def of(cls, text: str, *, math: bool = False) -> Entry:
-        """The entry that shows a text; with ``math``, what stands between dollar signs is LaTeX already."""
+        """Build an entry from text. With ``math``, text between dollar signs is kept as LaTeX."""
         pieces = []
         for k, part in enumerate(re.split(r"(\$[^$]+\$)", text) if math else [text]):
             if k % 2:
-                pieces.append(Piece(part, _formula_width(part)))
+                pieces.append(Piece(part, _estimate_formula_width(part)))
                 continue
             for word in re.findall(r"[^ _=,(/]*[_=,(/]? *", part):
                 parts = [word] if text_width(word) <= _LONGEST_WORD else list(word)
-                pieces += [Piece(latex_text(each), text_width(each)) for each in parts if each]
+                pieces += [Piece(latex_text(fragment), text_width(fragment)) for fragment in parts if fragment]
         return cls(pieces)
 
     @classmethod
     def whole(cls, latex: str, width: float) -> Entry:
-        """An entry that stays on one line, such as a number."""
+        """Return an entry that stays on one line, such as a number."""
         return cls([Piece(latex, width)])
 
     @property
@@ -141,16 +143,16 @@ class Entry:
 
     @property
     def width(self) -> float:
-        """Its width on one line."""
+        """The entry's width on one line."""
         return sum(piece.width for piece in self.pieces)
 
     @property
     def least_width(self) -> float:
-        """The least width that it can be wrapped to."""
+        """The least width that the entry can be wrapped to."""
         return max((piece.width for piece in self.pieces), default=0.0)
 
     def within(self, width: float, *, head: bool = False) -> str:
-        """The entry, wrapped if it is wider; a head grows upwards and keeps to the right."""
+        """Return the entry's LaTeX, wrapped to ``width``. A heading is aligned to the bottom and the right."""
         if self.width <= width:
             return self.latex
         breakable = "".join(p.latex if p.latex.endswith(" ") else p.latex + r"\allowbreak{}" for p in self.pieces[:-1])
@@ -158,8 +160,8 @@ class Entry:
         return f"\\parbox[{anchor}]{{{width:.2f}em}}{{\\{side}\\strut {breakable}{self.pieces[-1].latex}\\strut}}"
 
 
-def _formula_width(formula: str) -> float:
-    """Width of mathematics: a command counts as one capital, and a relation has space around it."""
+def _estimate_formula_width(formula: str) -> float:
+    """Estimate the width of mathematics: a command counts as one capital, and a relation has space around it."""
     letters = re.sub(r"[${}_^ ]", "", re.sub(r"\\[a-zA-Z]+", "X", formula))
     return 1.1 * text_width(letters) + 0.56 * len(re.findall(r"[=<>+-]", letters))
 
@@ -179,7 +181,7 @@ class Layout(NamedTuple):
     blocks: list[list[int]]
 
 
-def layout_of(head: Sequence[Entry], groups: Sequence[Group]) -> Layout:
+def choose_layout(head: Sequence[Entry], groups: Sequence[Group]) -> Layout:
     """Choose the largest font with the fewest blocks: columns that do not fit continue in a block below."""
     columns = list(zip(head, *(row for group in groups for row in group.rows), strict=True))
     widths = []
@@ -187,47 +189,49 @@ def layout_of(head: Sequence[Entry], groups: Sequence[Group]) -> Layout:
         widths.append(max(top.least_width, min(top.width, _WIDE_HEAD), *(entry.width for entry in entries)))
     name_width = max(entry.width for entry in columns[0])
     narrow_names = max(min(name_width, _WIDE_NAME), *(entry.least_width for entry in columns[0]))
+
     layouts = []
     for size in _SIZES:
-        blocks = _blocks([width + size.padding for width in widths], size.room - narrow_names - size.padding)
+        blocks = _split_into_blocks([width + size.padding for width in widths], size.room - narrow_names - size.padding)
         taken = max(sum(widths[j - 1] + size.padding for j in block) for block in blocks)
         names = min(name_width, max(narrow_names, size.room - taken - size.padding))
         layouts.append(Layout(size, [names, *widths], blocks))
     return min(layouts, key=lambda layout: (len(layout.blocks), layout.widths[0] < name_width <= 2 * _WIDE_NAME))
 
 
-def _blocks(widths: Sequence[float], room: float) -> list[list[int]]:
-    """Split columns 1, 2, ... into the fewest blocks of about equal length that each fit into the room."""
+def _split_into_blocks(widths: Sequence[float], available: float) -> list[list[int]]:
+    """Split columns 1, 2, ... into the fewest blocks of about equal length that each fit the available width."""
     numbers = list(range(1, len(widths) + 1))
     for n_blocks in numbers:
         length = -(-len(numbers) // n_blocks)
         blocks = [numbers[start : start + length] for start in range(0, len(numbers), length)]
-        if length == 1 or all(sum(widths[j - 1] for j in block) <= room for block in blocks):
+        if length == 1 or all(sum(widths[j - 1] for j in block) <= available for block in blocks):
             return blocks
     return [[]]
 
 
 def fitted_tabular(head: Sequence[Entry], groups: Sequence[Group]) -> str:
-    """A table that fits the text width: in a smaller font, with wrapped labels, or in several blocks."""
-    size, widths, blocks = layout_of(head, groups)
+    """Return a table that fits the text width: in a smaller font, with wrapped labels, or in several blocks."""
+    size, widths, blocks = choose_layout(head, groups)
     tabulars = []
     for block in blocks:
         shown = [0, *block]
         inner = sum(widths[j] + size.padding for j in shown) - size.padding
-        room = max(inner, min(size.room - size.padding, 20.0))  # a narrow table widens for its titles
+        available = max(inner, min(size.room - size.padding, 20.0))  # a narrow table widens for its titles
         body = [
-            (group.title.within(room), [[row[j].within(widths[j]) for j in shown] for row in group.rows])
+            (group.title.within(available), [[row[j].within(widths[j]) for j in shown] for row in group.rows])
             for group in groups
         ]
         heads = [head[j].within(widths[j], head=j > 0) for j in shown]
-        tabulars += [tabular(heads, page) for page in _pages(body)]
+        tabulars += [tabular(heads, page) for page in _split_into_pages(body)]
+
     text = "\\par\\medskip\n".join(tabulars)
     if size.commands:
         return f"{{{size.commands}%\n{text.rstrip()}}}\n"
     return text
 
 
-def _pages(groups: Sequence[Titled]) -> list[list[Titled]]:
+def _split_into_pages(groups: Sequence[Titled]) -> list[list[Titled]]:
     """Split the rows of a table that is higher than a page: a page can end only between two tabulars."""
     pages: list[list[Titled]] = [[]]
     lines = 0
@@ -244,7 +248,7 @@ def _pages(groups: Sequence[Titled]) -> list[list[Titled]]:
 
 
 def tabular(head: Sequence[str], groups: Sequence[Titled]) -> str:
-    """A ``tabular`` of entries that are LaTeX already: rows in groups, each below its title unless that is empty."""
+    """Build a ``tabular`` from groups of rows that are LaTeX already. A non-empty title precedes its group."""
     lines = [f"\\begin{{tabular}}{{l{'r' * (len(head) - 1)}}}", "\\toprule", " & ".join(head) + r" \\"]
     for title, rows in groups:
         lines.append("\\midrule")

@@ -17,7 +17,7 @@ CROSSED_NOTE = (
 
 
 def number(value: float, digits: int = 4) -> str:
-    """A number for people: ``digits`` significant figures, a dash for NaN."""
+    """Format a number with ``digits`` significant figures, or as a dash if it is NaN."""
     if value is None or math.isnan(value):
         return "-"
     if math.isinf(value):
@@ -31,14 +31,14 @@ def number(value: float, digits: int = 4) -> str:
 
 
 def interval(low: float, high: float, digits: int = 4) -> str:
-    """An interval for people, a dash where there is none."""
+    """Format an interval as "[low, high]", or as a dash if ``low`` is NaN."""
     if math.isnan(low):
         return "-"
     return f"[{number(low, digits)}, {number(high, digits)}]"
 
 
 def count_text(count: float) -> str:
-    """A mean of counts: whole where it is, else without zeros at the end; a dash for NaN."""
+    """Format a mean of counts without trailing zeros, or as a dash if it is NaN."""
     if not math.isfinite(count):
         return number(count)
     if count == round(count):
@@ -63,7 +63,7 @@ def interval_note(summary: pd.DataFrame) -> str:
 
 
 def with_error(value: float, low: float, high: float) -> tuple[str, str, str]:
-    """A number with its interval, all with the decimals that the width of the interval leaves meaningful."""
+    """Format a value and the ends of its interval, with as many decimals as the interval's width justifies."""
     half = (high - low) / 2
     if not 0 < half < math.inf:
         return f"{value:.4g}", f"{low:.4g}", f"{high:.4g}"
@@ -72,19 +72,19 @@ def with_error(value: float, low: float, high: float) -> tuple[str, str, str]:
 
 
 def whole(n: int) -> str:
-    """A whole number for people: 1000, 10,000."""
+    """Format an integer, with thousands separators from five digits on: 1000, 10,000."""
     return f"{n:,}" if n >= 10_000 else str(n)
 
 
 def p_value(p: float) -> str:
-    """A p-value for people."""
+    """Format a p-value, such as "p = 0.03" or "p < 1e-6"."""
     if p < 1e-6:
         return "p < 1e-6"
     return f"p = {p:.1e}" if p < 1e-3 else f"p = {p:.2g}"
 
 
 def percent(share: float) -> str:
-    """A probability that was counted in random draws, which cannot tell small ones from 0."""
+    """Format a Monte Carlo probability in per cent. Extreme values become "< 0.1 %" or "> 99.9 %"."""
     if math.isnan(share):
         return "-"
     if share < 0.001:
@@ -93,7 +93,7 @@ def percent(share: float) -> str:
 
 
 def rate_text(rate: float) -> str:
-    """A click or conversion rate as it would be typed: 3.3 %."""
+    """Format a click or conversion rate as it would be typed: 3.3 %."""
     return f"{100 * rate:.4g} %"
 
 
@@ -109,6 +109,6 @@ def for_json(value: Any) -> Any:
 
 
 def rounded_up(n: float) -> int:
-    """A number of 1 or more, rounded up to two digits."""
+    """Round a number of at least 1 up to two significant digits."""
     unit = 10 ** max(0, math.floor(math.log10(n)) - 1)
     return int(math.ceil(n / unit) * unit)

@@ -13,8 +13,8 @@ _MOST_SUGGESTIONS = 3
 
 def search(query: str, descriptions: Mapping[str, str]) -> list[str]:
     """Return the names that have every word of the query in themselves or in their description."""
-    words = _plain(query.replace("_", " ")).split()
-    texts = {name: _plain(f"{name} {description}") for name, description in descriptions.items()}
+    words = _normalise_text(query.replace("_", " ")).split()
+    texts = {name: _normalise_text(f"{name} {description}") for name, description in descriptions.items()}
     return [name for name, text in texts.items() if words and all(word in text for word in words)]
 
 
@@ -23,48 +23,49 @@ def suggest(unknown: str, descriptions: Mapping[str, str]) -> str:
 
     Args:
         unknown: The name that was given.
-        descriptions: The known names, each with its description. Of those that fit equally, the first are suggested.
+        descriptions: The known names, each with its description. Among equally good matches, earlier names win.
     """
-    names = _find_meant(unknown, descriptions)[:_MOST_SUGGESTIONS]
+    names = _find_candidates(unknown, descriptions)[:_MOST_SUGGESTIONS]
     return f" Did you mean {listed([repr(name) for name in names], 'or')}?" if names else ""
 
 
-def _find_meant(unknown: str, descriptions: Mapping[str, str]) -> list[str]:
-    """Return the names that may be meant: by their spelling, their words, a slip of the keys, or their description."""
-    words = _words(re.sub("(?<=[a-z])(?=[A-Z])", " ", unknown))  # as in ThompsonSampling
+def _find_candidates(unknown: str, descriptions: Mapping[str, str]) -> list[str]:
+    """Return candidates for an unknown name, matching by spelling, then words, then typos, then description."""
+    words = _split_words(re.sub("(?<=[a-z])(?=[A-Z])", " ", unknown))  # as in ThompsonSampling
     if not words:
         return []
-    if alike := [name for name in descriptions if "".join(_words(name)) == "".join(words)]:
-        return alike
+
+    if same_spelling := [name for name in descriptions if "".join(_split_words(name)) == "".join(words)]:
+        return same_spelling
     if by_name := [name for name in descriptions if _count_words(words, name) == len(words)]:
-        return _best_first(by_name, words)
+        return _sort_by_match(by_name, words)
     if misspelt := nearest(unknown, descriptions):
         return [misspelt]
-    if described := [
-        name for name, text in descriptions.items() if _count_words(words, f"{name} {text}") == len(words)
-    ]:
-        return _best_first(described, words)
-    vocabulary = {word for name in descriptions for word in _words(name)}
+    described = [name for name, text in descriptions.items() if _count_words(words, f"{name} {text}") == len(words)]
+    if described:
+        return _sort_by_match(described, words)
+
+    vocabulary = {word for name in descriptions for word in _split_words(name)}
     corrected = [nearest(word, vocabulary) or word for word in words]
-    return _best_first(search(" ".join(corrected), descriptions), corrected)
+    return _sort_by_match(search(" ".join(corrected), descriptions), corrected)
 
 
-def _best_first(names: list[str], words: list[str]) -> list[str]:
+def _sort_by_match(names: list[str], words: list[str]) -> list[str]:
     """Sort names by how many of the words they have, and then by whether they begin with the first."""
     return sorted(names, key=lambda name: (-_count_words(words, name), not name.startswith(words[0])))
 
 
 def _count_words(words: list[str], text: str) -> int:
     """Return how many of the words begin a word of the text."""
-    theirs = _words(text)
-    return sum(any(other.startswith(word) for other in theirs) for word in words)
+    text_words = _split_words(text)
+    return sum(any(other.startswith(word) for other in text_words) for word in words)
 
 
-def _plain(text: str) -> str:
+def _normalise_text(text: str) -> str:
     """Return a text in lower case and British spelling, without hyphens: "multiagent" finds "multi-agent"."""
     return re.sub("[-_]", "", text.lower()).replace("iz", "is")
 
 
-def _words(text: str) -> list[str]:
+def _split_words(text: str) -> list[str]:
     """Return the words of a text, in lower case and British spelling."""
-    return [_plain(word) for word in re.findall(r"[^\W_]+", text)]
+    return [_normalise_text(word) for word in re.findall(r"[^\W_]+", text)]

@@ -25,11 +25,11 @@ class TextTable:
 
     @classmethod
     def of(cls, title: str, columns: Mapping[str, Iterable[str]], right: Sequence[int] | None = None) -> TextTable:
-        """The table with these cells below these heads."""
+        """Build a table from the cells of each column, keyed by heading."""
         return cls(title, list(columns), [list(row) for row in zip(*columns.values(), strict=True)], right)
 
     def __str__(self) -> str:
-        """Aligned columns below the title."""
+        """Return the title, followed by the aligned columns."""
         heads = [head.replace("\n", " ").strip() for head in self.columns]
         lines = [[one_line(cell) for cell in row] for row in (heads, *self.rows)]
         widths = [max(map(len, column)) for column in zip(*lines, strict=True)]
@@ -56,7 +56,7 @@ def print_table(
     """Print a table. Where the terminal is narrow, names are broken between their parameters, and numbers never.
 
     Args:
-        title: Stands above the table, unless it is empty.
+        title: Printed above the table, unless empty.
         columns: Heads, which may have several lines.
         rows: Cells; only those that are `Text` may have several lines.
         right: Columns of numbers, which are aligned to the right; by default all but the first.
@@ -69,23 +69,26 @@ def print_table(
     console = Console(highlight=False)
     if not console.is_terminal:  # a pipe or a file must not wrap or cut
         console = Console(highlight=False, width=10_000)
+
     heads = [Text("\n".join(map(one_line, str(column).split("\n")))) for column in columns]
     cells = [[cell if isinstance(cell, Text) else rich_line(cell) for cell in row] for row in rows]
     right = range(1, len(columns)) if right is None else right
-    widths = {i: max(_width(row[i]) for row in cells) for i in right if cells}
-    room = console.width - 3 - sum(3 + max(_width(heads[i]), width) for i, width in widths.items())
+    widths = {i: max(_measure_width(row[i]) for row in cells) for i in right if cells}
+    name_width = console.width - 3 - sum(3 + max(_measure_width(heads[i]), width) for i, width in widths.items())
+
     table = Table(box=box.SIMPLE_HEAD, pad_edge=False)
     for i, head in enumerate(heads):
         justify: Literal["left", "right"] = "right" if i in widths else "left"
         table.add_column(head, justify=justify, overflow="fold", min_width=widths.get(i))
     for name, *others in cells:
-        if 0 not in widths and _width(name) > room and "\n" not in name.plain:
-            name = Text(wrapped(name.plain, max(16, room)))
+        if 0 not in widths and _measure_width(name) > name_width and "\n" not in name.plain:
+            name = Text(wrapped(name.plain, max(16, name_width)))
         table.add_row(name, *others)
+
     if title:
         console.print(rich_line(title), style="bold")
     console.print(table, crop=False)
 
 
-def _width(cell: Text) -> int:
+def _measure_width(cell: Text) -> int:
     return max(map(len, cell.plain.split("\n")))

@@ -1,7 +1,7 @@
 """Terminal output: every line, table and progress bar of the command line, and its machine-readable text.
 
-Labels, causes and names of files come from run folders, which may be a stranger's, and from what was typed. None of
-them can steer the terminal, fake a line or fill the screen.
+Labels, error messages and file names come from user input and from run folders, which may be untrusted. Such text is
+escaped and shortened, so it cannot control the terminal, fake a line or fill the screen.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 
 def say(text: object, stream: IO[str] | None = None) -> None:
-    """Print one line for people, a result unless another stream than stdout is given."""
+    """Print one escaped, human-readable line, by default to stdout."""
     print(one_line(str(text)), file=stream, flush=True)
 
 

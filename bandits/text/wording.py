@@ -5,17 +5,17 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-MOST_LETTERS = 1000  # of a line for people: some twelve lines of a terminal
-MOST_OF_A_WORD = 300  # letters, which a path hardly reaches
-MOST_NAMED = 4  # in a sentence
+MOST_LETTERS = 1000  # per printed line: about twelve lines of a terminal
+MOST_OF_A_WORD = 300  # characters per word: more than almost any path
+MOST_NAMED = 4  # names listed in a sentence
 
 _LONG_WORD = re.compile(rf"\S{{{MOST_OF_A_WORD + 1},}}")
-# Controls (C0, C1, newlines), those that reorder letters, other ends of lines, and halves of letters
-_STEERS = re.compile("[\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
+# Control characters (C0, C1, newlines), bidirectional controls, Unicode line separators, and surrogates
+_CONTROL_CHARACTERS = re.compile("[\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
 
 
 def count(n: int, noun: str) -> str:
-    """A whole number and its noun: "1 replication", "1,000 replications", "2 paired replications"."""
+    """Format a whole number and its noun: "1 replication", "1,000 replications", "2 paired replications"."""
     return f"{n:,} {noun}" if n == 1 else f"{n:,} {noun}s"
 
 
@@ -36,14 +36,14 @@ def file_size(n: float) -> str:
 
 
 def listed(names: Sequence[str], last: str) -> str:
-    """Names in a sentence, with "and" or "or" before the last: "a, b and c"."""
+    """Join names for a sentence, with "and" or "or" before the last: "a, b and c"."""
     if len(names) == 1:
         return names[0]
     return f"{', '.join(names[:-1])} {last} {names[-1]}"
 
 
 def some(names: Sequence[str], last: str, rest: str = "more") -> str:
-    """Names as `listed` has them, but of many only the first few: "a, b, c and 9 more"."""
+    """Join names as `listed` does, but abbreviate a long list: "a, b, c and 9 more"."""
     if len(names) > MOST_NAMED:
         names = [*names[: MOST_NAMED - 1], f"{len(names) - MOST_NAMED + 1} {rest}"]
     return listed(names, last)
@@ -51,17 +51,17 @@ def some(names: Sequence[str], last: str, rest: str = "more") -> str:
 
 def visible(text: str) -> str:
     r"""Escape characters that would steer a terminal, end a line or reorder letters, as in ``\x1b``."""
-    return _STEERS.sub(lambda match: match[0].encode("unicode_escape").decode(), text)
+    return _CONTROL_CHARACTERS.sub(lambda match: match[0].encode("unicode_escape").decode(), text)
 
 
 def shortened(text: str, most: int = MOST_LETTERS) -> str:
-    """Text of about that length at most: of a longer one both ends, and between them how long it is."""
+    """Shorten text to about ``most`` characters, keeping both ends and stating the full length between them."""
     if len(text) <= most:
         return text
     return f"{text[: most // 2]} ... ({len(text):,} characters) ... {text[-(most // 2) :]}"
 
 
 def one_line(text: str) -> str:
-    """Text from anywhere as one line for people, its long words and then itself shortened."""
+    """Convert untrusted text to one printable line. Long words are shortened first, and then the whole line."""
     words = _LONG_WORD.sub(lambda match: shortened(match[0], MOST_OF_A_WORD), text)
     return visible(shortened(words))
