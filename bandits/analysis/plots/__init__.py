@@ -4,10 +4,12 @@
     save("results/run", kind="ratio", out="ratio.pdf", style="publication")
     draw(load("results/run"), "difference", reference="kl_ucb")      # a matplotlib figure
 
-Each kind of figure is a function ``draw(log, *, agents, environments, ...) -> Figure`` in a file of `kinds`. Its other
-keyword arguments are the options of that kind. It raises `NotLogged` if the run did not record what it draws. `panels`
-makes one panel per environment and the legend, `bands` lines with bands, `heights` the range of the axis, and `style`
-colours, dashes and fonts. `draw_indices` needs no log: it plays once, and draws what an index policy believes.
+Each kind of figure is a function ``draw(log, *, agents, environments, ...) -> Figure`` in a module of `kinds`. Further
+keyword arguments are the options of that kind. The function raises `NotLogged` if the run did not record the data.
+
+`panels` lays out one panel per environment and the legend, `bands` draws lines with bands, `heights` limits the y axis,
+and `style` chooses colours, dashes and fonts. `draw_indices` needs no log: it simulates one replication of an index
+policy.
 """
 
 from __future__ import annotations

@@ -12,6 +12,7 @@ from ...errors import BadParameter
 from .style import current, plain_text
 
 if TYPE_CHECKING:
+    from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
 Limits = Sequence[float | None]
@@ -46,11 +47,11 @@ class AxisOptions:
 
     @property
     def sets_height(self) -> bool:
-        """Whether the height of a panel is not the figure's own choice."""
+        """Whether the user's options determine the range of the y axis."""
         return self.limits["y"] is not None or "y" in self.shared
 
     def in_per_cent(self) -> AxisOptions:
-        """The options for a y axis that shows shares as per cent, which is what its limits are given in."""
+        """Convert the y limits from per cent to fractions, for an axis that displays fractions as per cent."""
         ends = self.limits["y"]
         if ends is None:
             return self
@@ -61,19 +62,20 @@ class AxisOptions:
         panels = current().axes or [panel for panel in figure.axes if panel.get_visible() and panel.axison]
         if not panels and (self.shared or any(self.labels.values()) or any(self.limits.values())):
             raise BadParameter("this figure has no axes to label, limit or share: leave these options out")
+
         for name in "xy":
             if name in self.shared:
-                _share(panels, name)
+                _share_axis(panels, name)
             for panel in panels:
                 if (label := self.labels[name]) is not None:
                     panel.set(**{f"{name}label": plain_text(str(label))})
                 if (ends := self.limits[name]) is not None:
-                    _limit(panel, name, ends)
+                    _set_limits(panel, name, ends)
             if name in self.shared and current().axes is None:
-                _label_once(panels, name)
+                _hide_inner_labels(panels, name)
 
 
-def _are_limits(ends: Any) -> bool:
+def _are_limits(ends: object) -> bool:
     if not isinstance(ends, tuple | list) or len(ends) != 2:
         return False
     given = [end for end in ends if end is not None]
@@ -82,13 +84,14 @@ def _are_limits(ends: Any) -> bool:
     return len(given) < 2 or bool(given[0] < given[1])
 
 
-def _axis(panel: Any, name: str) -> Any:
+def _get_axis(panel: Axes, name: str) -> Any:
     return panel.xaxis if name == "x" else panel.yaxis
 
 
-def _limit(panel: Any, name: str, ends: Limits) -> None:
-    axis = _axis(panel, name)
-    low, high = (now if end is None else end for end, now in zip(ends, sorted(axis.get_view_interval()), strict=True))
+def _set_limits(panel: Axes, name: str, ends: Limits) -> None:
+    axis = _get_axis(panel, name)
+    view = sorted(axis.get_view_interval())
+    low, high = (default if end is None else end for end, default in zip(ends, view, strict=True))
     if axis.get_scale() == "log" and min(low, high) <= 0:
         raise BadParameter(
             f"{name}lim must be positive on a logarithmic axis, got {min(low, high):g}: raise it, or choose linear "
@@ -99,22 +102,23 @@ def _limit(panel: Any, name: str, ends: Limits) -> None:
     panel.set(**{f"{name}lim": (high, low) if axis.get_inverted() else (low, high)})
 
 
-def _share(panels: Sequence[Any], name: str) -> None:
-    """Give all panels the range that shows what each of them showed."""
-    axes = [_axis(panel, name) for panel in panels]
+def _share_axis(panels: Sequence[Any], name: str) -> None:
+    """Give all panels the smallest axis range that contains the range of every panel."""
+    axes = [_get_axis(panel, name) for panel in panels]
     if len({axis.get_scale() for axis in axes}) > 1:
         raise BadParameter(f"cannot share the {name} axis: it is logarithmic in some panels only. Choose --log-axes")
     ends = [float(end) for axis in axes for end in axis.get_view_interval()]
     for panel in panels:
-        _limit(panel, name, (min(ends), max(ends)))
+        _set_limits(panel, name, (min(ends), max(ends)))
 
 
-def _label_once(panels: Sequence[Any], name: str) -> None:
+def _hide_inner_labels(panels: Sequence[Any], name: str) -> None:
     """Keep the label and numbers of a shared axis at the edge of the figure, unless they differ between panels."""
-    axes = [_axis(panel, name) for panel in panels]
+    axes = [_get_axis(panel, name) for panel in panels]
     texts = {(axis.get_label_text(), *(tick.get_text() for tick in axis.get_ticklabels())) for axis in axes}
     if len(texts) > 1:
         return
+
     columns = panels[0].get_gridspec().ncols
     for k, (panel, axis) in enumerate(zip(panels, axes, strict=True)):
         at_edge = k + columns >= len(panels) if name == "x" else k % columns == 0

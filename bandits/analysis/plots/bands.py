@@ -4,20 +4,23 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
 from ...errors import BadParameter, did_you_mean
 from ...numerics.arrays import FloatArray, IntArray
-from ..results.cells import CellInfo, units_of
+from ..results.cells import CellInfo, name_units
 from ..results.log import Band, band_of
 from ..results.tables import explain_missing_intervals
 from ..results.views import LogView
 from ..statistics.crossed import Margins
 from .style import current, line_style, marker, plain_text
 
-# What a band is called, the line or point inside it, and what it spans.
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+
+# For each kind of band: the name of the central line or point, and a caption template for the band.
 BANDS = {
     "t": ("Mean", "95 % intervals for the mean over {n}"),
     "normal": ("Mean", "normal 95 % intervals for the mean over {n}"),
@@ -27,14 +30,14 @@ BANDS = {
     "none": ("Mean", ""),
 }
 OF_SINGLES = ("median", "quantiles")  # bands that need single replications; the others need only their mean
-MOST_POINTS = 400  # of a curve: more than a panel can show
+MOST_POINTS = 400  # per curve: more than a panel can show
 
 
 def check_band(kind: str) -> None:
     """Reject an unknown kind of band.
 
     Raises:
-        BadParameter: It is none of `BANDS`.
+        BadParameter: The kind is not in `BANDS`.
     """
     if kind not in BANDS:
         raise BadParameter(f"band must be {', '.join(BANDS)}, got '{kind}'.{did_you_mean(kind, BANDS)}")
@@ -48,25 +51,28 @@ def explained(
     Args:
         what: The quantity, such as "regret".
         kind: One of `BANDS`.
-        n: Replications, or instances.
-        marks: What the bands are called.
-        cells: The cells that are drawn, which say what n counts.
-        fewest: The least number of any curve, if some have fewer than n.
+        n: Number of replications or instances.
+        marks: The word for the intervals, such as "bands" or "bars".
+        cells: The cells that are drawn. The cells determine the unit of n.
+        fewest: Smallest sample size of any curve, if some curves have fewer than n.
     """
     middle, span = BANDS[kind]
     cells = list(cells)
-    over = units_of(cells, n)
-    if 0 < fewest < n and over[0].isdigit():
-        over = f"{fewest:,} to {over}"
+    sample_size = name_units(cells, n)
+    if 0 < fewest < n and sample_size[0].isdigit():
+        sample_size = f"{fewest:,} to {sample_size}"
+
     if kind == "median" and any(facts.shares_noise for facts in cells):
-        return f"{middle} {what} over {over}; they are not independent, so only the mean has an interval (band t)"
+        return (
+            f"{middle} {what} over {sample_size}; they are not independent, so only the mean has an interval (band t)"
+        )
     if span and n > 1 and (kind == "quantiles" or not explain_missing_intervals(cells)):
-        return f"{middle} {what}; {marks}: {span.format(n=over)}"
-    return f"{middle} {what} over {over}"
+        return f"{middle} {what}; {marks}: {span.format(n=sample_size)}"
+    return f"{middle} {what} over {sample_size}"
 
 
 def over_time(opened: LogView, facts: CellInfo, kind: str, column: str | None = None) -> Band:
-    """A column over the rounds with its band; without ends where there is none."""
+    """Compute the curve of a column with its band. The band's ends are NaN where there is no interval."""
     if facts.is_trial:
         curves = opened.margins(facts, opened.column())
         return Band(facts.checkpoints, *at_round(curves, kind), "t", 0.95, len(curves))
@@ -78,14 +84,14 @@ def over_time(opened: LogView, facts: CellInfo, kind: str, column: str | None = 
 
 
 def sample(opened: LogView, facts: CellInfo, kind: str, column: str, at: int | None) -> Margins:
-    """The values at one round that a kind of band is made of: (R,)."""
+    """Return the values at one round, (R,), from which this kind of band is computed."""
     if kind in OF_SINGLES and not facts.shares_noise:
         return Margins(opened.singles(facts, column, facts.checkpoint(at))[1])
     return opened.margins(facts, column, facts.checkpoint(at))
 
 
 def ratios(opened: LogView, facts: CellInfo, kind: str, at: int | None = None) -> Margins:
-    """The values that a band of regret over the bound is made of: (R, C), or (R,) at one round."""
+    """Return regret divided by the bound, for this kind of band: (R, C), or (R,) at one round."""
     if kind not in OF_SINGLES:
         return opened.ratio_margins(facts, at=at)
     if facts.bound_varies:
@@ -97,13 +103,13 @@ def ratios(opened: LogView, facts: CellInfo, kind: str, at: int | None = None) -
 
 
 def scaled(band: Band, factor: FloatArray | float) -> Band:
-    """Multiply a band by a factor; a negative one swaps its ends."""
+    """Multiply a band by a factor. A negative factor swaps the lower and upper ends."""
     low, high = band.low * factor, band.high * factor
     return replace(band, middle=band.middle * factor, low=np.minimum(low, high), high=np.maximum(low, high))
 
 
 def at_round(values: FloatArray | Margins, kind: str) -> tuple[Any, Any, Any]:
-    """Middle, lower and upper end of values over replications, (R,) or (R, G); NaN where there is no end."""
+    """Return the centre, lower end and upper end of values, (R,) or (R, G). Missing ends are NaN."""
     rounds = np.arange(0)  # only the ends are read
     if kind == "none":
         middle = band_of(rounds, values, "t").middle
@@ -113,8 +119,8 @@ def at_round(values: FloatArray | Margins, kind: str) -> tuple[Any, Any, Any]:
     return band.middle, low, high
 
 
-def draw_level(panel: Any, values: FloatArray | Margins, kind: str, i: int, label: str) -> float:
-    """A horizontal line with its band, for the i-th agent where it has no position on the axis; its height."""
+def draw_level(panel: Axes, values: FloatArray | Margins, kind: str, i: int, label: str) -> float:
+    """Draw the i-th agent, which has no x coordinate, as a horizontal line with a band. Return the line's height."""
     middle, low, high = map(float, at_round(values, kind))
     style = line_style(i)
     panel.axhline(middle, label=plain_text(label), linewidth=current().line, **style)
@@ -123,13 +129,13 @@ def draw_level(panel: Any, values: FloatArray | Margins, kind: str, i: int, labe
     return middle
 
 
-def draw_bands(panel: Any, bands: Mapping[str, Band], labels: Sequence[str]) -> dict[str, FloatArray]:
+def draw_bands(panel: Axes, bands: Mapping[str, Band], labels: Sequence[str]) -> dict[str, FloatArray]:
     """Draw the bands of the agents that have replications, and return their middle lines.
 
     Args:
         panel: Axes.
-        bands: By label of the agent.
-        labels: All agents of the run: their positions choose colours and dashes.
+        bands: The band of each agent, by label.
+        labels: All agents of the run. An agent's position in this list selects its colour and dashes.
     """
     played = {agent: band for agent, band in bands.items() if band.replications}
     for agent, band in played.items():
@@ -137,24 +143,32 @@ def draw_bands(panel: Any, bands: Mapping[str, Band], labels: Sequence[str]) -> 
     return {agent: band.middle for agent, band in played.items()}
 
 
-def _draw_band(panel: Any, band: Band, i: int, label: str) -> None:
-    """Line and band of the i-th agent, with no more points than can be seen; at a single round a point with its bar."""
+def _draw_band(panel: Axes, band: Band, i: int, label: str) -> None:
+    """Draw the thinned line and band of the i-th agent. A single round becomes a point with an error bar."""
     style = line_style(i)
     shown = thinned(band.t.size)
     if band.t.size == 1:
         ends = np.abs(np.array([band.low, band.high]) - band.middle)
-        look = {"color": style["color"], "linestyle": "none", "capsize": 3, "elinewidth": 1.0} | marker(i)
+        options: dict[str, Any] = {
+            "color": style["color"],
+            "linestyle": "none",
+            "capsize": 3,
+            "elinewidth": 1.0,
+        } | marker(i)
         error = ends if np.isfinite(ends).all() else None
-        panel.errorbar(band.t, band.middle, yerr=error, label=plain_text(label), **look)
+        panel.errorbar(band.t, band.middle, yerr=error, label=plain_text(label), **options)
         return
-    spread = {}
-    if current().marked and np.isfinite(band.middle[shown]).any():  # along the curve, each agent's at other rounds
-        spread = marker(i) | {"markevery": (0.14 * (0.1 + 0.618 * i % 1), 0.14)}
+
+    markers = {}
+    if current().marked and np.isfinite(band.middle[shown]).any():  # stagger the markers of different agents
+        markers = marker(i) | {"markevery": (0.14 * (0.1 + 0.618 * i % 1), 0.14)}
     t = band.t[shown]
-    panel.plot(t, band.middle[shown], label=plain_text(label), linewidth=current().line, **style, **spread)
+    panel.plot(t, band.middle[shown], label=plain_text(label), linewidth=current().line, **style, **markers)
+
     low, high = band.low[shown], band.high[shown]
-    if (within := np.isfinite(low) & np.isfinite(high)).any():
-        panel.fill_between(t, low, high, where=within, color=style["color"], alpha=0.18, linewidth=0)
+    finite = np.isfinite(low) & np.isfinite(high)
+    if finite.any():
+        panel.fill_between(t, low, high, where=finite, color=style["color"], alpha=0.18, linewidth=0)
 
 
 def thinned(n: int, most: int = MOST_POINTS) -> IntArray:
@@ -162,6 +176,6 @@ def thinned(n: int, most: int = MOST_POINTS) -> IntArray:
     if n <= most:
         return np.arange(n)
     half = most // 2
-    evenly = np.linspace(0, n - 1, half)
-    ever_wider = np.geomspace(1, n, half) - 1
-    return np.unique(np.concatenate([evenly, ever_wider]).round().astype(np.int64))
+    linear = np.linspace(0, n - 1, half)
+    geometric = np.geomspace(1, n, half) - 1
+    return np.unique(np.concatenate([linear, geometric]).round().astype(np.int64))

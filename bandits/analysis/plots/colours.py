@@ -1,7 +1,7 @@
 """A colour for every agent: a fixed palette first, then new hues with the same sequence of greys in print.
 
-Each new colour is as far as possible from all earlier ones. Distances are those of Oklab, a colour space in which equal
-distances look about equally different.
+Each new colour is as far as possible from all earlier colours. Distances are measured in Oklab, a colour space in which
+equal distances look about equally different.
 """
 
 from __future__ import annotations
@@ -26,43 +26,45 @@ def colour(palette: tuple[str, ...], i: int) -> str:
     """Return the colour of the i-th agent."""
     if i < len(palette):
         return palette[i]
-    return _continued(palette)[i % _MOST_COLOURS]
+    return _extend_palette(palette)[i % _MOST_COLOURS]
 
 
 @cache
-def _continued(palette: tuple[str, ...]) -> list[str]:
-    """The palette, followed by the colours that are farthest from all earlier ones among those of the next grey."""
-    own = np.array([list(bytes.fromhex(name[1:])) for name in palette])
+def _extend_palette(palette: tuple[str, ...]) -> list[str]:
+    """Extend the palette greedily: of the colours with the next grey level, add the farthest from all so far."""
+    palette_rgb = np.array([list(bytes.fromhex(name[1:])) for name in palette])
     levels = np.arange(0, 256, 6)
     rgb = np.stack(np.meshgrid(levels, levels, levels), axis=-1).reshape(-1, 3)
-    chroma = np.hypot(*_oklab(rgb)[:, 1:].T)
+    chroma = np.hypot(*_to_oklab(rgb)[:, 1:].T)
     rgb = rgb[(chroma >= _CHROMA[0]) & (chroma <= _CHROMA[1])]
-    near = np.abs(_lightness(rgb) - _lightness(own)[:, None]) <= _SAME_GREY
+
+    near = np.abs(_compute_lightness(rgb) - _compute_lightness(palette_rgb)[:, None]) <= _SAME_GREY
     rgb = rgb[near.any(axis=0)]
-    of_grey = near[:, near.any(axis=0)]
-    points = _oklab(rgb)
-    distance = np.linalg.norm(points[:, None] - _oklab(own), axis=2).min(axis=1)
+    matches_grey = near[:, near.any(axis=0)]
+
+    points = _to_oklab(rgb)
+    distance = np.linalg.norm(points[:, None] - _to_oklab(palette_rgb), axis=2).min(axis=1)
     colours = list(palette)
     for i in range(len(palette), _MOST_COLOURS):
-        farthest = int(np.argmax(distance * of_grey[i % len(palette)]))
+        farthest = int(np.argmax(distance * matches_grey[i % len(palette)]))
         colours.append(f"#{bytes(rgb[farthest].tolist()).hex().upper()}")
         distance = np.minimum(distance, np.linalg.norm(points - points[farthest], axis=1))
     return colours
 
 
-def _linear(rgb: FloatArray) -> FloatArray:
-    """Intensities of colours (n, 3) whose channels go from 0 to 255."""
+def _to_linear_rgb(rgb: FloatArray) -> FloatArray:
+    """Convert sRGB colours, (n, 3) with channels from 0 to 255, to linear intensities."""
     share = rgb / 255
     return np.where(share <= 0.04045, share / 12.92, ((share + 0.055) / 1.055) ** 2.4)
 
 
-def _lightness(rgb: FloatArray) -> FloatArray:
-    """CIE L*, the grey that a printer makes of colours (n, 3): 0 is black, and 100 white."""
-    lightness: FloatArray = 116 * np.cbrt(_linear(rgb) @ _TO_LUMINANCE) - 16
+def _compute_lightness(rgb: FloatArray) -> FloatArray:
+    """Return CIE L*, the grey that a printer makes of colours (n, 3): 0 is black, and 100 white."""
+    lightness: FloatArray = 116 * np.cbrt(_to_linear_rgb(rgb) @ _TO_LUMINANCE) - 16
     return lightness
 
 
-def _oklab(rgb: NDArray[Any]) -> FloatArray:
-    """Lightness and the two opponent coordinates of colours: (n, 3)."""
-    points: FloatArray = np.cbrt(_linear(rgb) @ _TO_CONES.T) @ _TO_OKLAB.T
+def _to_oklab(rgb: NDArray[Any]) -> FloatArray:
+    """Return the lightness and the two opponent coordinates of colours: (n, 3)."""
+    points: FloatArray = np.cbrt(_to_linear_rgb(rgb) @ _TO_CONES.T) @ _TO_OKLAB.T
     return points

@@ -47,7 +47,7 @@ KINDS: dict[str, Callable[..., Figure]] = {
     "cost": draw_cost,
 }
 _MULTI_AGENT = ("messages", "bits", "spreading")
-OF_ONE_INSTANCE = ("allocation", "graph", "learners", "learner_curves")  # their arms and learners have no mean
+SINGLE_INSTANCE_KINDS = ("allocation", "graph", "learners", "learner_curves")  # their arms and learners have no mean
 
 
 def draw(
@@ -78,8 +78,8 @@ def draw(
     """Draw a figure of a log, by default mean cumulative regret with confidence bands.
 
     Args:
-        opened: Log, from `bandits.load` or `bandits.simulate`. Of a neural run, the default kind draws metrics:
-            ``column`` lists them, ``agents`` are trials, and ``at`` is a step.
+        opened: Log, from `bandits.load` or `bandits.simulate`. For a neural run, the default kind draws metrics:
+            ``column`` lists the metrics, ``agents`` are trials, and ``at`` is a step.
         kind: "regret", "ratio" (to the lower bound), "constant" (regret / ln T against the bound's constant, for each
             instance), "distribution", "difference", "allocation" or "cost"; with side observations also "graph"; in
             multi-agent settings also "messages", "bits", "spreading", "learners" and "learner_curves".
@@ -91,8 +91,8 @@ def draw(
         at: Round, for figures of a single round: constant, distribution, allocation, graph, messages, bits, learners,
             and all with ``against``.
         reference: For kind "difference": the agent to compare with.
-        against: Of kinds "regret" and "ratio": a parameter that a sweep varied, such as ``environment.gap``.
-        column: Of kinds "regret", "distribution" and "difference": another log column or metric, such as "optimal".
+        against: For kinds "regret" and "ratio": a parameter that a sweep varied, such as ``environment.gap``.
+        column: For kinds "regret", "distribution" and "difference": another log column or metric, such as "optimal".
         style: "default" or "publication": for print, with TrueType fonts, no title, and every agent in view.
         width: For style "publication": "one-column", "two-column" or a length such as "120mm".
         ax: Axes of your own figure to draw into, or one for each environment. They get a legend, and no title.
@@ -131,30 +131,38 @@ def draw(
         raise BadParameter(
             f"unknown kind of figure '{kind}'.{did_you_mean(kind, KINDS)} Choose from: {', '.join(KINDS)}."
         )
+
     if isinstance(opened, NeuralLog):
-        named = opened.relabel(labels) if labels else opened
-        opened = MetricLog(named, choose_metrics(named, column, curves=against is None), at)
+        relabelled = opened.relabel(labels) if labels else opened
+        opened = MetricLog(relabelled, choose_metrics(relabelled, column, curves=against is None), at)
         column = labels = None
         over = "none"
+
     options: dict[str, Any] = {"band": band, "at": at, "reference": reference}
     if log != "auto":
         options = {"log": log} | options
     options |= {"against": against, "column": column}
-    chosen = {name: value for name, value in options.items() if value is not None}
-    for name in chosen:
-        if kind not in (takers := taken(name)):
-            raise BadParameter(f"{name} does not apply to a figure of kind '{kind}': it is for {', '.join(takers)}")
+    given_options = {name: value for name, value in options.items() if value is not None}
+    for name in given_options:
+        accepting_kinds = taken(name)
+        if kind not in accepting_kinds:
+            raise BadParameter(
+                f"{name} does not apply to a figure of kind '{kind}': it is for {', '.join(accepting_kinds)}"
+            )
     if not bound and kind in ("ratio", "constant", "allocation", "graph"):
         raise NotLogged(f"a figure of kind '{kind}' compares with the bound, so it cannot be drawn without")
+
     axes = AxisOptions.checked(xlabel, ylabel, xlim, ylim, share)
     if (kind, column, against) == ("regret", "optimal", None):
         axes = axes.in_per_cent()
-    if over == "auto" and (kind in OF_ONE_INSTANCE or is_instance_axis(opened.cells, against)):
+
+    if over == "auto" and (kind in SINGLE_INSTANCE_KINDS or is_instance_axis(opened.cells, against)):
         over = "none"
     opened = opened._view(over, environments, labels)
     opened = opened if bound else opened._without_bounds()
+
     with using(style, width, math=math, ax=ax, cuts=not axes.sets_height):
-        figure = KINDS[kind](opened, agents=agents, **chosen)
+        figure = KINDS[kind](opened, agents=agents, **given_options)
         axes.apply(figure)
     if ax is not None and style == "publication":
         from .figure import keep_true_type
@@ -164,19 +172,20 @@ def draw(
 
 
 def taken(choice: str) -> list[str]:
-    """Kinds that take a choice such as ``band``."""
+    """List the kinds of figure that accept an option, such as ``band``."""
     return [kind for kind, function in KINDS.items() if choice in inspect.signature(function).parameters]
 
 
 def kinds_for(opened: Log) -> list[str]:
-    """Kinds of figures that fit a run."""
+    """Return the kinds of figures that fit a run."""
     fits = dict.fromkeys(_MULTI_AGENT, any(facts.n_learners is not None for facts in opened.cells))
     fits["learners"] = fits["learner_curves"] = any(facts.learners > 1 for facts in opened.cells)
     fits["cost"] = any(opened.logs(facts, column) for facts in opened.cells for column in COMPARATORS)
-    fits["graph"] = any(map(_has_named_nodes, opened.cells))  # it can be asked for of any feedback graph
+    fits["graph"] = any(map(_has_named_nodes, opened.cells))  # other feedback graphs are drawn on request
     fits["constant"] = has_many_bounds(opened)
     if all(facts.instances for facts in opened.cells):
-        fits |= dict.fromkeys(OF_ONE_INSTANCE, False)
+        fits |= dict.fromkeys(SINGLE_INSTANCE_KINDS, False)
+
     groups = by_environment(opened.cells).values()
     paired = all(len({facts.noise for facts in group}) == 1 for group in groups)
     fits["difference"] = paired and any(len(group) > 1 for group in groups)

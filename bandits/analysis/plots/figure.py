@@ -30,7 +30,7 @@ def keep_true_type(figure: _Figure) -> None:
 class Figure(_Figure):
     """A figure that a notebook displays as the result of a cell, without a magic command.
 
-    pyplot does not know it, so it is never shown a second time, and needs no closing.
+    The figure is not registered with pyplot, so it is never shown twice and needs no closing.
     """
 
     def __init__(self, **settings: Any) -> None:
@@ -39,11 +39,11 @@ class Figure(_Figure):
         self._style = current()
 
     def savefig(self, fname: Any, **options: Any) -> None:
-        """Write the figure in the style in which it was drawn: ticks and fonts are made only now."""
+        """Save the figure in its original style. Matplotlib creates ticks and fonts only when saving."""
         save_with(self._style.rc, self, fname, **options)
 
     def _repr_png_(self) -> bytes:
-        """A picture of 256 colours: a third as large, so that notebooks with many figures stay small."""
+        """Return a PNG of 256 colours, which is a third of the size and keeps notebooks small."""
         drawn, small = io.BytesIO(), io.BytesIO()
         self.savefig(drawn, format="png", dpi="figure")
         Image.open(drawn).convert("RGB").quantize(256, dither=Image.Dither.NONE).save(small, "png", optimize=True)

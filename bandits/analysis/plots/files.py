@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
 
-_DPI = {"default": 150, "publication": 300}  # of PNG files, and of pictures of bands inside the others
+_DPI = {"default": 150, "publication": 300}  # for PNG files, and for rasterised bands in SVG and PDF
 
 
 @dataclass(frozen=True)
@@ -31,7 +31,7 @@ class Saved:
 
 
 def as_svg(figure: Figure, dpi: int = 150) -> str:
-    """SVG of a figure, coordinates to a hundredth of a point: half the size, and no eye sees it."""
+    """Render a figure as SVG. Coordinates are cut to a hundredth of a point, which halves the size."""
     from matplotlib import rc_context
     from matplotlib.backends.backend_svg import FigureCanvasSVG
 
@@ -40,13 +40,13 @@ def as_svg(figure: Figure, dpi: int = 150) -> str:
     text = io.StringIO()
     metadata = {"Date": None, "Creator": "bandits", "Title": str(figure.get_label())}
     salt = STYLES["default"].rc["svg.hashsalt"]
-    with rc_context({"svg.hashsalt": salt, "image.composite_image": False}):  # nor are pictures of an axis made one
+    with rc_context({"svg.hashsalt": salt, "image.composite_image": False}):  # keep a panel's images separate
         figure.savefig(text, format="svg", metadata=metadata, dpi=dpi)
     return re.sub(r' d="[^"]*"', lambda path: re.sub(r"(\.\d\d)\d+", r"\1", path[0]), text.getvalue())
 
 
 def _lay_out(figure: Figure, dpi: int) -> None:
-    """Lay the figure out, for a file of this resolution: else savefig would draw the whole figure twice."""
+    """Compute the layout once at this resolution. Otherwise, savefig would draw the whole figure twice."""
     if (engine := figure.get_layout_engine()) is not None:
         figure.set_dpi(dpi)
         engine.execute(figure)
@@ -75,7 +75,7 @@ def save(
         choices: The other choices of `draw`: agents, environments, log, band, at, reference, against, column, labels,
             math, bound, over, xlabel, ylabel, xlim, ylim, share.
     """
-    return _save(load_quietly(place, skip_damaged), place, kind, out, style, width, choices).path
+    return _draw_and_save(load_quietly(place, skip_damaged), place, kind, out, style, width, choices).path
 
 
 def save_kinds(
@@ -88,15 +88,15 @@ def save_kinds(
     width: str | None = None,
     **choices: Any,
 ) -> tuple[list[Saved], list[str]]:
-    """Save several kinds of figure; "all" stands for every kind that fits the log. Each gets the options that it takes.
+    """Save several kinds of figure, each with the options that apply. "all" means every kind that fits the log.
 
-    ``place`` is where the log came from; the other arguments are those of `save`.
+    ``place`` is the path of the run. See `save` for the other arguments.
 
     Returns:
-        The figures, and why kinds that only "all" asked for are not among them.
+        The saved figures, and the reason for each kind that "all" included but that could not be drawn.
 
     Raises:
-        BadParameter: No kind asked for takes one of the choices, or several figures would go into one file.
+        BadParameter: An option applies to none of the requested kinds, or several figures would go into one file.
         NotLogged: The run does not hold a kind that was asked for by name, or none at all.
     """
     wanted = kinds
@@ -107,38 +107,40 @@ def save_kinds(
     names = list(dict.fromkeys(wanted))
     if len(names) > 1 and out is not None and out.suffix:
         raise BadParameter(f"cannot write {len(names)} figures to the single file {out}: give --out a folder")
+
     options = {name: value for name, value in choices.items() if value is not None and (name, value) != ("log", "auto")}
-    drawn = []
+    saved = []
     left_out = []
     for name in names:
-        others = [
+        inapplicable = [
             choice
             for choice in options
             if len(names) > 1 and name not in taken(choice) and set(names) & {*taken(choice)}
         ]
-        own = {choice: value for choice, value in options.items() if choice not in others}
+        kind_options = {choice: value for choice, value in options.items() if choice not in inapplicable}
         try:
-            drawn.append(_save(opened, place, name, out, style, width, own))
+            saved.append(_draw_and_save(opened, place, name, out, style, width, kind_options))
         except NotLogged as error:
             if name in kinds:
                 raise
             left_out.append(f"{name}: {error}")
-    return drawn, left_out
+    return saved, left_out
 
 
 def save_declared(place: str, figures: Callable[[Log], Iterable[tuple[str, Figure]]]) -> list[str]:
     """Write the figures that an experiment declares into the folder of its run, and return their paths.
 
     Raises:
-        UsageError: The function that draws them failed.
+        UsageError: The function that draws the figures failed.
     """
     opened = load_regret(place)
     paths = []
     try:
         for name, figure in figures(opened):
-            picture = io.BytesIO()
-            figure.savefig(picture, format="png", dpi=_DPI["default"], metadata={"Software": "bandits"})
-            opened.folders[0].write(file := f"figures/{_file_name(name)}.png", picture.getvalue())
+            png = io.BytesIO()
+            figure.savefig(png, format="png", dpi=_DPI["default"], metadata={"Software": "bandits"})
+            file = f"figures/{_sanitise_file_name(name)}.png"
+            opened.folders[0].write(file, png.getvalue())
             paths.append(f"{place}/{file}")
     except Exception as error:
         cause = error if isinstance(error, BanditsError) else with_location(error)
@@ -146,7 +148,7 @@ def save_declared(place: str, figures: Callable[[Log], Iterable[tuple[str, Figur
     return paths
 
 
-def _file_name(text: str) -> str:
+def _sanitise_file_name(text: str) -> str:
     return re.sub(r"[^.\w-]", "_", text)
 
 
@@ -172,14 +174,19 @@ def save_overview(
 
     if not isinstance(opened, NeuralLog):
         raise NotLogged(f"{place} is not a neural run, so it has no overview: choose another kind of figure")
+
     claim = str(opened.folders[0].facts()["experiment"].get("claim", ""))
     with using(style):
         figure = draw_pictures(opened) if name == "pictures" else draw_overview(opened, claim)
         dpi = 100 if name == "pictures" else 120
-        return _written(figure, _file(opened, place, name, out, None, None), dpi if style == "default" else _DPI[style])
+        return _write_figure(
+            figure,
+            _resolve_figure_path(opened, place, name, out, None, None),
+            dpi if style == "default" else _DPI[style],
+        )
 
 
-def _save(
+def _draw_and_save(
     opened: Log | NeuralLog,
     run: str | Path,
     kind: str,
@@ -188,24 +195,24 @@ def _save(
     width: str | None,
     choices: dict[str, Any],
 ) -> Saved:
-    file = _file(opened, run, kind, out, choices.get("against"), choices.get("column"))
+    file = _resolve_figure_path(opened, run, kind, out, choices.get("against"), choices.get("column"))
     with using(style, width):
         figure = draw(opened, kind, style=style, width=width, **choices)
-        return Saved(_written(figure, file, _DPI[style]), str(figure.get_label()))
+        return Saved(_write_figure(figure, file, _DPI[style]), str(figure.get_label()))
 
 
-def _written(figure: Figure, file: Path, dpi: int) -> Path:
+def _write_figure(figure: Figure, file: Path, dpi: int) -> Path:
     """Write a figure, and make its folder if need be."""
     try:
         file.parent.mkdir(parents=True, exist_ok=True)
-        _write(figure, file, dpi)
+        _write_reproducibly(figure, file, dpi)
     except OSError as error:
         raise RunFolderError(f"cannot write {file}: {error.strerror}. Choose another --out.") from error
     return file
 
 
-def _write(figure: Figure, file: Path, dpi: int) -> None:
-    """Write a figure without anything that changes from one time to the next, its caption inside."""
+def _write_reproducibly(figure: Figure, file: Path, dpi: int) -> None:
+    """Write a figure without timestamps, and with the caption in the file's metadata."""
     suffix = file.suffix.lower()
     caption = str(figure.get_label())
     if suffix == ".svg":
@@ -221,7 +228,7 @@ def _write(figure: Figure, file: Path, dpi: int) -> None:
         figure.savefig(file, dpi=dpi, metadata={"Software": "bandits", "Title": caption})
 
 
-def _file(
+def _resolve_figure_path(
     opened: Log | NeuralLog,
     run: str | Path,
     kind: str,
@@ -230,18 +237,20 @@ def _file(
     column: str | None,
 ) -> Path:
     """Return the path of a figure: ``out``, a file in that folder, or one in the run's folder ``figures``."""
-    about = "" if against is None else f"-against-{_file_name(against)}"
+    sweep_suffix = "" if against is None else f"-against-{_sanitise_file_name(against)}"
     if isinstance(opened, NeuralLog) and kind == "regret":
-        kind = _file_name(column or "metrics")
+        kind = _sanitise_file_name(column or "metrics")
     elif column is not None:
         kind = column if kind == "regret" else f"{kind}-{column}"
-    name = f"{kind}{about}.png"
+    name = f"{kind}{sweep_suffix}.png"
+
     if out is None:
         if opened.folder is None or not opened.folder.is_local:
             raise UsageError(f"{run} is not a single local run folder: give the path of the figure with --out")
         is_uri = "://" in opened.folder.place
         root = opened.folder.path if is_uri else Path(opened.folder.place)
         return root / "figures" / name
+
     file = Path(out)
     if not file.suffix:
         return file / name

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import textwrap
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
@@ -13,9 +13,12 @@ from ...text.numbers import number
 from ..results.grouping import grouped
 from .style import current, plain_text
 
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+
 
 def limit_height(
-    panel: Any,
+    panel: Axes,
     curves: Mapping[str, FloatArray],
     theory: Mapping[str, float] | None = None,
     least: float = 0.0,
@@ -25,82 +28,87 @@ def limit_height(
 ) -> None:
     """Limit the y axis by `height_of`, and annotate the curves that leave it or coincide.
 
-    In a style that does not cut, all curves of agents are in view, and the notes go into the caption.
+    If the style's ``cuts`` is false, every agent's curve stays in view, and the notes go into the caption.
 
     Args:
         panel: Axes with a linear scale.
-        curves: What is drawn, by name.
-        theory: Where the line of a bound ends, by its name.
-        least: The axis reaches at least this.
-        lowest: Where the axis begins.
+        curves: The y values of each curve, by name.
+        theory: Final value of each lower bound, by name.
+        least: Minimum for the upper limit of the axis.
+        lowest: Lower limit of the axis.
         wide: Share of the panel's width that notes may take.
-        upper: Where upper bounds end, by name. They are in view unless they double the height.
+        upper: Final value of each upper bound, by name. A bound stays in view unless it would double the height.
     """
     if not current().cuts:
-        least = max(least, 1.08 * max(float(np.nanmax(curve)) for curve in curves.values()), _top_of_bands(panel))
+        least = max(least, 1.08 * max(float(np.nanmax(curve)) for curve in curves.values()), _find_top_of_bands(panel))
     top = height_of(curves, theory, least)[0]
     upper = upper or {}
     ends = [*upper.values(), *(() if current().cuts else (theory or {}).values())]
     least = max([least, *(1.08 * end for end in ends if end <= 2.0 * top)])
-    top, leaving = height_of(curves, theory, least)
-    leaving += [f"{name}\u00a0{number(end, 3)}" for name, end in upper.items() if end > top]
+
+    top, cut_off = height_of(curves, theory, least)
+    cut_off += [f"{name}\u00a0{number(end, 3)}" for name, end in upper.items() if end > top]
     panel.set_ylim(lowest, top)
+
     notes = []
-    if leaving:
-        notes.append("ends above the panel: " + ", ".join(leaving))
-    notes += ["same curve: " + ", ".join(names) for names in _coinciding(curves)]
+    if cut_off:
+        notes.append("ends above the panel: " + ", ".join(cut_off))
+    notes += ["same curve: " + ", ".join(names) for names in _find_coinciding_curves(curves)]
     if current().cuts:
         _annotate(panel, notes, wide, below=-lowest > top)
     else:
         panel.set_label("; ".join(notes))  # for the caption
 
 
-def _top_of_bands(panel: Any) -> float:
-    """The highest point of the bands and error bars of a panel, with some room; 0 without any."""
-    heights = [path.vertices[:, 1] for band in panel.collections for path in band.get_paths()]
+def _find_top_of_bands(panel: Axes) -> float:
+    """Return the highest point of the bands and error bars of a panel, with some room; 0 without any."""
+    heights = [np.asarray(path.vertices)[:, 1] for band in panel.collections for path in band.get_paths()]
     return 1.02 * float(np.nanmax(np.concatenate([[0.0], *heights])))
 
 
 def height_of(
     curves: Mapping[str, FloatArray], theory: Mapping[str, float] | None = None, least: float = 0.0
 ) -> tuple[float, list[str]]:
-    """Return an axis limit that ignores outlying curves, and the names and last values of those that exceed it.
+    """Return an axis limit that ignores outlying curves, and the name and last value of each curve above the limit.
 
-    It ends above five times the lower quartile: with several poor agents a median would be one of them. The theory is
-    in view unless it doubles the height. The report's script does the same (a test compares them).
+    Outliers end above five times the lower quartile of the final values. With several poor agents, the median could be
+    an outlier itself. Lower bounds stay in view unless they would double the height. The report's script applies the
+    same rule, and a test compares the two.
     """
     theory = theory or {}
     last = {name: float(curve[-1]) for name, curve in curves.items()}
     bound = max(theory.values(), default=0.0)
-    near = max(5.0 * float(np.quantile(list(last.values()), 0.25)), 2.0 * bound)
-    inside = max(float(np.nanmax(curve)) for name, curve in curves.items() if last[name] <= near)
-    if bound <= 2.0 * inside:
-        inside = max(inside, bound)
-    top = max(1.08 * inside, least)
+    outlier_threshold = max(5.0 * float(np.quantile(list(last.values()), 0.25)), 2.0 * bound)
+    highest_shown = max(float(np.nanmax(curve)) for name, curve in curves.items() if last[name] <= outlier_threshold)
+    if bound <= 2.0 * highest_shown:
+        highest_shown = max(highest_shown, bound)
+
+    top = max(1.08 * highest_shown, least)
     if not top > 0:
         return 1.0, []
     return top, [f"{name}\u00a0{number(value, 3)}" for name, value in (last | dict(theory)).items() if value > top]
 
 
-def _coinciding(curves: Mapping[str, FloatArray]) -> list[list[str]]:
-    """Names of curves that hide each other, in groups of two and more."""
+def _find_coinciding_curves(curves: Mapping[str, FloatArray]) -> list[list[str]]:
+    """Return the names of curves that hide each other, in groups of two and more."""
     groups = grouped(curves, lambda name: curves[name].tobytes())
     return [names for names in groups.values() if len(names) > 1]
 
 
-def _annotate(panel: Any, notes: Sequence[str], wide: float, below: bool) -> None:
+def _annotate(panel: Axes, notes: Sequence[str], wide: float, below: bool) -> None:
     """Write notes into the upper left corner, where curves of regret are low, or into the lower one."""
     if not notes:
         return
     size = current().sizes["note"]
-    place = panel.get_subplotspec()
-    columns = 1 if place is None else place.get_gridspec().ncols
+    subplot = panel.get_subplotspec()
+    columns = 1 if subplot is None else subplot.get_gridspec().ncols
     inches = panel.figure.figure.get_figwidth() / columns
     width = int((9.5 * 8 / size * current().narrow * inches - 4) * wide)
     text = plain_text(
         "\n".join(textwrap.fill(note, width, break_long_words=False, break_on_hyphens=False) for note in notes)
     )
+
     box = {"facecolor": "white", "edgecolor": "none", "alpha": 0.75, "pad": 1.5}
-    look = {"fontsize": size, "bbox": box, "linespacing": current().spacing}
+    options: dict[str, Any] = {"fontsize": size, "bbox": box, "linespacing": current().spacing}
     height, side = (0.02, "bottom") if below else (0.98, "top")
-    panel.text(0.02, height, text, transform=panel.transAxes, va=side, zorder=5, **look)
+    panel.text(0.02, height, text, transform=panel.transAxes, va=side, zorder=5, **options)

@@ -23,17 +23,18 @@ MOST = 12  # arms whose lines can be told apart
 def draw_indices(environment: Spec, agent: Spec, *, horizon: int = 1000, seed: int = 0) -> Figure:
     """Play once, and draw the mean and the index of every arm against the round.
 
-    The band of an arm reaches from the mean of its rewards to its index, the upper bound that the agent compares. It
-    shrinks where the arm is played, and grows where it is not. A dotted line is the true mean, where it stays.
+    The band of an arm reaches from the mean of its rewards to its index, the upper bound that the agent compares. The
+    band shrinks where the arm is played, and grows where it is not. A dotted line is the true mean, if that is
+    constant.
 
     Args:
-        environment: With at most 12 arms.
+        environment: An environment with at most 12 arms.
         agent: An index policy, such as ``agent("ucb1")``, or a formula of yours.
         horizon: Number of rounds.
         seed: Seed of the play: the first replication of a simulation with the same seed.
 
     Raises:
-        BadParameter: The environment has more arms.
+        BadParameter: The environment has more than 12 arms.
         UnsupportedProblem: The agent has no index.
     """
     from ...numerics.streams import Streams  # these import numba, which figures of logs do not need
@@ -44,6 +45,7 @@ def draw_indices(environment: Spec, agent: Spec, *, horizon: int = 1000, seed: i
     streams = Streams(seed, 2)  # a batch has at least two replications
     world = cell.build_environment(streams)
     player = cell.build_agent(world, Streams(seed, 2))
+
     policy: Any = player.agent if isinstance(player, DelayedAgent) else player
     state: Any = policy  # its arrays are no part of the protocol
     has_state = all(isinstance(getattr(state, name, None), np.ndarray) for name in ("mean", "pulls"))
@@ -52,28 +54,31 @@ def draw_indices(environment: Spec, agent: Spec, *, horizon: int = 1000, seed: i
         raise UnsupportedProblem(f"agent {agent.label} has no index to draw: take an index policy, such as ucb1")
     if n_arms > MOST:
         raise BadParameter(f"{environment.label} has {n_arms} arms, but this figure shows at most {MOST}")
+
     means, indices = np.full((2, horizon, n_arms), np.nan)
     out = np.empty((n_arms, 2))
     for t in range(1, horizon + 1):
         context = world.observe(t)
         policy.index(t, out)
-        known = state.pulls[:, 0] > 0
-        means[t - 1, known] = state.mean[known, 0]
-        indices[t - 1, known] = out[known, 0]
+        pulled = state.pulls[:, 0] > 0
+        means[t - 1, pulled] = state.mean[pulled, 0]
+        indices[t - 1, pulled] = out[pulled, 0]
         action = player.act(t, context)
         player.update(t, action, world.step(t, action))
+
     names = world.problem.arm_names or [f"arm {k}" for k in range(n_arms)]
     grid = Grid.of([environment.label], names)
     panel = grid.panels[environment.label]
     rounds = np.arange(1, horizon + 1)
-    true = getattr(world, "means", None)
+    true_means = getattr(world, "means", None)
     for k in range(n_arms):
         style = line_style(k)
         panel.fill_between(rounds, means[:, k], indices[:, k], color=style["color"], alpha=0.12, linewidth=0, zorder=1)
         panel.plot(rounds, indices[:, k], color=style["color"], linewidth=0.8, zorder=2)
         panel.plot(rounds, means[:, k], **style, label=plain_text(names[k]), zorder=3)
-        if isinstance(true, np.ndarray) and true.ndim == 2 and len(true) == n_arms:
-            panel.axhline(true[k, 0], color=style["color"], linewidth=0.8, linestyle=":")
+        if isinstance(true_means, np.ndarray) and true_means.ndim == 2 and len(true_means) == n_arms:
+            panel.axhline(true_means[k, 0], color=style["color"], linewidth=0.8, linestyle=":")
+
     panel.set_xscale("log")
     panel.set_xlim(1, horizon)
     panel.set_xlabel("round t")

@@ -16,11 +16,12 @@ from ..results.cells import CellInfo, name_clock
 from .style import current, plain_text, wrapped
 
 if TYPE_CHECKING:
+    from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
 
-_MOST_VERTICES = 40_000  # of bands: beyond, a picture of them is smaller than their outlines, in SVG and PDF
-_MOST_DECADES = 8  # that have a tick each
+_MOST_VERTICES = 40_000  # bands with more vertices are rasterised, which makes SVG and PDF files smaller
+_MOST_DECADES = 8  # up to this many decades each have a tick
 
 
 def need_replications(finished: object) -> None:
@@ -30,12 +31,12 @@ def need_replications(finished: object) -> None:
 
 
 def not_shown(reasons: Mapping[str, str]) -> str:
-    """Environments, each with the reason why it is left out."""
+    """Format environments, each with the reason why it is left out."""
     return "; ".join(f"{environment} ({reason})" for environment, reason in reasons.items())
 
 
 def default_columns(panels: int) -> int:
-    """Return the number of panels in a row of a figure that has so many in all."""
+    """Return the default number of columns for a figure with this many panels."""
     for columns in (1, 2, 3):
         if panels <= columns**2:
             return columns
@@ -49,9 +50,9 @@ class Grid:
     Attributes:
         figure: The figure.
         panels: Axes of each environment, by its label.
-        columns: Panels beside each other.
+        columns: Number of panels in a row.
         names: Legend entries, in order.
-        caption: What the caption says in place of headings: of a lone panel, or what all panels share.
+        caption: Text moved from panel headings to the caption: a single panel's heading, or the shared parameters.
     """
 
     figure: Figure
@@ -71,42 +72,44 @@ class Grid:
         """Lay out the panels and leave room for the legend.
 
         Args:
-            environments: Labels.
+            environments: Label of each panel.
             names: Legend entries, in the order wanted.
-            columns: Panels beside each other; by default more as there are more panels.
-            size: Width and height of a panel in inches; by default smaller as there are more. In print the style says
-                how wide the figure is.
+            columns: Number of panels in a row. The default grows with the number of panels.
+            size: Width and height of a panel in inches. The default shrinks with the number of panels. In print, the
+                style sets the figure's width.
         """
         from .figure import Figure
 
-        many = len(environments)
+        n_panels = len(environments)
         style = current()
         names = list(dict.fromkeys(names))
         if style.axes is not None:
-            if len(style.axes) != many:
+            if len(style.axes) != n_panels:
                 raise BadParameter(
-                    f"this figure has {count(many, 'panel')}, but ax has {len(style.axes)}: give Axes for each, or "
+                    f"this figure has {count(n_panels, 'panel')}, but ax has {len(style.axes)}: give Axes for each, or "
                     "choose with environments=[...]"
                 )
             figure = style.axes[0].figure
-            return cls(figure.figure, dict(zip(environments, style.axes, strict=True)), many, names)
-        columns = columns or default_columns(many)
+            return cls(figure.figure, dict(zip(environments, style.axes, strict=True)), n_panels, names)
+
+        columns = columns or default_columns(n_panels)
         if style.width is not None:
             columns = min(columns, max(1, int(style.width / 2.2)))
-        columns = -(-many // -(-many // columns))  # no emptier last row than need be
-        wide, high = size or {1: (7.2, 4.1), 2: (5.8, 3.9), 3: (4.7, 3.4), 4: (4.3, 3.1)}[columns]
+        columns = -(-n_panels // -(-n_panels // columns))  # the fewest columns that keep the number of rows
+        panel_width, panel_height = size or {1: (7.2, 4.1), 2: (5.8, 3.9), 3: (4.7, 3.4), 4: (4.3, 3.1)}[columns]
         if style.width is not None and size is None:
-            high = min(high, 0.5 + 0.55 * style.width / columns)
+            panel_height = min(panel_height, 0.5 + 0.55 * style.width / columns)
         elif style.width is not None:
-            high *= 0.7
-        rows = -(-many // columns)
-        width = style.width or max(wide * columns, 7.2)
-        legend_rows = -(-len(names) // _legend_columns(names, width))
+            panel_height *= 0.7
+        rows = -(-n_panels // columns)
+        width = style.width or max(panel_width * columns, 7.2)
+        legend_rows = -(-len(names) // _count_legend_columns(names, width))
         legend = 0.22 * style.sizes["legend"] / 9 * legend_rows
         title = 0.6 if style.titled else 0.2
-        figure = Figure(figsize=(width, high * rows + legend + title), layout="constrained")
+
+        figure = Figure(figsize=(width, panel_height * rows + legend + title), layout="constrained")
         axes = figure.subplots(rows, columns, squeeze=False).ravel()
-        for panel in axes[many:]:
+        for panel in axes[n_panels:]:
             panel.set_visible(False)
         panels = dict(zip(environments, axes, strict=False))
         for panel in panels.values():
@@ -116,9 +119,10 @@ class Grid:
         return cls(figure, panels, columns, names)
 
     def head(self, environment: str, remark: str = "", share: float = 1.0) -> None:
-        """Write the environment, and a remark such as its constant, above its panel; in print, a lone one's below.
+        """Title a panel with its environment and a remark, such as the bound's constant.
 
-        ``share`` says how much of the column is the panel's, beside names that stand in front of it.
+        In print, the title of a single panel goes into the caption. ``share`` is the fraction of the column's width
+        that the panel takes, beside its row labels.
         """
         name = environment
         if not current().titled and current().axes is None:  # in print, what the panels share goes into the caption
@@ -131,6 +135,7 @@ class Grid:
         if len(self.panels) == 1 and not (current().titled and current().axes is None):
             self.caption.append(" ".join(line.split()))
             return
+
         size = current().sizes["head"]
         width = int((current().letters(10, "head") * self.figure.get_figwidth() / self.columns - 8) * share)
         text = wrapped(line if len(line) <= width else name, width)
@@ -141,14 +146,15 @@ class Grid:
     def finish(self, title: str, notes: Sequence[str] = (), missing: Mapping[str, str] | None = None) -> Figure:
         """Add the legend and the title, with notes below it, and return the figure.
 
-        All that the title says is also the figure's label, its caption; in print it stands only there.
-        ``missing`` says why environments are not shown, by their label. Of the user's own figure, only the axes change:
-        the first gets the legend, and there is no title.
+        The title and notes also become the figure's label, which serves as the caption. In print, there is only the
+        caption. ``missing`` maps each omitted environment to the reason. In the user's own figure, the first axes get
+        the legend, and no title is added.
         """
         if missing:
             notes = [*notes, f"Not shown: {not_shown(missing)}"]
         style = current()
-        notes = [*notes, *self._notes_of_panels()]
+        notes = [*notes, *self._collect_panel_notes()]
+
         width = self.figure.get_figwidth()
         handles = {h.get_label(): h for panel in self.panels.values() for h in panel.get_legend_handles_labels()[0]}
         entries = [plain_text(name) for name in self.names if plain_text(name) in handles]
@@ -156,27 +162,29 @@ class Grid:
             entries += [label for label in handles if label not in entries]  # what the axes had before
             style.axes[0].legend([handles[e] for e in entries], entries, frameon=False, fontsize=style.sizes["legend"])
             return self.figure
+
         if entries:
             self.figure.legend(
                 [handles[entry] for entry in entries],
                 entries,
                 loc="outside lower center",
-                ncols=_legend_columns(entries, width),
+                ncols=_count_legend_columns(entries, width),
                 frameon=False,
                 fontsize=style.sizes["legend"],
                 handlelength=3.0,
                 labelspacing=0.5 * style.spacing / 1.2,
             )
+
         self.figure.set_label(". ".join(text.rstrip(".") for text in (title, *self.caption, *notes)) + ".")
         if style.titled:
             size = style.sizes["title"]
-            lines = [line for text in (title, *notes) for line in _wrapped_title(text, int(11 * width))]
+            lines = [line for text in (title, *notes) for line in _wrap_title(text, int(11 * width))]
             self.figure.suptitle(plain_text("\n".join(lines)), fontsize=size)
-        self._lighten()
+        self._rasterise_large_bands()
         return self.figure
 
-    def _notes_of_panels(self) -> list[str]:
-        """What `limit_height` has left for the caption, such as the curves that coincide."""
+    def _collect_panel_notes(self) -> list[str]:
+        """Return the notes that `limit_height` left for the caption, such as which curves coincide."""
         if current().axes is not None:
             return []
         notes = {name: panel.get_label() for name, panel in self.panels.items() if panel.get_label()}
@@ -184,29 +192,29 @@ class Grid:
             return [note[0].upper() + note[1:] for note in notes.values()]
         return [f"{name}: {note}" for name, note in notes.items()]
 
-    def _lighten(self) -> None:
-        """Let vector files hold the bands of a panel as a picture where their outlines would be larger."""
+    def _rasterise_large_bands(self) -> None:
+        """Rasterise the bands in vector files if the outlines of the bands would take more space."""
         bands = [band for panel in self.panels.values() for band in panel.collections]
         if sum(len(path.vertices) for band in bands for path in band.get_paths()) > _MOST_VERTICES:
             for panel in self.panels.values():
                 panel.set_rasterization_zorder(1.5)  # bands have 1, lines 2
 
 
-def _wrapped_title(text: str, width: int) -> list[str]:
-    """Lines of at most this many letters, if need be each clause on its own."""
+def _wrap_title(text: str, width: int) -> list[str]:
+    """Wrap a title to ``width`` characters. If the title is too long, each clause starts a new line."""
     clauses = [text] if len(text) <= width else text.split("; ")
     return [line for clause in clauses for line in textwrap.wrap(clause, width)]
 
 
-def _legend_columns(names: Sequence[str], width: float) -> int:
+def _count_legend_columns(names: Sequence[str], width: float) -> int:
     """Return the most columns of a legend that fit: about 12 letters of 9 points to the inch, and the handles."""
     letters = current().letters(9, "legend") * width
-    fitting = [n for n in range(2, min(6, len(names)) + 1) if _letters_of(names, n) <= letters]
+    fitting = [n for n in range(2, min(6, len(names)) + 1) if _measure_legend(names, n) <= letters]
     return max(fitting, default=1)
 
 
-def _letters_of(names: Sequence[str], columns: int) -> int:
-    """Width of a legend that fills one column after the other, the first ones fuller, in letters."""
+def _measure_legend(names: Sequence[str], columns: int) -> int:
+    """Return the width of a legend in characters. Entries fill column by column, and the first columns are longer."""
     lengths = [len(name) + 9 for name in names]
     rest = len(names) % columns
     sizes = [len(names) // columns + (k < rest) for k in range(columns)]
@@ -228,15 +236,15 @@ def axis_name(column: str, facts: CellInfo, *, by_agent: bool = False) -> str:
 
 
 def moment(cells: Sequence[CellInfo], at: int | None, word: str = "at") -> str:
-    """The round that a figure shows, such as " at T = 1,000"; empty where cells have different ones."""
+    """Format the round that a figure shows, such as " at T = 1,000". Return "" if the cells differ in this round."""
     rounds = {facts.checkpoint(at) for facts in cells}
     if len(rounds) != 1:
         return ""
     return f" {word} {name_clock(cells, at)} {max(rounds):,}"
 
 
-def time_axis(panel: Any, t: IntArray, logarithmic: bool) -> None:
-    """Rounds from the first to the last that is drawn."""
+def time_axis(panel: Axes, t: IntArray, logarithmic: bool) -> None:
+    """Label and scale the x axis, and limit it to the rounds ``t``."""
     panel.set_xlabel("round t")
     if logarithmic:
         panel.set_xscale("log")
@@ -247,7 +255,7 @@ def time_axis(panel: Any, t: IntArray, logarithmic: bool) -> None:
 
 
 def plain_logarithms(axis: Any, low: float, high: float) -> None:
-    """Label a logarithmic axis with plain numbers, on a short one also at 2 and 5."""
+    """Label a logarithmic axis with plain numbers. A short axis also gets labels at 2 and 5."""
     if high < 1e6 and low >= 1e-3:
         axis.set_major_formatter("{x:,g}")
         widest = 1000 if high < 10_000 else 100  # longer labels need more room
@@ -260,7 +268,7 @@ def plain_logarithms(axis: Any, low: float, high: float) -> None:
             axis.set_minor_formatter("")
 
 
-def logarithms_with_zero(panel: Any, name: str, low: float, high: float) -> None:
+def set_symlog_scale(panel: Axes, name: str, low: float, high: float) -> None:
     """Make the axis "x" or "y" logarithmic from the decade of ``low`` to ``high``, and linear from 0 to there."""
     first = math.floor(math.log10(low))
     decades = math.log10(high) - first
@@ -272,22 +280,22 @@ def logarithms_with_zero(panel: Any, name: str, low: float, high: float) -> None
     panel.set(**{f"{name}lim": (-0.3 * 10.0**first, high)})
 
 
-def label_2_and_5(tick: float, _position: int) -> str:
+def label_2_and_5(tick: float, _position: float) -> str:
     """Format the minor ticks of a logarithmic axis: only those at 2 and 5 times a power of ten get a label."""
     leading_digit = f"{tick:.0e}"[0]
     return f"{tick:,g}" if leading_digit in "25" else ""
 
 
 def log_axes(log: str, auto: str, impossible: Mapping[str, str] | None = None) -> tuple[bool, bool]:
-    """Whether x and y are logarithmic.
+    """Return whether x and y are logarithmic.
 
     Args:
         log: "auto", "x", "y", "xy" or "none".
         auto: What "auto" means here.
-        impossible: Why an axis cannot be, by its name.
+        impossible: For each axis that cannot be logarithmic, the reason.
 
     Raises:
-        BadParameter: ``log`` is none of these, or asks for what cannot be.
+        BadParameter: ``log`` is unknown, or names an axis in ``impossible``.
     """
     if log not in ("auto", "x", "y", "xy", "none"):
         raise BadParameter(f"log must be auto, x, y, xy or none, got '{log}'")

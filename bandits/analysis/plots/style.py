@@ -22,8 +22,8 @@ from ...errors import BadParameter, did_you_mean
 from ...text.wording import shortened, visible
 from .colours import colour
 
-# Okabe and Ito's palette, with grey, three of Tol's colours and a brown: told apart by the colour-blind. Black is kept
-# for the theory.
+# A colour-blind-safe palette: Okabe and Ito's, with grey, three of Tol's colours and a brown. Black is reserved for
+# the bounds.
 _COLOURS: tuple[str, ...] = ("#0072B2", "#D55E00", "#009E73", "#CC79A7", "#E69F00", "#56B4E9", "#7F7F7F")
 _COLOURS += ("#882255", "#332288", "#999933", "#6B3E1E")
 # For print without colours: lightness L* = 22, 71, 46, 35 and 58, so five greys, which the colour-blind tell apart
@@ -32,8 +32,8 @@ _GREY_SAFE = ("#332288", "#E69F00", "#0072B2", "#8E2C5C", "#009E73")
 _DASHES: tuple[Any, ...] = ("-", (0, (5, 2)), (0, (1, 1.2)), (0, (4, 1.5, 1, 1.5)))
 _HATCHES = ("", "////", "----", "xxxx", "\\\\\\\\")  # no dots: a hundred times as long in SVG
 _MARKERS = ("o", "s", "^", "D", "v", "P", "X")
-# Greys and dashes, or hatches, have numbers without a common factor: without colours, 44 agents look different (in
-# print 20 lines, and 140 with their markers).
+# The number of greys is coprime to the numbers of dashes and hatches, so 44 agents look different without colour.
+# The publication style has 20 distinct lines, or 140 with markers.
 
 
 @dataclass(frozen=True)
@@ -41,16 +41,16 @@ class Style:
     """Parameters of a figure style.
 
     Attributes:
-        name: What ``style`` calls it.
-        colours: Those of the first agents; every further agent gets a new one.
-        dashes, hatches: Taken in turn by the agents.
+        name: The value of the ``style`` argument that selects this style.
+        colours: Colours of the first agents. Every further agent gets a generated colour.
+        dashes, hatches: Patterns that the agents cycle through.
         marked: Whether curves carry markers.
-        titled: Whether figures carry a title; if not, what it would say is the caption alone.
+        titled: Whether figures carry a title. If not, the text appears only in the caption.
         line: Width of a curve, in points.
-        narrow: Letters of this style in the width of one letter of the default one.
-        spacing: From line to line, in the font's height.
-        sizes: Points of text: title, head (of a panel), legend, note, small.
-        width: Inches of a figure; None where it is as wide as its panels ask.
+        narrow: Number of this style's characters that fit into the width of one default character.
+        spacing: Line spacing, as a multiple of the font's height.
+        sizes: Font sizes in points: title, head (of a panel), legend, note, small.
+        width: Width of a figure in inches. With None, the panels determine the width.
         rc: Settings of matplotlib.
         math: Whether text between dollar signs is mathematics.
         axes: The user's own axes to draw into, one for each panel; None for a new figure.
@@ -74,7 +74,7 @@ class Style:
     cuts: bool = True
 
     def letters(self, size: float, what: str) -> float:
-        """Letters to the inch in text of some kind, where 12 letters of this size of the default style take an inch."""
+        """Return characters per inch in text of kind ``what``, given 12 per inch at the default style's ``size``."""
         return 12 * size / self.sizes[what] * self.narrow
 
 
@@ -111,7 +111,7 @@ _current: ContextVar[Style] = ContextVar("style", default=STYLES["default"])
 
 
 def current() -> Style:
-    """The style in force."""
+    """Return the style in force."""
     return _current.get()
 
 
@@ -123,24 +123,25 @@ def using(
 
     Args:
         name: "default" or "publication".
-        width: Of publications: "one-column" (3.5 inches), "two-column" (7.2), or a length such as "120mm".
+        width: For the publication style: "one-column" (3.5 inches), "two-column" (7.2), or a length such as "120mm".
         math: Typeset text between dollar signs as mathematics.
         ax: Axes of matplotlib to draw into, or several.
         cuts: Whether axes may end below the curves of poor agents, if the style allows it.
 
     Raises:
-        BadParameter: There is no such style, or the width is none.
+        BadParameter: There is no such style, or the width is invalid.
     """
     from matplotlib import rc_context
 
     if name not in STYLES:
         raise BadParameter(f"style must be {' or '.join(STYLES)}, got '{name}'.{did_you_mean(name, STYLES)}")
-    axes = None if ax is None else _axes(ax)
+    axes = None if ax is None else _flatten_axes(ax)
     style = replace(STYLES[name], math=math, axes=axes, cuts=cuts and STYLES[name].cuts)
     if width is not None:
         if style.width is None:
             raise BadParameter(f"width needs style publication, got style '{name}'")
-        style = replace(style, width=_inches(width))
+        style = replace(style, width=_parse_width(width))
+
     token = _current.set(style)
     try:
         with rc_context(style.rc):
@@ -149,16 +150,16 @@ def using(
         _current.reset(token)
 
 
-def _axes(ax: Any) -> tuple[Any, ...]:
+def _flatten_axes(ax: Any) -> tuple[Any, ...]:
     from matplotlib.axes import Axes
 
     axes = tuple(np.ravel(np.array(ax, dtype=object)))
-    if not axes or not all(isinstance(one, Axes) for one in axes):
+    if not axes or not all(isinstance(panel, Axes) for panel in axes):
         raise BadParameter(f"ax must be Axes of matplotlib, or one for each panel, got {type(ax).__name__}")
     return axes
 
 
-def _inches(width: str) -> float:
+def _parse_width(width: str) -> float:
     inches = _WIDTHS.get(width, 0.0)
     if length := re.fullmatch(r"(\d+(?:\.\d+)?)\s*(in|mm|cm|pt)", width):
         inches = float(length[1]) * _UNITS[length[2]]
@@ -171,37 +172,37 @@ def _inches(width: str) -> float:
 
 
 def line_style(i: int) -> dict[str, Any]:
-    """Colour and dashes of the i-th agent."""
+    """Return the colour and dashes of the i-th agent."""
     style = current()
     return {"color": colour(style.colours, i), "linestyle": style.dashes[i % len(style.dashes)]}
 
 
 def bar_style(i: int) -> dict[str, Any]:
-    """Colour and hatch of the i-th agent."""
+    """Return the colour and hatch of the i-th agent."""
     style = current()
     return {"facecolor": colour(style.colours, i), "hatch": style.hatches[i % len(style.hatches)]}
 
 
 def marker(i: int) -> dict[str, Any]:
-    """Marker of the i-th agent; in print every other seven are hollow."""
-    look: dict[str, Any] = {"marker": _MARKERS[i % len(_MARKERS)]}
+    """Return the marker of the i-th agent. In print, every second group of seven markers is hollow."""
+    options: dict[str, Any] = {"marker": _MARKERS[i % len(_MARKERS)]}
     if current().marked:
-        look |= {"markersize": 3.2, "markeredgewidth": 0.7}
+        options |= {"markersize": 3.2, "markeredgewidth": 0.7}
         if i // len(_MARKERS) % 2 == 1:
-            look["markerfacecolor"] = "white"
-    return look
+            options["markerfacecolor"] = "white"
+    return options
 
 
 def wrapped(text: str, width: int) -> str:
-    """Text on lines of at most this many letters; longer words end at a sign between their parts, if they have one."""
+    """Wrap text to ``width`` characters. Longer words break after a separator such as "_", where possible."""
     if current().math and "$" in text:  # a formula must stay on one line
         return plain_text(text)
-    cut = re.sub(rf"\S{{{width + 1},}}", lambda word: " ".join(_parts(word[0], width)), text)
+    cut = re.sub(rf"\S{{{width + 1},}}", lambda word: " ".join(_split_word(word[0], width)), text)
     return plain_text("\n".join(textwrap.wrap(cut, width)))
 
 
-def _parts(word: str, width: int) -> list[str]:
-    """A word in as few parts as fit: "resample_with_", "consistency"."""
+def _split_word(word: str, width: int) -> list[str]:
+    """Split a word at separators into the fewest parts that fit the width: "resample_with_", "consistency"."""
     parts = [""]
     for piece in re.findall(r"[^_=,(/]*[_=,(/]?", word):
         if parts[-1] and len(parts[-1] + piece) > width:
@@ -211,17 +212,18 @@ def _parts(word: str, width: int) -> list[str]:
 
 
 def plain_text(text: str) -> str:
-    """Text that matplotlib shows as it is: no mathematics unless asked for, no hiding of labels that begin with "_".
+    """Escape text so that matplotlib shows it literally.
 
-    Its own ends of lines stay; what no font has, such as other control characters, stands as its escape.
+    Dollar signs start mathematics only if the style asks for that. A leading "_" does not hide a legend label. Line
+    breaks stay, and other control characters are shown as escape sequences.
     """
     shown = "\n".join(visible(shortened(line, 300)) for line in text.split("\n"))
-    shown = _typesettable(shown) if current().math else shown.replace("$", r"\$")
+    shown = _check_math(shown) if current().math else shown.replace("$", r"\$")
     return f"\u200b{shown}" if text.startswith("_") else shown
 
 
-def _typesettable(text: str) -> str:
-    """The text, if matplotlib can typeset its mathematics: else it would fail later, when the figure is written."""
+def _check_math(text: str) -> str:
+    """Check that matplotlib can typeset the text, and return the text. Otherwise, saving would fail later."""
     from matplotlib.cbook import is_math_text
     from matplotlib.mathtext import MathTextParser
 
@@ -229,6 +231,6 @@ def _typesettable(text: str) -> str:
         try:
             MathTextParser("path").parse(line)
         except ValueError as error:
-            why = str(error).strip().splitlines()[-1].partition(": ")[2].partition(",")[0]
-            raise BadParameter(f"cannot typeset '{line}' ({why}): correct the label, or leave out math") from None
+            reason = str(error).strip().splitlines()[-1].partition(": ")[2].partition(",")[0]
+            raise BadParameter(f"cannot typeset '{line}' ({reason}): correct the label, or leave out math") from None
     return text

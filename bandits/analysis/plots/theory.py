@@ -29,7 +29,7 @@ def all_bounds(facts: CellInfo, column: str = "regret") -> list[Bound]:
 
 
 def stationary(bound: Bound | None) -> bool:
-    """Whether a bound is known and one constant times ln t."""
+    """Return whether a bound is known and has the form C ln t, with a single constant C."""
     return bound is not None and len(bound.starts) == 1
 
 
@@ -44,10 +44,10 @@ def bound_line(label: str, k: int = 0) -> dict[str, Any]:
 
 
 def bound_name(bound: Bound, k: int = 0, t: str = "t") -> str:
-    """Legend entry of an environment's k-th bound; the constant of the first is called C, of the second C′.
+    """Return the legend entry of an environment's k-th bound. The constants are called C, C′, and so on.
 
-    It says that the bound is asymptotic: at a short horizon every good agent can lie below it. Figures of a single
-    round call it ``t="T"``.
+    The entry says that the bound is asymptotic: at a short horizon every good agent can lie below it. Figures of a
+    single round pass ``t="T"``.
     """
     name = _FORMER_NAMES.get(bound.name, bound.name)
     if stationary(bound):
@@ -55,22 +55,22 @@ def bound_name(bound: Bound, k: int = 0, t: str = "t") -> str:
     return f"{name} (asymptotic)"
 
 
-def upper_name(agent: str) -> str:
-    """Legend entry of an agent's guarantee."""
+def label_upper_bound(agent: str) -> str:
+    """Return the legend entry of an agent's guarantee."""
     return f"upper bound of {agent} (asymptotic)"
 
 
-def upper_line(agent: str, i: int) -> dict[str, Any]:
+def style_upper_bound(agent: str, i: int) -> dict[str, Any]:
     """Return the line style of the i-th agent's upper bound: thin, in its colour, with dashes that no agent has."""
-    look = {"linestyle": (0, (10, 2, 1, 2, 1, 2)), "linewidth": 0.55 * current().line}
-    return line_style(i) | look | {"label": plain_text(upper_name(agent))}
+    options = {"linestyle": (0, (10, 2, 1, 2, 1, 2)), "linewidth": 0.55 * current().line}
+    return line_style(i) | options | {"label": plain_text(label_upper_bound(agent))}
 
 
 def constants(bounds: Sequence[Bound]) -> str:
-    """Values of the constants that the legend has letters for, such as "C = 25, C′ = 40"."""
+    """Format the constants of the bounds, such as "C = 25, C′ = 40"."""
     known = {f"C{'′' * k}": bound.constant for k, bound in enumerate(bounds) if not np.isnan(bound.constant)}
     text = ", ".join(f"{letter} = {constant:.4g}" for letter, constant in known.items())
-    # A lower bound of 0 promises no agent, and says nothing at all beside a positive one.
+    # A lower bound of 0 does not imply that any agent attains it, and is uninformative beside a positive bound.
     if known and len(known) == len(bounds) and not any(known.values()):
         return f"{text}: the bound allows o(ln t)"
     return text

@@ -2,8 +2,8 @@
 
     write_report("results/run")      # results/run/report.html
 
-`page` puts the page of a simulation together, and `trials` that of a neural run. `charts` turns the log into the
-numbers of the curves, `tables` into HTML tables, and `again` says how to run it again. `document` wraps a page
+`page` puts the page of a simulation together, and `trials` the page of a neural run. `charts` turns the log into the
+numbers of the curves, `tables` into HTML tables, and `again` says how to reproduce the run. `document` wraps a page
 with `assets`: styles, our script, and uPlot, which draws the curves.
 """
 

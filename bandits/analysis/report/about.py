@@ -25,7 +25,7 @@ _BOUND = (
 )
 
 
-def primer(opened: Log) -> Html:
+def render_primer(opened: Log) -> Html:
     """Define the terms that this page uses, in one paragraph."""
     sentences = [_ROUNDS]
     if opened.column() == "regret":
@@ -36,15 +36,15 @@ def primer(opened: Log) -> Html:
     return html("<p class=primer>{text}</p>", text=" ".join(sentences))
 
 
-def about_runs(folders: Sequence[RunFolder]) -> list[Html]:
-    """Say how the agents were tuned, and whether the user's code has changed since; as a rule nothing."""
+def describe_runs(folders: Sequence[RunFolder]) -> list[Html]:
+    """Return a section on how the agents were tuned and whether the user's code has changed; usually empty."""
     lines = [line.strip() for folder in folders for line in run_notes(folder)]
     return [section("Notes on this run", as_list(lines))] if lines else []
 
 
-def about_environment(facts: CellInfo) -> Html:
+def describe_environment(facts: CellInfo) -> Html:
     """Describe the environment of a cell; empty for one from a plug-in that is not loaded."""
-    summary = _summary("environment", facts.environment_name)
+    summary = _get_summary("environment", facts.environment_name)
     if not summary:
         return Html()
     if facts.n_learners is not None:
@@ -52,9 +52,9 @@ def about_environment(facts: CellInfo) -> Html:
     return html("<p>{summary}</p>", summary=summary)
 
 
-def about_agents(cells: Sequence[CellInfo]) -> Html:
+def describe_agents(cells: Sequence[CellInfo]) -> Html:
     """List the algorithms that play an environment, each once and with its summary."""
-    summaries = {facts.agent_name: _agent_summary(facts) for facts in cells}
+    summaries = {facts.agent_name: _summarise_agent(facts) for facts in cells}
     items = [html(_ITEM, name=name, text=text) for name, text in summaries.items() if text]
     if not items:
         return Html()
@@ -64,15 +64,15 @@ def about_agents(cells: Sequence[CellInfo]) -> Html:
     return listed
 
 
-def _agent_summary(facts: CellInfo) -> str:
-    summary = _summary("agent", facts.agent_name)
+def _summarise_agent(facts: CellInfo) -> str:
+    summary = _get_summary("agent", facts.agent_name)
     entry = find("agent", facts.agent_name)
     if entry is not None and facts.n_learners is not None and not entry.abilities.plays_population:
         summary += " Each learner runs its own copy, without messages."
     return summary
 
 
-def _summary(kind: Kind, name: str) -> str:
+def _get_summary(kind: Kind, name: str) -> str:
     """Return the first line of the docstring of a registered agent or environment, as plain text."""
     entry = find(kind, name)
     return "" if entry is None else entry.summary.replace("`", "")

@@ -19,6 +19,7 @@ def again(facts: Mapping[str, Any], path: str) -> list[Html]:
     provenance = {
         name: facts[name] for name in ("started", "finished", "wall_s", "backend", "workers", "commit") if name in facts
     }
+
     return [
         html(
             "<section id=again><h2>How to run it again</h2>{lines}"
@@ -51,44 +52,50 @@ def commands(facts: Mapping[str, Any], path: str) -> list[tuple[str, str]]:
     """Return the steps that reproduce a run, each as a description and its commands.
 
     Args:
-        facts: What run.json holds.
+        facts: The contents of run.json.
         path: Run folder.
     """
     steps = []
     if facts.get("commit"):
         commit, changed, _ = str(facts["commit"]).partition("-dirty")
-        what = "The code of bandits that ran"
+        description = "The code of bandits that ran"
         if changed:
-            what += ", but for changes that were not committed"
-        steps.append((what, f"git checkout {shlex.quote(commit)}"))
-    if copies := [_copy_line(source, path) for source in facts.get("sources") or ()]:
+            description += ", but for changes that were not committed"
+        steps.append((description, f"git checkout {shlex.quote(commit)}"))
+    if copies := [_describe_source_copy(source, path) for source in facts.get("sources") or ()]:
         steps.append(("Copies of your own code, as it ran", "\n".join(copies)))
-    if isinstance(seeds := facts["experiment"].get("seed"), str):
-        what = f"This run pools the seeds {seeds}. Play the declaration below with each of them, and then"
-        return [*steps, (what, "bandits merge RUNS --out FOLDER")]
+
+    seeds = facts["experiment"].get("seed")
+    if isinstance(seeds, str):
+        description = f"This run pools the seeds {seeds}. Play the declaration below with each of them, and then"
+        return [*steps, (description, "bandits merge RUNS --out FOLDER")]
     tuned = facts.get("tuned")
     if tuned and "objective" in tuned:
         return [*steps, ("Repeat the search, with the arguments in the declaration below, over", tuned["objective"])]
+
     pins = [f"--release {release}" for release in list_releases(facts)]
-    if not tuned and len(pins) <= 1 and (command := _by_name(facts["experiment"])):
+    if not tuned and len(pins) <= 1 and (command := _build_run_command(facts["experiment"])):
         steps.append(("The same numbers again", " ".join([command, *pins])))
     plugins = [plugin["path"] for plugin in facts["plugins"]]
-    steps.append(("The same numbers from the declaration below, saved as declaration.json", _from_file(plugins, tuned)))
+    steps.append(
+        ("The same numbers from the declaration below, saved as declaration.json", _build_script(plugins, tuned))
+    )
     steps.append(("Replay a sample and compare every bit", f"bandits verify {shlex.quote(path)}"))
     return steps
 
 
-def _copy_line(source: Mapping[str, Any], path: str) -> str:
-    """Where the run folder keeps a file of the user, with the commit of its repository."""
+def _describe_source_copy(source: Mapping[str, Any], path: str) -> str:
+    """Return the path of the run's copy of a user's source file, with the commit of the file's repository."""
     copy = shlex.quote(f"{path}/{source.get('copy')}")
     return f"{copy}  # commit {source['commit']}" if source.get("commit") else copy
 
 
-def _by_name(declaration: Mapping[str, Any]) -> str | None:
-    """The command that runs a registered experiment, if its options can make it this one."""
+def _build_run_command(declaration: Mapping[str, Any]) -> str | None:
+    """Return a command that reproduces the declaration from a registered experiment, or None if there is none."""
     name = declaration["name"]
     if (entry := find("experiment", name)) is None:
         return None
+
     registered = entry.target
     try:
         if registered.as_json().get("kind") != declaration.get("kind"):
@@ -98,6 +105,7 @@ def _by_name(declaration: Mapping[str, Any]) -> str | None:
         return None
     if options is None:
         return None
+
     flags = []
     for option, value in options.items():
         flags.append(f"--{option}")
@@ -106,8 +114,8 @@ def _by_name(declaration: Mapping[str, Any]) -> str | None:
     return " ".join([f"bandits run {name}", *flags])
 
 
-def _space(tuned: Mapping[str, Any]) -> str:
-    """The further arguments of `tune` for a search over ranges."""
+def _format_space_arguments(tuned: Mapping[str, Any]) -> str:
+    """Return the further arguments of `tune` for a search over ranges."""
     if "space" not in tuned:
         return ""
     space = dict(tuned["space"])
@@ -117,17 +125,18 @@ def _space(tuned: Mapping[str, Any]) -> str:
     return f", Settings(workers={tuned['width']}), space={space!r}"
 
 
-def _from_file(plugins: list[str], tuned: Mapping[str, Any] | None) -> str:
-    """Python that plays a declaration, or looks for its best trial."""
+def _build_script(plugins: list[str], tuned: Mapping[str, Any] | None) -> str:
+    """Return Python code that runs a saved declaration, or repeats the search over it."""
     lines = ["import json", "from pathlib import Path", "from bandits.runs import read_declaration, start"]
     play = "start(declared, 'again')"
     if tuned:
         player = f"agent({tuned['player']['name']!r}, **{tuned['player']['parameters']!r})"
         lines += ["from bandits import agent", "from bandits.applications.tuning.trials import tune"]
         metric = dict(tuned.get("objectives", ())) or tuned["metric"]
-        play = f"tune(declared, {metric!r}, {tuned['budget']}, {player}, 'again'{_space(tuned)})"
+        play = f"tune(declared, {metric!r}, {tuned['budget']}, {player}, 'again'{_format_space_arguments(tuned)})"
         if "space" in tuned:
             lines.append("from bandits.scheduler.settings import Settings")
+
     if plugins:
         lines += ["from bandits import load_plugin", *(f"load_plugin({path!r})" for path in plugins)]
     lines += ["declared = read_declaration(json.loads(Path('declaration.json').read_text()))"]

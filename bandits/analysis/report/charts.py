@@ -13,17 +13,17 @@ from ...numerics.arrays import FloatArray, IntArray
 from ..plots.bands import thinned
 from ..plots.panels import axis_name
 from ..plots.style import line_style
-from ..plots.theory import all_bounds, bound_name, stationary, upper_name
+from ..plots.theory import all_bounds, bound_name, label_upper_bound, stationary
 from ..results.cells import CellInfo, by_environment
 from ..results.log import Curve, Log
 from ..statistics.comparison import LARGER_IS_BETTER
 
-MOST_AGENTS = 40  # of an environment: more curves than that tell nothing
-MOST_POINTS = 200  # of a curve: as many as a screen shows
+MOST_AGENTS = 40  # per environment: more curves are unreadable
+MOST_POINTS = 200  # per curve: as many as a screen shows
 
 
 def leaders(opened: Log, summary: pd.DataFrame) -> Log:
-    """The part of a log that figures show: the best agents of each environment, where there are many."""
+    """Return the part of a log that figures show: the best agents of each environment, where there are many."""
     if max(map(len, by_environment(opened.cells).values()), default=0) <= MOST_AGENTS:
         return opened
     column = opened.column()
@@ -32,56 +32,61 @@ def leaders(opened: Log, summary: pd.DataFrame) -> Log:
 
 
 def chart_data(opened: Log) -> dict[str, Any]:
-    """Curves of every environment.
+    """Return the curves of every environment, as data for the report's script.
 
     Returns:
-        ``agents``: name, colour and dashes (in line widths) of each, in order. ``environments``: for each,
-        its name, what its curves show, the rounds ``t``,
-        ``curves`` (``agent`` as index, ``n`` replications, ``mean`` and ``half``, the
-        half-width of the 95 % interval), ``bounds`` (name and value at each round), whether the ratio to the first
-        bound makes sense, and which time axis shows most.
+        A dictionary with two lists. ``agents`` has each agent's name, colour and dashes (in line widths), in order.
+        ``environments`` has each environment's name, axis label, rounds ``t``, ``curves`` (``agent`` as index, ``n``
+        replications, ``mean``, and the half-width ``half`` of the 95 % interval), ``bounds`` (name and value at each
+        round), whether to offer the ratio to the first bound, and whether the time axis is logarithmic.
     """
     agents, colours = opened.agent_labels, opened.colour_order
     return {
-        "agents": [{"name": agent, **_style(colours.index(agent))} for agent in agents],
+        "agents": [{"name": agent, **_encode_style(colours.index(agent))} for agent in agents],
         "environments": [
-            _environment(opened, name, cells, agents) for name, cells in by_environment(opened.cells).items()
+            _encode_environment(opened, name, cells, agents) for name, cells in by_environment(opened.cells).items()
         ],
     }
 
 
-def _environment(opened: Log, name: str, cells: list[CellInfo], agents: list[str]) -> dict[str, Any]:
+def _encode_environment(opened: Log, name: str, cells: list[CellInfo], agents: list[str]) -> dict[str, Any]:
     checkpoints = cells[0].checkpoints
     bound = cells[0].bound
     column = opened.column()
     shown = thinned(checkpoints.size, MOST_POINTS)
     t = checkpoints[shown]
     curves = {agents.index(facts.agent): opened.curve(facts) for facts in cells}
+
     bounds = all_bounds(cells[0], column)
     lower = [{"name": bound_name(line, k), "value": compact(line.at(t))} for k, line in enumerate(bounds)]
     upper = [
-        {"name": upper_name(facts.agent), "value": compact(constant * np.log(t)), "agent": agents.index(facts.agent)}
+        {
+            "name": label_upper_bound(facts.agent),
+            "value": compact(constant * np.log(t)),
+            "agent": agents.index(facts.agent),
+        }
         for facts in cells
         if (constant := facts.upper_bound) is not None
     ]
+
     return {
         "name": name,
         "t": t.tolist(),
         "axis": axis_name(column, cells[0]),
         "title": f"Mean {column}",
         "log_t": stationary(bound),
-        "ratio": cells[0].bound_at(None) > 0 and not cells[0].bound_varies,  # the script would take it for exact
-        "curves": [_curve(i, curve, shown) for i, curve in curves.items() if curve.replications],
+        "ratio": cells[0].bound_at(None) > 0 and not cells[0].bound_varies,  # the script assumes an exact bound
+        "curves": [_encode_curve(i, curve, shown) for i, curve in curves.items() if curve.replications],
         "bounds": lower + upper,
     }
 
 
-def _curve(agent: int, curve: Curve, shown: IntArray) -> dict[str, Any]:
+def _encode_curve(agent: int, curve: Curve, shown: IntArray) -> dict[str, Any]:
     half = curve.half_width[shown]
     return {"agent": agent, "n": curve.replications, "mean": compact(curve.mean[shown]), "half": compact(half, 3)}
 
 
-def _style(i: int) -> dict[str, Any]:
+def _encode_style(i: int) -> dict[str, Any]:
     style = line_style(i)
     dashes = [] if style["linestyle"] == "-" else list(style["linestyle"][1])
     return {"color": style["color"], "dash": dashes}
@@ -89,10 +94,10 @@ def _style(i: int) -> dict[str, Any]:
 
 def compact(values: FloatArray | Iterable[float], digits: int = 5) -> list[float | int | None]:
     """Round numbers to some significant digits, for short JSON; NaN and infinities become None."""
-    return [_rounded(value, digits) for value in values]
+    return [_round_value(value, digits) for value in values]
 
 
-def _rounded(value: float, digits: int) -> float | int | None:
+def _round_value(value: float, digits: int) -> float | int | None:
     if not math.isfinite(value):
         return None
     short = float(f"{value:.{digits}g}")

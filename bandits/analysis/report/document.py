@@ -1,7 +1,7 @@
 """HTML skeleton of all reports: head, sections, figures, and embedded styles, scripts and data.
 
-A page asks nothing of any server, and a policy in its head forbids it: scripts run only if their hash stands there, so
-that text of a user could not run even if `html` had not escaped it.
+A page makes no network requests, and its Content Security Policy forbids them. The policy lists the hashes of the
+allowed scripts, so a user's text could not run even if `html` had not escaped it.
 """
 
 from __future__ import annotations
@@ -17,13 +17,14 @@ from ...text.html import Html, html, joined
 from ...text.numbers import number
 from ...text.wording import visible
 
-MOST_FIGURES = 4_000_000  # letters of drawings on the page; what is beyond lies in figures/ only
+MOST_FIGURES = 4_000_000  # characters of embedded figures; further figures are only saved in figures/
 
 
 def document(title: str, body: Html, data: Mapping[str, Any]) -> Html:
-    """The whole page: without data, it runs no script."""
-    scripts = [_asset("uplot.js"), _asset("page.js")] if data else []
-    hashes = " ".join(f"'sha256-{_hash(script)}'" for script in scripts)
+    """Render the whole page. A page without data has no scripts."""
+    scripts = [_read_asset("uplot.js"), _read_asset("page.js")] if data else []
+    hashes = " ".join(f"'sha256-{_hash_script(script)}'" for script in scripts)
+
     return html(
         '<!doctype html>\n<html lang="en"><head><meta charset="utf-8">'
         '<meta http-equiv="Content-Security-Policy" content="{policy}">'
@@ -34,7 +35,7 @@ def document(title: str, body: Html, data: Mapping[str, Any]) -> Html:
         "{scripts}\n</body></html>\n",
         policy=f"default-src 'none'; img-src data:; style-src 'unsafe-inline'; script-src {hashes}",
         title=title,
-        styles=joined([_asset("uplot.css"), _asset("page.css")], "\n"),
+        styles=joined([_read_asset("uplot.css"), _read_asset("page.css")], "\n"),
         body=body,
         data=json_for_html(data),
         scripts=joined((html("<script>{script}</script>", script=script) for script in scripts), "\n"),
@@ -42,25 +43,25 @@ def document(title: str, body: Html, data: Mapping[str, Any]) -> Html:
 
 
 def json_for_html(data: Any) -> Html:
-    """JSON that cannot end the script element it stands in."""
-    text = json.dumps(_visible(data), separators=(",", ":"), allow_nan=False)
+    """Encode data as JSON that cannot close the enclosing script element."""
+    text = json.dumps(_escape_controls(data), separators=(",", ":"), allow_nan=False)
     return Html(text.replace("<", "\\u003c").replace(">", "\\u003e").replace("&", "\\u0026"))
 
 
-def _visible(data: Any) -> Any:
+def _escape_controls(data: Any) -> Any:
     """Escape the control characters in every text of nested data."""
     if isinstance(data, Mapping):
-        return {name: _visible(value) for name, value in data.items()}
+        return {name: _escape_controls(value) for name, value in data.items()}
     if isinstance(data, list):
-        return [_visible(value) for value in data]
+        return [_escape_controls(value) for value in data]
     return visible(data) if isinstance(data, str) else data
 
 
-def _asset(name: str) -> Html:
+def _read_asset(name: str) -> Html:
     return Html(resources.files(__package__).joinpath("assets", name).read_text(encoding="utf-8"))
 
 
-def _hash(script: str) -> str:
+def _hash_script(script: str) -> str:
     return base64.b64encode(hashlib.sha256(script.encode()).digest()).decode()
 
 
@@ -68,10 +69,10 @@ def header(facts: Mapping[str, Any], outcome: str, size: str, *more: Html) -> Ht
     """Return the header of a report: the experiment's name, its outcome, and its size.
 
     Args:
-        facts: What run.json holds.
+        facts: The contents of run.json.
         outcome: One sentence; empty if there is nothing to say.
         size: How much was run, in words.
-        more: What stands below.
+        more: Further HTML for the end of the header.
     """
     experiment = facts["experiment"]
     status = html("<b>{status}</b>", status=facts["status"])
@@ -81,6 +82,7 @@ def header(facts: Mapping[str, Any], outcome: str, size: str, *more: Html) -> Ht
     if facts.get("devices"):
         circumstances += f" on {'; '.join(facts['devices'])}"
     winner = html("<p class=winner>{outcome}</p>", outcome=outcome) if outcome else ""
+
     return html(
         "<header><h1>{name}</h1>{winner}<p>{summary}</p><p>{size}, seed {seed}; status: {status}{circumstances}, "
         '{started}. <a href="#again">How to run it again</a></p>{more}</header>',
@@ -97,27 +99,27 @@ def header(facts: Mapping[str, Any], outcome: str, size: str, *more: Html) -> Ht
 
 
 def section(title: str, *parts: Html) -> Html:
-    """A part of the page under its title."""
+    """Render a section with a title."""
     return html("<section><h2>{title}</h2>{parts}</section>", title=title, parts=joined(parts))
 
 
 def fold(title: str, *parts: Html) -> Html:
-    """A part that is hidden until its title is clicked."""
+    """Render a collapsed section, which opens when its title is clicked."""
     return html("<details><summary>{title}</summary>{parts}</details>", title=title, parts=joined(parts))
 
 
 def notes(lines: Iterable[str]) -> list[Html]:
-    """Paragraphs in small print."""
+    """Render each line as a paragraph in small print."""
     return [html("<p class=note>{line}</p>", line=line) for line in lines]
 
 
 def warnings(lines: Iterable[str]) -> list[Html]:
-    """Paragraphs that stand out."""
+    """Render each line as a highlighted paragraph."""
     return [html("<p class=warning>{line}</p>", line=line) for line in lines]
 
 
 def as_list(lines: Sequence[str]) -> Html:
-    """Lines as a list."""
+    """Render lines as a bulleted list."""
     return html("<ul>{lines}</ul>", lines=joined(html("<li>{line}</li>", line=line) for line in lines))
 
 
@@ -133,16 +135,17 @@ def trouble(facts: Mapping[str, Any], damaged: Sequence[str]) -> list[Html]:
 
 
 def images(figures: Mapping[str, str], lacking: Sequence[str]) -> list[Html]:
-    """Figures as images, in which nothing runs and no style leaks, and notes below them."""
+    """Embed SVG figures as images, which isolates their scripts and styles, and add notes below."""
     parts = []
     lines = list(lacking)
-    spent = 0
+    embedded_size = 0
     for kind, svg in figures.items():
         source = base64.b64encode(svg.encode()).decode()
-        spent += len(source)
-        if spent > MOST_FIGURES:
+        embedded_size += len(source)
+        if embedded_size > MOST_FIGURES:
             lines.append(f"The figure of the {kind} is too large for this page: figures/{kind}.svg has it.")
             continue
+
         parts.append(
             html(
                 "<figure><figcaption>{title}</figcaption>"

@@ -13,7 +13,7 @@ from ...text.comparisons import sequential_note, who_won
 from ...text.html import Html, html, joined
 from ...text.numbers import number
 from ...text.wording import count
-from ..results.cells import by_environment, unfolded, units_of
+from ..results.cells import by_environment, expand_instances, name_units
 from ..results.grouping import grouped
 from ..results.identification import answer_tables, answering
 from ..results.log import Log
@@ -21,7 +21,7 @@ from ..results.pairs import MANY_PAIRS
 from ..results.several_runs import facts_together
 from ..results.tables import environment_notes, too_good
 from ..statistics.comparison import LARGER_IS_BETTER, Comparison
-from .about import about_agents, about_environment, about_runs, primer
+from .about import describe_agents, describe_environment, describe_runs, render_primer
 from .again import again, again_each
 from .charts import MOST_AGENTS, chart_data
 from .document import as_list, document, header, images, notes, section, trouble
@@ -42,8 +42,8 @@ def build_page(
 
     Args:
         opened: The log.
-        summary: Its `Log.summary`.
-        drawn: The part of it that figures show.
+        summary: The result of `Log.summary`.
+        drawn: The part of the log that figures show.
         figures: SVG by kind of figure.
         lacking: Why other kinds are missing.
     """
@@ -51,50 +51,56 @@ def build_page(
     paths = [folder.place for folder in opened.folders]
     facts = runs[0]
     if len(runs) > 1:
-        logged = unfolded(opened.cells)
+        logged = expand_instances(opened.cells)
         finished = all(opened.curve(cell, "reward").replications == cell.replications for cell in logged)
         facts = facts_together(runs, finished=finished)
+
     data = chart_data(drawn)
-    summary = _with_growth_and_chance(opened, summary)
-    stopped = summary["cell"].isin([cell.cell for cell in answering(opened)])  # they stand in a table of their own
-    results = _answers(opened) if stopped.any() else []
-    results += _environments(opened, data, summary, stopped)
+    summary = _extend_summary(opened, summary)
+    stopped = summary["cell"].isin([cell.cell for cell in answering(opened)])  # best-arm agents have their own table
+    results = _render_best_arm_tables(opened) if stopped.any() else []
+    results += _render_environments(opened, data, summary, stopped)
     remarks = [
-        EXPLAINED.format(units=units_of(opened.cells)),
+        EXPLAINED.format(units=name_units(opened.cells)),
         *environment_notes(opened.cells),
         *too_good(summary, opened.cells),
     ]
     if drawn is not opened:
         remarks.append(f"Figures show the best {MOST_AGENTS} agents.")
-    pictures = images(figures, lacking)
+
+    figure_parts = images(figures, lacking)
     body = [
-        _head(opened, facts, [environment["name"] for environment in data["environments"]], summary[~stopped]),
+        _render_header(opened, facts, [environment["name"] for environment in data["environments"]], summary[~stopped]),
         *trouble(facts, opened.damaged),  # after the log was read: only then is it known what is damaged
-        *about_runs(opened.folders),
-        primer(opened),
+        *describe_runs(opened.folders),
+        render_primer(opened),
         *results,
         *notes(remarks),
-        *_sequential(opened),
-        *_left_out(facts),
+        *_render_sequential_test(opened),
+        *_render_skipped_pairs(facts),
     ]
-    if pictures:
-        body.append(section("More figures", *pictures))
+    if figure_parts:
+        body.append(section("More figures", *figure_parts))
     body += again(facts, paths[0]) if len(runs) == 1 else again_each(paths)
     return document(facts["experiment"]["name"], joined(body, "\n"), data)
 
 
-def _head(opened: Log, facts: Mapping[str, Any], environments: Sequence[str], contenders: pd.DataFrame) -> Html:
+def _render_header(
+    opened: Log, facts: Mapping[str, Any], environments: Sequence[str], contenders: pd.DataFrame
+) -> Html:
     """Return the header: the winner among agents that play to the end, the size of the run, and the toolbar."""
     chances = {
         str(environment): dict(zip(rows["agent"], rows["chance_best_mean"], strict=True))
         for environment, rows in contenders.dropna(subset="chance_best_mean").groupby("environment", sort=False)
     }
-    logged = unfolded(opened.cells)
+
+    logged = expand_instances(opened.cells)
     replications = max(cell.replications for cell in logged)
     horizon = max(cell.horizon for cell in logged)
     problems = count(len(environments), "environment")
     if any(cell.instances for cell in opened.cells):
         problems = f"{count(len(by_environment(logged)), 'instance')} averaged into {problems}"
+
     links = joined(html('<a href="#environment-{k}">{name}</a>', k=k, name=name) for k, name in enumerate(environments))
     navigation = Html()
     if len(environments) > 1:
@@ -110,7 +116,7 @@ def _head(opened: Log, facts: Mapping[str, Any], environments: Sequence[str], co
     return joined([top, Html("<div id=tools hidden role=toolbar aria-label='all curves'></div>")], "\n")
 
 
-def _left_out(facts: Mapping[str, Any]) -> list[Html]:
+def _render_skipped_pairs(facts: Mapping[str, Any]) -> list[Html]:
     """Return the section on pairs that cannot play, grouped by agent and reason."""
     groups = grouped(facts["left_out"], lambda pair: (pair["agent"], pair["reason"]))
     lines = [
@@ -122,25 +128,28 @@ def _left_out(facts: Mapping[str, Any]) -> list[Html]:
     return [section("Left out", as_list(lines))]
 
 
-def _answers(opened: Log) -> list[Html]:
-    """Samples and errors of agents that look for the best arm, as ``bandits show`` prints them: before any regret."""
+def _render_best_arm_tables(opened: Log) -> list[Html]:
+    """Render the samples and errors of best-arm identification, as ``bandits show`` prints them."""
     return [
         section(text.title.replace("   ", ": "), table(text.columns, ((name, cells) for name, *cells in text.rows)))
         for text in answer_tables(opened.answers())
     ]
 
 
-def _environments(opened: Log, data: Mapping[str, Any], summary: pd.DataFrame, stopped: pd.Series[bool]) -> list[Html]:
+def _render_environments(
+    opened: Log, data: Mapping[str, Any], summary: pd.DataFrame, stopped: pd.Series[bool]
+) -> list[Html]:
     column = opened.column()
-    pairs = grouped(_pairs(opened), lambda pair: pair.environment)
+    pairs = grouped(_compare_agents(opened), lambda pair: pair.environment)
     cells = by_environment(opened.cells)
     parts = []
     for k, environment in enumerate(data["environments"]):
         name = environment["name"]
-        mine = summary["environment"] == name
-        rows = summary[mine & ~stopped]
+        in_environment = summary["environment"] == name
+        rows = summary[in_environment & ~stopped]
         if rows.empty:  # all its agents stop early
-            rows = summary[mine]
+            rows = summary[in_environment]
+
         first = rows.iloc[0]
         played = rows[rows["replications"] > 0]
         order = played.sort_values(column, ascending=column not in LARGER_IS_BETTER)["agent"].tolist()
@@ -149,24 +158,25 @@ def _environments(opened: Log, data: Mapping[str, Any], summary: pd.DataFrame, s
             size += f"; mean over {count(instances, 'instance')}, each with the mean of its replications"
         if not np.isnan(first.bound):
             size += f"; {first.bound_name} (asymptotic): {number(first.bound)}"
+
         parts.append(
             html(
                 '<section class=environment id="environment-{k}"><h2>{name}</h2>{setting}{agents}<p>{size}</p>'
                 '<div class=curves data-environment="{k}"></div>{results}{compared}</section>',
                 k=k,
                 name=name,
-                setting=about_environment(cells[name][0]),
-                agents=about_agents(cells[name]),
+                setting=describe_environment(cells[name][0]),
+                agents=describe_agents(cells[name]),
                 size=size,
                 results=result_table(rows, column),
-                compared=_comparisons(pairs.get(name, []), order),
+                compared=_render_comparisons(pairs.get(name, []), order),
             )
         )
     return parts
 
 
-def _comparisons(pairs: Sequence[Comparison], order: Sequence[str]) -> Html:
-    """The paired comparisons of an environment: a sentence for a single pair, and otherwise their matrix."""
+def _render_comparisons(pairs: Sequence[Comparison], order: Sequence[str]) -> Html:
+    """Return the paired comparisons of an environment: a sentence for a single pair, and otherwise their matrix."""
     if not pairs:
         return Html()
     if pairs[0].family == 1:
@@ -174,8 +184,8 @@ def _comparisons(pairs: Sequence[Comparison], order: Sequence[str]) -> Html:
     return html("<h3>Paired comparisons</h3>{matrix}", matrix=comparison_matrix(pairs, order))
 
 
-def _with_growth_and_chance(opened: Log, summary: pd.DataFrame) -> pd.DataFrame:
-    """`Log.summary` with the slope over the bound's, and the chance that the mean is the best."""
+def _extend_summary(opened: Log, summary: pd.DataFrame) -> pd.DataFrame:
+    """Add two columns to `Log.summary`: the slope relative to the bound's, and the probability of the best mean."""
     if opened.column() == "regret":
         slopes = opened.slope()[["cell", "ratio"]].rename(columns={"ratio": "slope_ratio"})
         summary = summary.merge(slopes, on="cell", how="left")
@@ -188,20 +198,21 @@ def _with_growth_and_chance(opened: Log, summary: pd.DataFrame) -> pd.DataFrame:
     return summary.merge(best, on=["environment", "agent"], how="left")
 
 
-def _pairs(opened: Log) -> list[Comparison]:
+def _compare_agents(opened: Log) -> list[Comparison]:
     try:
         return opened.comparisons(most=MANY_PAIRS)
     except (BadParameter, NotLogged):
         return []
 
 
-def _sequential(opened: Log) -> list[Html]:
+def _render_sequential_test(opened: Log) -> list[Html]:
     try:
         verdicts = opened.verdicts()
     except NotLogged:  # a damaged part was skipped, and the page names it
         return []
     if verdicts is None:
         return []
+
     lines = [
         f"{environment}: {line}" for environment, line in zip(verdicts["environment"], verdicts["line"], strict=True)
     ]

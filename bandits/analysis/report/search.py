@@ -17,8 +17,8 @@ from .tables import facts_table, table
 TOP = 10  # trials in the table that is not folded
 
 
-def search_top(opened: NeuralLog, facts: Mapping[str, Any], size: str, figures: Sequence[Html]) -> list[Html]:
-    """Header, best trial, figures and ranking."""
+def render_search_result(opened: NeuralLog, facts: Mapping[str, Any], size: str, figures: Sequence[Html]) -> list[Html]:
+    """Render the header, best trial, figures and ranking."""
     trials = ranking(opened)
     settings, value = winner_lines(opened, trials)
     heads, rows = ranking_table(opened, trials)
@@ -26,19 +26,21 @@ def search_top(opened: NeuralLog, facts: Mapping[str, Any], size: str, figures: 
     tables = [table(["#", *heads], numbered[:TOP])]
     if len(rows) > TOP:
         tables.append(fold(f"The other {len(rows) - TOP:,}", table(["#", *heads], numbered[TOP:])))
+
     parts = [header(facts, settings, size, html("<p>{value}</p>", value=value)), *trouble(facts, opened.damaged)]
     if trials and trials[0].is_best:
-        parts.append(_best(opened, trials[0]))
+        parts.append(_render_best_trial(opened, trials[0]))
     return [*parts, *figures, section("Ranking", *tables)]
 
 
-def front_top(opened: NeuralLog, facts: Mapping[str, Any], size: str, figures: Sequence[Html]) -> list[Html]:
-    """Header, figures and Pareto front of a search with several objectives; its other trials are folded."""
+def render_front_result(opened: NeuralLog, facts: Mapping[str, Any], size: str, figures: Sequence[Html]) -> list[Html]:
+    """Render the header, figures and Pareto front of a multi-objective search. Other trials are collapsed."""
     trials = scored_trials(opened)
     front = [trial for trial in trials if trial.front]
     title, spent = front_lines(opened, trials)
     heads, rows = front_table(opened, trials)
-    numbered = [(first, rest) for first, *rest in rows]
+    numbered = [(first, remaining) for first, *remaining in rows]
+
     parts = []
     if front:
         lines = [opened.search.get("note") or front_note(front)]
@@ -47,18 +49,21 @@ def front_top(opened: NeuralLog, facts: Mapping[str, Any], size: str, figures: S
         parts += [table(heads, numbered[: len(front)]), *notes(lines)]
     if others := numbered[len(front) :]:
         parts.append(fold(f"The other {len(others):,}", table(heads, others)))
+
     top = [header(facts, title, size, html("<p>{spent}</p>", spent=spent)), *trouble(facts, opened.damaged)]
     return [*top, *figures, section("Pareto front", *parts)]
 
 
-def _best(opened: NeuralLog, best: Ranked) -> Html:
+def _render_best_trial(opened: NeuralLog, best: Ranked) -> Html:
     """Return the section on the best trial: its parameters, its metrics and the path of its files."""
     facts = best.facts
     metrics = {name: number(float(opened.values(facts, name)[2].mean())) for name in opened.metrics(facts)}
     lines = [*best.settings.items(), *metrics.items()]
     if opened.files(facts.cell):
         lines.append(("files", shlex.quote(f"{facts.run}/best")))
-    if rest := ", ".join(f"{name}={value}" for name, value in facts.parameters.items() if name not in best.settings):
-        lines.append(("other parameters", rest))
+    if remaining := ", ".join(
+        f"{name}={value}" for name, value in facts.parameters.items() if name not in best.settings
+    ):
+        lines.append(("other parameters", remaining))
     note = opened.search.get("note") or selection_note(best)
     return section("Best trial", joined([facts_table(lines), *notes([note])]))

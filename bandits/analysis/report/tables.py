@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from ...text.html import Html, html, joined
 from ...text.numbers import interval, number, percent
-from ..results.tables import share_of_uniform, worst_learner
+from ..results.tables import format_share_of_uniform, format_worst_learner
 from ..statistics.comparison import LARGER_IS_BETTER, Comparison, cost_sign
 
 if TYPE_CHECKING:
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 def table(heads: Iterable[str], rows: Iterable[tuple[str, Iterable[Any]]], kind: str = "results") -> Html:
-    """A table with a head for each column, and for each row its name and its cells."""
+    """Render a table from column headings, and from the name and cells of each row."""
     return html(
         "<div class=wide><table class='{kind}'><thead><tr>{heads}</tr></thead><tbody>{body}</tbody></table></div>",
         kind=kind,
@@ -33,41 +33,41 @@ def table(heads: Iterable[str], rows: Iterable[tuple[str, Iterable[Any]]], kind:
 
 
 def result_table(rows: pd.DataFrame, column: str = "regret") -> Html:
-    """Mean regret of each agent, the best first, with interval, median, ratio to the bound and rank.
+    """Render the mean regret of each agent, the best first, with interval, median, ratio to the bound and rank.
 
     Args:
         rows: The rows of one environment in `Log.summary`, with ``slope_ratio`` of `Log.slope` and ``chance_best_mean``
             of `Log.best`, both NaN where there is none.
-        column: What they summarise in place of regret.
+        column: The log column that the rows summarise.
     """
     columns = {f"mean {column}": [number(value) for value in rows[column]]}
     columns["95 % interval"] = [interval(row.low, row.high) for row in rows.itertuples()]
     columns["median"] = [number(row.median) for row in rows.itertuples()]
-    columns |= worst_learner(rows)
+    columns |= format_worst_learner(rows)
     if rows["ratio"].notna().any():
         columns["ratio to bound"] = [
             f"{number(row.ratio, 3)} {interval(row.ratio_low, row.ratio_high, 3)}".removesuffix(" -")
             for row in rows.itertuples()
         ]
-    columns |= share_of_uniform(rows)
+    columns |= format_share_of_uniform(rows)
     if rows["slope_ratio"].notna().any():
         columns["growth / bound's"] = [number(round(row.slope_ratio, 6) + 0.0, 3) for row in rows.itertuples()]
     if rows["chance_best_mean"].notna().any():
         columns["probably best"] = [percent(row.chance_best_mean) for row in rows.itertuples()]
     columns[f"{rows.iloc[0].get('unit', 'replication')}s"] = [f"{row.replications:,}" for row in rows.itertuples()]
     columns["M rounds/s"] = [number(row.run_steps_per_s / 1e6, 3) for row in rows.itertuples()]
-    worth = rows[column].to_numpy() * cost_sign(column)
-    order = sorted(range(len(rows)), key=lambda i: (math.isnan(worth[i]), worth[i]))
+
+    costs = rows[column].to_numpy() * cost_sign(column)
+    order = sorted(range(len(rows)), key=lambda i: (math.isnan(costs[i]), costs[i]))
     agents = rows["agent"].tolist()
     return table(["agent", *columns], [(agents[i], [values[i] for values in columns.values()]) for i in order])
 
 
 def comparison_matrix(pairs: Sequence[Comparison], order: Sequence[str]) -> Html:
-    """Matrix of all pairs: by how much the row's agent is better than the column's, and whether significantly.
+    """Render a matrix of how much better the row's agent is than the column's, and whether significantly.
 
-    Where `bandits.Log.comparisons` left out pairs, those that are there in words.
-
-    Below it stand all pairs in words; the script shows the sentence of the cell that is pointed at.
+    A sentence for each pair follows the matrix, and the script shows the sentence of the cell under the pointer. If
+    `bandits.Log.comparisons` left out some pairs, only the sentences are rendered.
 
     Args:
         pairs: Comparisons of one environment.
@@ -82,12 +82,13 @@ def comparison_matrix(pairs: Sequence[Comparison], order: Sequence[str]) -> Html
             agent=pairs[0].agent,
             separated=sum(pair.separated for pair in pairs),
             count=len(pairs),
-            lines=_lines(pairs),
+            lines=_render_sentences(pairs),
         )
-    better, worse = _signs(pairs[0])
-    how = "paired, on shared noise"
+
+    better, worse = _get_signs(pairs[0])
+    design = "paired, on shared noise"
     if not all(pair.paired for pair in pairs):
-        how = "without pairs where noise differs"
+        design = "without pairs where noise differs"
     return html(
         "<div class=comparison><div class=wide><table class=matrix>"
         "<thead><tr><th scope=col>row − column</th>{heads}</tr></thead><tbody>{body}</tbody></table></div>"
@@ -100,36 +101,39 @@ def comparison_matrix(pairs: Sequence[Comparison], order: Sequence[str]) -> Html
         heads=joined(
             html('<th scope=col title="{agent}">{j}</th>', agent=agent, j=j) for j, agent in enumerate(order, 1)
         ),
-        body=joined(_matrix_rows(pairs, order)),
+        body=joined(_render_matrix_rows(pairs, order)),
         what=pairs[0].column,
         better=better,
         worse=worse,
-        how=how,
+        how=design,
         separated=sum(pair.separated for pair in pairs),
         all=len(pairs),
         alpha=f"{pairs[0].alpha:g}",
-        lines=_lines(pairs),
+        lines=_render_sentences(pairs),
     )
 
 
-def _lines(pairs: Sequence[Comparison]) -> Html:
+def _render_sentences(pairs: Sequence[Comparison]) -> Html:
     return joined(html("<li>{line}</li>", line=pair.line) for pair in pairs)
 
 
-def _matrix_rows(pairs: Sequence[Comparison], order: Sequence[str]) -> Iterable[Html]:
+def _render_matrix_rows(pairs: Sequence[Comparison], order: Sequence[str]) -> Iterable[Html]:
     rank = {agent: i for i, agent in enumerate(order)}
     cells: dict[tuple[int, int], Html] = {}
     for k, pair in enumerate(pairs):
         i, j = rank[pair.agent], rank[pair.other]
         kinds = ("better", "worse") if pair.separated else ("open", "open")
-        for at, kind, sign in zip(((i, j), (j, i)), kinds, _signs(pair), strict=True):
-            cells[at] = html("<td class={kind} data-pair={k}>{text}</td>", kind=kind, k=k, text=_difference(pair, sign))
+        for at, kind, sign in zip(((i, j), (j, i)), kinds, _get_signs(pair), strict=True):
+            cells[at] = html(
+                "<td class={kind} data-pair={k}>{text}</td>", kind=kind, k=k, text=_format_difference(pair, sign)
+            )
+
     for i, agent in enumerate(order):
         row = joined(cells.get((i, j), Html("<td class=self></td>")) for j in range(len(order)))
         yield html("<tr><th scope=row>{n} {agent}</th>{row}</tr>", n=i + 1, agent=agent, row=row)
 
 
-def _signs(pair: Comparison) -> tuple[str, str]:
+def _get_signs(pair: Comparison) -> tuple[str, str]:
     """Return the signs of a difference for a row whose agent is better, and for one whose agent is worse."""
     if pair.column in LARGER_IS_BETTER:
         return "+", "−"
@@ -137,13 +141,13 @@ def _signs(pair: Comparison) -> tuple[str, str]:
 
 
 def facts_table(facts: Mapping[str, Any] | Iterable[tuple[str, Any]]) -> Html:
-    """Names and values, one pair a row."""
+    """Render a table with one name and value in each row."""
     pairs = facts.items() if isinstance(facts, Mapping) else facts
     rows = joined(html("<tr><th scope=row>{k}</th><td>{v}</td></tr>", k=k, v=v) for k, v in pairs)
     return html("<div class=wide><table class=facts><tbody>{rows}</tbody></table></div>", rows=rows)
 
 
-def _difference(pair: Comparison, sign: str) -> str:
+def _format_difference(pair: Comparison, sign: str) -> str:
     if math.isnan(pair.gain) or math.isnan(pair.p):
         return "-"
     if pair.gain == 0:

@@ -17,18 +17,19 @@ EXPLAINED = "Texts that each method wrote. Words on a strong ground came first, 
 
 
 def written_texts(opened: NeuralLog) -> list[Html]:
-    """A section with some texts of the best variant of each method; none where no trial kept any."""
+    """Render some texts of each method's best variant. Return no section if no trial saved a text."""
     parts = []
     for variants in by_task(opened.variants()):
         written = [
-            html("<dt>{method}</dt><dd>{texts}</dd>", method=method, texts=joined(map(_text, texts)))
+            html("<dt>{method}</dt><dd>{texts}</dd>", method=method, texts=joined(map(_render_text, texts)))
             for method, variant in representatives(opened, variants).items()
-            if (texts := _first(opened.texts(variant.first)))
+            if (texts := _take_first_texts(opened.texts(variant.first)))
         ]
         if written:
             parts.append(
                 html("<h3>{task}</h3><dl class=texts>{written}</dl>", task=variants[0].task, written=joined(written))
             )
+
     if not parts:
         return []
     legend = joined(html("<span class=w{shade}>{name}</span>", shade=i, name=i + 1) for i in range(SHADES))
@@ -36,20 +37,21 @@ def written_texts(opened: NeuralLog) -> list[Html]:
     return [html("<section><h2>Texts</h2>{explained}{parts}</section>", explained=explained, parts=joined(parts))]
 
 
-def _first(saved: Mapping[str, Mapping[int, Text]]) -> list[Text]:
+def _take_first_texts(saved: Mapping[str, Mapping[int, Text]]) -> list[Text]:
     return [texts[replication] for texts in saved.values() for replication in sorted(texts)[:MOST]]
 
 
-def _text(text: Text) -> Html:
+def _render_text(text: Text) -> Html:
     """Return a text with each word shaded by the step that generated it, which its tooltip shows."""
-    numbers = [came for _, came in text]
-    first = min(numbers, default=0.0)
-    last = max(numbers, default=0.0)
+    steps = [step for _, step in text]
+    first = min(steps, default=0.0)
+    last = max(steps, default=0.0)
+
     words = []
-    for word, came in text:
+    for word, step in text:
         shade = 0
         if last > first:
-            shade = min(int(SHADES * (came - first) / (last - first)), SHADES - 1)
+            shade = min(int(SHADES * (step - first) / (last - first)), SHADES - 1)
         span = "<span class=w{shade} title='{came}'>{word}</span>"
-        words.append(html(span, shade=shade, came=count_text(came), word=word))
+        words.append(html(span, shade=shade, came=count_text(step), word=word))
     return html("<p>{words}</p>", words=joined(words))

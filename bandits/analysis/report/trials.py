@@ -8,17 +8,17 @@ from typing import TYPE_CHECKING, Any
 
 from ...errors import DamagedPart, NotLogged
 from ...text.html import Html, html, joined
-from ...text.labels import prefixed
+from ...text.labels import add_prefix
 from ...text.numbers import CROSSED_NOTE, count_text, interval, interval_note, number, p_value, with_error
 from ...text.wording import count
 from ..results.trial_log import NeuralLog
 from ..results.trials.claims import Outcome, in_one_sentence, is_against_all, outcomes_of
 from ..results.trials.summaries import ranked
 from ..statistics.comparison import Comparison, Gain, gains_over, reference_of
-from .about import about_runs
+from .about import describe_runs
 from .again import again
 from .document import as_list, document, fold, header, images, notes, section, trouble
-from .search import front_top, search_top
+from .search import render_front_result, render_search_result
 from .tables import facts_table, table
 from .texts import written_texts
 
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     import pandas as pd
 
 
-FIGURES: Mapping[str, str] = {  # by kind, what is said below it
+FIGURES: Mapping[str, str] = {  # the caption of each kind of figure
     "front": "The last values of each finished trial. Numbers are those of the table.",
     "curves": "A line for each trial. A cross marks where it was stopped. Diverged and failed ones are left out.",
     "settings": "The last value of each trial; a stopped one had fewer steps. Bars: 95 % intervals over replications.",
@@ -46,7 +46,7 @@ OPEN = ("front", "curves", "settings", "quality", "trade-off", "pictures")  # th
 
 
 def neural_figures(opened: NeuralLog) -> dict[str, str]:
-    """SVG of each kind of figure that the run holds."""
+    """Return the SVG of each kind of figure that the run holds."""
     from ..plots.files import as_svg
     from ..plots.trials.front import draw_front
     from ..plots.trials.gains import draw_gains
@@ -54,16 +54,17 @@ def neural_figures(opened: NeuralLog) -> dict[str, str]:
     from ..plots.trials.quality import draw_quality
     from ..plots.trials.search import draw_curves, draw_settings
     from ..plots.trials.steps import draw_steps
-    from ..plots.trials.trade_off import draw_trade_off, traded_metrics
+    from ..plots.trials.trade_off import draw_trade_off, find_trade_off_metrics
 
     first: dict[str, Any] = {"quality": draw_quality}
     if opened.objectives:
         first = {"front": draw_front}
     elif opened.search:
         first = {"curves": draw_curves, "settings": draw_settings}
-    elif traded_metrics(opened):
+    elif find_trade_off_metrics(opened):
         first = {"trade-off": draw_trade_off}
     others = {"pictures": draw_pictures, "differences": draw_gains, "metrics-by-step": draw_steps}
+
     drawn = {}
     for kind, draw in (first | others).items():
         try:
@@ -79,26 +80,27 @@ def build_neural_page(opened: NeuralLog, facts: Mapping[str, Any], path: str, fi
     """Build the page of a neural run: outcome, claim, quality against work and images; all else is folded.
 
     Args:
-        opened: Its log.
-        facts: What run.json holds.
+        opened: The log of the run.
+        facts: The contents of run.json.
         path: Run folder.
         figures: SVG by kind of figure.
     """
-    comparisons = _comparisons(opened)
+    comparisons = _compare_variants(opened)
     outcomes = outcomes_of(opened, comparisons)
     if opened.objectives:
-        top = front_top(opened, facts, _size(facts), _drawn(figures, OPEN))
+        top = render_front_result(opened, facts, _describe_size(facts), _render_figure_kinds(figures, OPEN))
     elif opened.search:
-        top = search_top(opened, facts, _size(facts), _drawn(figures, OPEN))
+        top = render_search_result(opened, facts, _describe_size(facts), _render_figure_kinds(figures, OPEN))
     else:
         answer = f"{in_one_sentence(outcomes)}." if outcomes else NO_ANSWER
         top = [
-            header(facts, answer, _size(facts)),
+            header(facts, answer, _describe_size(facts)),
             *trouble(facts, opened.damaged),
-            *about_runs(opened.folders),
-            _claim(facts["experiment"].get("claim"), outcomes),
-            *_drawn(figures, OPEN),
+            *describe_runs(opened.folders),
+            _render_claim(facts["experiment"].get("claim"), outcomes),
+            *_render_figure_kinds(figures, OPEN),
         ]
+
     title = "All numbers"
     if opened.search.get("rungs"):
         title += " of the trials that were not stopped"
@@ -107,9 +109,9 @@ def build_neural_page(opened: NeuralLog, facts: Mapping[str, Any], path: str, fi
         *written_texts(opened),
         section(
             title,
-            *_folded(opened, comparisons),
-            *_drawn(figures, [kind for kind in FIGURES if kind not in OPEN]),
-            *_trainings(opened),
+            *_render_metric_sections(opened, comparisons),
+            *_render_figure_kinds(figures, [kind for kind in FIGURES if kind not in OPEN]),
+            *_render_trainings(opened),
         ),
     ]
     if facts.get("notes"):
@@ -118,7 +120,7 @@ def build_neural_page(opened: NeuralLog, facts: Mapping[str, Any], path: str, fi
     return document(facts["experiment"]["name"], joined(body, "\n"), {})
 
 
-def _claim(claim: str | None, outcomes: Sequence[Outcome]) -> Html:
+def _render_claim(claim: str | None, outcomes: Sequence[Outcome]) -> Html:
     """Return the section on the experiment's claim, with the outcome of each task."""
     parts = []
     if claim:
@@ -127,11 +129,11 @@ def _claim(claim: str | None, outcomes: Sequence[Outcome]) -> Html:
         parts += notes([HOW_SURE])
     if len(outcomes) > 1:
         title = "Pair by pair" if is_against_all(outcomes) else "Task by task"
-        parts.append(fold(title, as_list([prefixed(outcome.task, outcome.line) for outcome in outcomes])))
+        parts.append(fold(title, as_list([add_prefix(outcome.task, outcome.line) for outcome in outcomes])))
     return html("<section>{parts}</section>", parts=joined(parts))
 
 
-def _drawn(figures: Mapping[str, str], kinds: Sequence[str]) -> list[Html]:
+def _render_figure_kinds(figures: Mapping[str, str], kinds: Sequence[str]) -> list[Html]:
     """Return the figures of these kinds, with their notes."""
     parts = []
     for kind in kinds:
@@ -143,51 +145,53 @@ def _drawn(figures: Mapping[str, str], kinds: Sequence[str]) -> list[Html]:
     return parts
 
 
-def _folded(opened: NeuralLog, comparisons: Sequence[Comparison]) -> list[Html]:
-    """Return a fold for each metric, headline metrics first, with a table for each task; and a fold for the costs."""
+def _render_metric_sections(opened: NeuralLog, comparisons: Sequence[Comparison]) -> list[Html]:
+    """Render a collapsed section for each metric, headline metrics first, and for the costs; a table per task."""
     summary = opened.summary()
     labels, shared = opened.short_labels()
     names = {
         variant.first.cell: labels[variant.first.cell] if variant.first.plain else variant.label
         for variant in opened.variants()
     }
+
     metrics = summary[~summary["count"].astype(bool)]
     folds = []
-    same = []  # metrics that tell no trial from another
+    constant_metrics = []  # metrics that are equal for all trials of a task
     for metric in ranked(opened, opened.variants()):
-        mine = metrics[metrics["metric"] == metric]
-        if len(mine) > 1 and mine.groupby("task")["mean"].nunique().max() <= 1:
-            same.append(
-                f"{metric} ({' to '.join(dict.fromkeys(map(number, (mine['mean'].min(), mine['mean'].max()))))})"
-            )
+        metric_rows = metrics[metrics["metric"] == metric]
+        if len(metric_rows) > 1 and metric_rows.groupby("task")["mean"].nunique().max() <= 1:
+            ends = metric_rows["mean"].min(), metric_rows["mean"].max()
+            constant_metrics.append(f"{metric} ({' to '.join(dict.fromkeys(map(number, ends)))})")
             continue
         tables = []
-        for task, rows in mine.groupby("task", sort=False):
+        for task, rows in metric_rows.groupby("task", sort=False):
             pairs = [pair for pair in comparisons if (pair.column, pair.task) == (metric, task)]
-            tables.append(_metric(str(task), rows, names, pairs))
+            tables.append(_render_metric_table(str(task), rows, names, pairs))
         folds.append(fold(metric, *tables))
-    if same:
-        folds += notes([f"The same for every trial of a task: {', '.join(same)}."])
-    if costs := _counts(summary[summary["count"].astype(bool)]):
+
+    if constant_metrics:
+        folds += notes([f"The same for every trial of a task: {', '.join(constant_metrics)}."])
+    if costs := _render_cost_tables(summary[summary["count"].astype(bool)]):
         folds.append(fold("What it cost", *costs))
-    how = (
+
+    method_note = (
         f"{interval_note(metrics)} Differences are paired. p-values are corrected by Holm over the comparisons of each "
         "metric and task."
     )
     if any(pair.pairs for pair in comparisons):
-        how += f" {CROSSED_NOTE}"
-    return folds + notes([*(f"All of {parameters}" for parameters in shared), how])
+        method_note += f" {CROSSED_NOTE}"
+    return folds + notes([*(f"All of {parameters}" for parameters in shared), method_note])
 
 
-def _size(facts: Mapping[str, Any]) -> str:
+def _describe_size(facts: Mapping[str, Any]) -> str:
     trials = count(len(facts["experiment"]["trials"]), "trial")
     if tuned := facts.get("tuned"):
         return f"Search by {tuned['player']['name']} for the best {tuned['metric']}, budget {tuned['budget']:,}"
     return f"{trials}, {count(facts['experiment']['replications'], 'replication')}"
 
 
-def _metric(task: str, rows: pd.DataFrame, names: Mapping[str, str], pairs: Sequence[Comparison]) -> Html:
-    """A metric of every variant of a task, with its difference to the reference where there is one."""
+def _render_metric_table(task: str, rows: pd.DataFrame, names: Mapping[str, str], pairs: Sequence[Comparison]) -> Html:
+    """Render a table of one metric for the variants of a task, with differences from the reference, if any."""
     reference = reference_of(pairs)
     heads = ["trial", "mean", "95 % interval"]
     if reference:
@@ -195,21 +199,25 @@ def _metric(task: str, rows: pd.DataFrame, names: Mapping[str, str], pairs: Sequ
     else:
         heads += ["median", "step"]
     heads += ["replications", "networks", "s per replication"]
+
     gains = {} if reference is None else gains_over(pairs, reference)
     body = []
     for row in rows.itertuples():
         cells: list[str] = [number(row.mean), interval(row.low, row.high)]
         if reference:
-            cells += _gain(gains.get(row.trial))
+            cells += _format_gain(gains.get(row.trial))
         else:
             cells += [number(row.median), f"{row.step:,}"]
         body.append((names[row.cell], [*cells, f"{row.replications:,}", row.networks, number(row.seconds, 3)]))
     return html(
-        "<h3>{task}</h3>{table}{pairs}", task=task, table=table(heads, body, "results trials"), pairs=_pairs(pairs)
+        "<h3>{task}</h3>{table}{pairs}",
+        task=task,
+        table=table(heads, body, "results trials"),
+        pairs=_render_pairs(pairs),
     )
 
 
-def _gain(gain: Gain | None) -> list[str]:
+def _format_gain(gain: Gain | None) -> list[str]:
     if gain is None:
         return ["reference", "", ""]
     mean, low, high = with_error(gain.mean, gain.low, gain.high)
@@ -221,14 +229,14 @@ def _gain(gain: Gain | None) -> list[str]:
     return [mean, f"[{low}, {high}]", p]
 
 
-def _comparisons(opened: NeuralLog) -> list[Comparison]:
+def _compare_variants(opened: NeuralLog) -> list[Comparison]:
     try:
         return opened.comparisons()
     except NotLogged:
         return []
 
 
-def _pairs(comparisons: Sequence[Comparison]) -> Html:
+def _render_pairs(comparisons: Sequence[Comparison]) -> Html:
     if not comparisons:
         return Html()
     separated = sum(pair.separated for pair in comparisons)
@@ -237,11 +245,11 @@ def _pairs(comparisons: Sequence[Comparison]) -> Html:
     return fold(title, as_list([pair.line for pair in comparisons]))
 
 
-def _counts(rows: pd.DataFrame) -> list[Html]:
+def _render_cost_tables(rows: pd.DataFrame) -> list[Html]:
     """Return tables of the counts that each variant logged, such as network calls. Counts are not tested."""
     parts = []
-    for task, mine in rows.groupby("task", sort=False):
-        means = mine.pivot_table(index="trial", columns="metric", values="mean", sort=False)
+    for task, task_rows in rows.groupby("task", sort=False):
+        means = task_rows.pivot_table(index="trial", columns="metric", values="mean", sort=False)
         body = [(str(row[0]), map(count_text, row[1:])) for row in means.itertuples()]
         parts.append(
             html("<h3>{task}</h3>{table}", task=task, table=table(["trial", *means.columns], body, "results trials"))
@@ -249,8 +257,8 @@ def _counts(rows: pd.DataFrame) -> list[Html]:
     return parts
 
 
-def _trainings(opened: NeuralLog) -> list[Html]:
-    """Return a fold on the trained models that trials used, with their measured quality."""
+def _render_trainings(opened: NeuralLog) -> list[Html]:
+    """Render a collapsed section on the trained models that trials used, with their measured quality."""
     lines = []
     for facts in opened.cells:
         if facts.kind != "training":

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from ...errors import DamagedPart, NotLogged, RunFolderError, UsageError
 from ..plots import as_svg, draw, kinds_for
-from ..plots.draw import OF_ONE_INSTANCE
+from ..plots.draw import SINGLE_INSTANCE_KINDS
 from ..results.cells import by_environment
 from ..results.log import Log, load
 from ..results.trial_log import NeuralLog
@@ -17,7 +17,7 @@ from .page import build_page
 from .trials import build_neural_page, neural_figures
 
 INTERACTIVE = ("regret", "ratio", "difference")  # kinds that the script draws, or the comparison matrix shows
-MOST_PANELS = 36  # of a drawing: each takes a tenth of a second, and more cannot be read
+MOST_PANELS = 36  # per figure: each panel takes a tenth of a second, and more cannot be read
 
 
 def write_report(place: str | Path | Sequence[str | Path], *, skip_damaged: bool = False) -> str:
@@ -27,10 +27,10 @@ def write_report(place: str | Path | Sequence[str | Path], *, skip_damaged: bool
     one, as by `bandits.load`; their report lies in the folder ``together`` of the first.
 
     Raises:
-        UsageError: The runs are several, and neural, or recorded at different rounds.
+        UsageError: Several runs were given, and they are neural or were recorded at different rounds.
         DamagedPart: A log file is damaged, and damaged files are not skipped.
         RunFolderError: There is no such run.
-        StoreError: It cannot be written to.
+        StoreError: The run folder cannot be written to.
     """
     return write_report_of(load(place, skip_damaged=skip_damaged), place)
 
@@ -51,46 +51,49 @@ def write_report_of(opened: Log | NeuralLog, place: str | Path | Sequence[str | 
         opened = opened._view(over, None)
         summary = opened.summary(column=opened.column())
         drawn = leaders(opened, summary)
-        figures, lacking = _figures(drawn)
-        page = build_page(opened, summary, drawn, figures, lacking)
-    below = "together/" if others else ""
+        figures, omissions = _draw_static_figures(drawn)
+        page = build_page(opened, summary, drawn, figures, omissions)
+
+    subfolder = "together/" if others else ""
     for kind, svg in figures.items():
-        folder.write(f"{below}figures/{kind}.svg", svg.encode())
-    folder.write(f"{below}report.html", page.encode())
-    return f"{folder.place}/{below}report.html"
+        folder.write(f"{subfolder}figures/{kind}.svg", svg.encode())
+    folder.write(f"{subfolder}report.html", page.encode())
+    return f"{folder.place}/{subfolder}report.html"
 
 
 def _check_rounds(opened: Log) -> None:
-    """The curves of an environment share one axis of rounds."""
+    """Check that all cells of an environment were recorded at the same rounds, since their curves share an axis."""
     for environment, cells in by_environment(opened.cells).items():
-        if len(runs := {facts.checkpoints.tobytes(): facts.run for facts in cells}) > 1:
+        runs = {facts.checkpoints.tobytes(): facts.run for facts in cells}
+        if len(runs) > 1:
             raise UsageError(
                 f"{' and '.join(runs.values())} recorded {environment} at different rounds: write a report of each, "
                 "or compare them with 'bandits compare --at ROUND'"
             )
 
 
-def _figures(opened: Log) -> tuple[dict[str, str], list[str]]:
-    """SVG of each other kind of figure that the run holds, and why the rest is missing."""
+def _draw_static_figures(opened: Log) -> tuple[dict[str, str], list[str]]:
+    """Return the SVG of each non-interactive figure by kind, and a note on each figure that cannot be drawn."""
     drawn = {}
-    lacking = []
+    omissions = []
     single = [facts.environment for facts in opened.cells if not facts.instances]
     panels = len(by_environment(opened.cells))
+
     for kind in kinds_for(opened):
         if kind in INTERACTIVE:
             continue
         if panels > MOST_PANELS and kind != "constant":
-            lacking.append(
+            omissions.append(
                 f"No figure of the {kind}: {panels} panels are too many. 'bandits plot --kind {kind}' draws it."
             )
             continue
         try:
-            environments = single if kind in OF_ONE_INSTANCE else None
+            environments = single if kind in SINGLE_INSTANCE_KINDS else None
             drawn[kind] = as_svg(draw(opened, kind, environments=environments, over="none"))
         except DamagedPart:
             raise
         except RunFolderError:  # nothing is finished: the page says so at each environment
             continue
         except NotLogged as error:
-            lacking.append(f"No figure of the {kind}: {error}.")
-    return drawn, lacking
+            omissions.append(f"No figure of the {kind}: {error}.")
+    return drawn, omissions

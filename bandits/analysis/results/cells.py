@@ -38,29 +38,29 @@ class CellInfo:
     """Metadata of a cell: one row of cells.parquet.
 
     Attributes:
-        cell: Key.
+        cell: The cell's key.
         environment, agent: Labels.
         environment_name, agent_name: Registered names.
         horizon: Number of rounds T.
         checkpoints: Rounds recorded, (C,).
         replications: Number of replications declared.
-        bound: Lower bound; None if unknown. Of several instances, the mean of their bounds.
+        bound: Lower bound; None if unknown. For several instances, the mean of their bounds.
         more_bounds: More bounds, which hold only for some agents.
         n_learners: Number of learners in a population; None for a single learner.
-        learners: Log rows for each (replication, t): the learners of a population that was logged apart, else 1.
+        learners: Log rows for each (replication, t): the number of learners if each was logged separately, else 1.
         seconds: Core seconds per replication; NaN if unknown.
         seed, streams: Seed of all randomness, as text (it has 64 bits), and version of the random streams.
         environment_parameters, agent_parameters: Every parameter, as plain data.
         run: Run folder; empty for a log in memory.
         shares_outside_network: Whether learners share data outside the network, uncounted; None for a single learner,
             or if the run does not say.
-        fewest_samples: Lower bound on the mean number of samples of any agent that errs as rarely; None if unknown, or
-            if the agent looks for no best arm.
-        regret_unknown: Whether nobody knows the regret: the log has rewards alone.
+        fewest_samples: Lower bound on the mean number of samples of any agent with the same error probability; None if
+            unknown, or if the agent does no best-arm identification.
+        regret_unknown: Whether the regret is unknown, so that the log has only rewards.
         block: Replications that each log row stands for.
-        note: What one must know of the environment to read its results; None where there is nothing.
-        pooled: Where runs of several seeds are read as one, the cells that it is made of; ``seed`` is like "1+2" then.
-        shared_seed: There, a seed that all agents of the environment have played, if there is one.
+        note: The environment's note on how to read the results, or None.
+        pooled: The source cells, if runs of several seeds are read as one. ``seed`` then has the form "1+2".
+        shared_seed: For pooled cells, a seed that all agents of the environment have played, if there is one.
         upper_bound: Constant of the agent's asymptotic guarantee, ``regret <= upper_bound * ln t``; None if unknown.
         assignment: The bandit of each learner of a population; empty if the run does not say.
         metric: The column that leads the environment's tables; None for regret, or if the run does not say.
@@ -113,7 +113,7 @@ class CellInfo:
 
     @property
     def sources(self) -> tuple[Source, ...]:
-        """The logged cells that hold its replications."""
+        """The logged cells that hold this cell's replications."""
         if self.instances:
             return tuple(source for instance in self.instances.values() for source in instance.sources)
         return self.pooled or (Source(self.cell, self.seed, 0),)
@@ -125,8 +125,8 @@ class CellInfo:
 
     @property
     def shares_noise(self) -> bool:
-        """Whether it is a mean over instances of which some have the same seed, and so the same random numbers."""
-        seeds = [seed for one in self.instances.values() for seed in {source.seed for source in one.sources}]
+        """Whether the cell averages instances that share a seed, and so have common random numbers."""
+        seeds = [seed for instance in self.instances.values() for seed in {source.seed for source in instance.sources}]
         return len(set(seeds)) < len(seeds)
 
     @property
@@ -142,8 +142,8 @@ class CellInfo:
     @property
     def environment_identity(self) -> tuple[str, str]:
         """The environment without its title. Cells with the same value and seed play the same instance."""
-        later = {f"version of {name}": number for name, number in self.environment_versions.items() if number != 1}
-        return self.environment_name, json.dumps({**self.environment_parameters, **later}, sort_keys=True)
+        versions = {f"version of {name}": number for name, number in self.environment_versions.items() if number != 1}
+        return self.environment_name, json.dumps({**self.environment_parameters, **versions}, sort_keys=True)
 
     def name_of(self, kind: str) -> str:
         """Return the registered name of the "agent" or the "environment"."""
@@ -154,7 +154,7 @@ class CellInfo:
         return self.agent_parameters if kind == "agent" else self.environment_parameters
 
     def settings_of(self, kind: str, whole: str = "") -> dict[str, Any]:
-        """Return the parameters by path: a nested one, unless it is ``whole``, gives ``of`` and ``of.n_arms``."""
+        """Return the parameters by path. Nested parameters other than ``whole`` expand to ``of``, ``of.n_arms``."""
         return _flatten(self.parameters_of(kind), whole)
 
     def list_targets(self, kind: str, path: str) -> set[str]:
@@ -201,7 +201,7 @@ class CellInfo:
         return t
 
     def bound_at(self, at: int | None, bound: Bound | None = None) -> float:
-        """Return the lower bound, or another one, at a recorded round; NaN if it is unknown."""
+        """Return the lower bound, or the given bound, at a recorded round; NaN if it is unknown."""
         bound = bound or self.bound
         if bound is None:
             return float("nan")
@@ -226,8 +226,8 @@ _read_nested = lru_cache(maxsize=1024)(read_call)
 
 
 def read_facts(table: pa.Table, timing: Mapping[str, Any], run: str = "", streams: int = 0) -> list[CellInfo]:
-    """Facts of each row of cells.parquet, with the timing and the version of the random streams from run.json."""
-    facts = []
+    """Convert each row of cells.parquet to a `CellInfo`. ``timing`` and ``streams`` come from run.json."""
+    cells = []
     for row in table.to_pylist():
         bound = None
         if row["bound_constants"] is not None:
@@ -238,7 +238,8 @@ def read_facts(table: pa.Table, timing: Mapping[str, Any], run: str = "", stream
                 tuple(row["bound_starts"]),
                 None if allocation is None else np.array(allocation),
             )
-        facts.append(
+
+        cells.append(
             CellInfo(
                 cell=row["cell"],
                 environment=row["environment"],
@@ -262,7 +263,7 @@ def read_facts(table: pa.Table, timing: Mapping[str, Any], run: str = "", stream
                 run=run,
                 streams=streams,
                 shares_outside_network=row.get("shares_outside_network"),  # older runs have no such column
-                fewest_samples=row.get("fewest_samples"),  # nor this, nor what follows
+                fewest_samples=row.get("fewest_samples"),  # older runs also lack the columns from here on
                 regret_unknown=bool(row.get("regret_unknown")),
                 note=row.get("note"),
                 block=row.get("block") or 1,
@@ -275,7 +276,8 @@ def read_facts(table: pa.Table, timing: Mapping[str, Any], run: str = "", stream
                 agent_versions=json.loads(row.get("agent_versions") or "{}"),
             )
         )
-    return _show_versions(_show_versions(facts, "agent"), "environment")
+
+    return _show_versions(_show_versions(cells, "agent"), "environment")
 
 
 def _show_versions(cells: list[CellInfo], kind: str) -> list[CellInfo]:
@@ -304,7 +306,7 @@ def _compares_versions(cells: Sequence[CellInfo], kind: str) -> bool:
 
 
 def seconds_each(timing: Mapping[str, Any], cell: str) -> float:
-    """Seconds per replication of a cell, from the timing in run.json; NaN if unknown."""
+    """Return the seconds per replication of a cell, from the timing in run.json; NaN if unknown."""
     spent = timing.get(cell, {})
     if not spent.get("replications"):
         return float("nan")
@@ -318,39 +320,41 @@ _THEORY = (
 
 
 def contradictions(recorded: pa.Table, declared: pa.Table, *, same_code: bool) -> dict[str, list[str]]:
-    """By cell, one line for each column of cells.parquet that says other than the declaration.
+    """Return, by cell, a line for each column of cells.parquet that contradicts the declaration.
 
-    Columns that older runs lack are left out, and so is what a later version may know better: what a trial says of its
-    metrics, and without the ``same_code`` what theory says of an environment. Bounds may differ by rounding: other
-    versions of a solver computed them.
+    Columns that older runs lack are skipped. So are columns that a later version may improve: a trial's description of
+    its metrics and, unless ``same_code`` is true, an environment's theoretical results. Bounds may differ by rounding,
+    since another version of the solver may have computed them.
     """
-    known_better = READINGS if same_code else (*READINGS, *_THEORY, "agent_versions", "environment_versions")
-    then = {row["cell"]: row for row in recorded.to_pylist()}
+    ignored = READINGS if same_code else (*READINGS, *_THEORY, "agent_versions", "environment_versions")
+    stored_rows = {row["cell"]: row for row in recorded.to_pylist()}
     lines = {}
     for row in declared.to_pylist():
-        stored = then.get(row["cell"])
+        stored = stored_rows.get(row["cell"])
         if stored is None:
             lines[row["cell"]] = ["cells.parquet lacks it: that file was changed, or another version made this run"]
             continue
         lines[row["cell"]] = [
             f"cells.parquet says {name} = {stored[name]!r:.80}, and the declaration gives {value!r:.80}"
             for name, value in row.items()
-            if name in stored and name not in known_better and not _agree(*_as_data(name, stored[name], value))
+            if name in stored
+            and name not in ignored
+            and not _values_agree(*_parse_parameters(name, stored[name], value))
         ]
     return lines
 
 
-def _as_data(column: str, *values: Any) -> Sequence[Any]:
-    """Parameters are JSON, in which the order of names means nothing: another version may declare them in another."""
+def _parse_parameters(column: str, *values: Any) -> Sequence[Any]:
+    """Parse the JSON of a parameter column, so that the order of names, which may vary by version, is ignored."""
     if column.endswith("parameters"):
-        with suppress(TypeError, ValueError):  # what is no JSON differs as it is
+        with suppress(TypeError, ValueError):  # invalid JSON is compared as text
             return [json.loads(value) for value in values]
     return values
 
 
-def _agree(stored: Any, declared: Any) -> bool:
+def _values_agree(stored: Any, declared: Any) -> bool:
     if isinstance(stored, list) and isinstance(declared, list):
-        return len(stored) == len(declared) and all(map(_agree, stored, declared))
+        return len(stored) == len(declared) and all(map(_values_agree, stored, declared))
     if isinstance(stored, float) and isinstance(declared, float):
         return bool(np.isclose(stored, declared, rtol=1e-6, equal_nan=True))
     return bool(stored == declared)
@@ -359,13 +363,13 @@ def _agree(stored: Any, declared: Any) -> bool:
 def choose(
     cells: Sequence[CellInfo], agents: Sequence[str] | None = None, environments: Sequence[str] | None = None
 ) -> list[CellInfo]:
-    """Cells of the agents and environments asked for, by default all.
+    """Return the cells of the agents and environments asked for, by default all.
 
-    Each is called by its label, by what stands there before ":" or "(", or by its registered name. An
-    environment is also called by one setting in its label, such as ``density=0.3``.
+    An agent or environment is selected by its label, by the label's part before ":" or "(", or by its registered name.
+    An environment is also selected by one setting in its label, such as ``density=0.3``.
 
     Raises:
-        BadParameter: There is none of that name.
+        BadParameter: No agent or environment has that name.
     """
     chosen = list(cells)
     for kind, asked in (("agent", agents), ("environment", environments)):
@@ -375,20 +379,20 @@ def choose(
         known: set[str] = set().union(*(facts.list_names(kind) for facts in cells))
         for name in asked:
             if name not in known:
-                there = ", ".join(dict.fromkeys(getattr(facts, kind) for facts in cells))
-                remedy = did_you_mean(name, known) or f" There are: {there}."
+                available = ", ".join(dict.fromkeys(getattr(facts, kind) for facts in cells))
+                remedy = did_you_mean(name, known) or f" There are: {available}."
                 raise BadParameter(f"no {name_kind(cells, kind)} of this run is called '{name}'.{remedy}")
         chosen = [facts for facts in chosen if facts.list_names(kind) & set(asked)]
     return chosen
 
 
 def by_environment(cells: Sequence[CellInfo]) -> dict[str, list[CellInfo]]:
-    """Cells of each environment, in order."""
+    """Return the cells of each environment, in order."""
     return grouped(cells, lambda facts: facts.environment)
 
 
-def units_of(cells: Iterable[CellInfo], n: int | None = None) -> str:
-    """Name the independent units of some cells: "replications", or "30 instances"; no number if they have both."""
+def name_units(cells: Iterable[CellInfo], n: int | None = None) -> str:
+    """Name the sampling units of the cells: "replications", or "30 instances". Mixed units get no number."""
     units = sorted({facts.unit for facts in cells}, reverse=True) or ["replication"]
     if n is None or len(units) > 1:
         return " or ".join(f"{unit}s" for unit in units)
@@ -406,33 +410,33 @@ def name_quantities(cells: Iterable[CellInfo], column: str) -> str:
 
 
 def name_clock(cells: Iterable[CellInfo], at: int | None) -> str:
-    """Return what stands before the number of a round or step in a caption."""
+    """Return "T =", "t =" or "step": the prefix of a round or step in a caption."""
     if any(facts.is_trial for facts in cells):
         return "step"
     return "T =" if at is None else "t ="
 
 
-def unfolded(cells: Iterable[CellInfo]) -> list[CellInfo]:
-    """The cells, with each that `Log.over` has averaged replaced by those of its instances, under its agent's label."""
-    single = []
+def expand_instances(cells: Iterable[CellInfo]) -> list[CellInfo]:
+    """Replace each cell that `Log.over` averaged by the cells of its instances, keeping the agent's label."""
+    expanded = []
     for facts in cells:
         if facts.instances:
-            single += unfolded(replace(instance, agent=facts.agent) for instance in facts.instances.values())
+            expanded += expand_instances(replace(instance, agent=facts.agent) for instance in facts.instances.values())
         else:
-            single.append(facts)
-    return single
+            expanded.append(facts)
+    return expanded
 
 
 def varied(cells: Sequence[CellInfo], *, nested: bool = False) -> dict[str, list[Any]]:
-    """Parameters that differ between cells, such as ``environment.gap`` and ``agent.c``: the value of each cell.
+    """Return each cell's value of the parameters that differ between cells, such as ``environment.gap``.
 
-    None where a cell's environment or agent has no such parameter. It is what ``Experiment.sweep`` varied, and
-    whatever else differs; with ``nested``, also paths such as ``environment.of.n_arms``.
+    The value is None if a cell lacks the parameter. All differences count, whether or not ``Experiment.sweep`` made
+    them. With ``nested``, paths such as ``environment.of.n_arms`` are included.
     """
     values: dict[str, list[Any]] = {}
     for kind in ("environment", "agent"):
         parameters = [{**(facts.settings_of(kind) if nested else {}), **facts.parameters_of(kind)} for facts in cells]
-        for name in dict.fromkeys(name for own in parameters for name in own):
-            if len({json.dumps(own[name]) for own in parameters if name in own}) > 1:
-                values[f"{kind}.{name}"] = [own.get(name) for own in parameters]
+        for name in dict.fromkeys(name for settings in parameters for name in settings):
+            if len({json.dumps(settings[name]) for settings in parameters if name in settings}) > 1:
+                values[f"{kind}.{name}"] = [settings.get(name) for settings in parameters]
     return values

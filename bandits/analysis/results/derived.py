@@ -1,4 +1,4 @@
-"""Derived metrics: computed from a logged column when it is read, so they take no room, and older runs have them."""
+"""Derived metrics, computed from a logged column on reading. They need no storage and work for older runs."""
 
 from __future__ import annotations
 
@@ -23,26 +23,30 @@ class Derivation(NamedTuple):
     compute: Callable[[FloatArray], FloatArray]
 
 
-def derivation(facts: CellInfo, column: str, stored: Callable[[str], bool]) -> Derivation | None:
-    """Return the rule that computes a column of a cell; None for a plain one. ``stored`` tells the log's columns.
+def find_derivation(facts: CellInfo, column: str, stored: Callable[[str], bool]) -> Derivation | None:
+    """Return the rule that derives a column of a cell, or None if the column is read as stored.
+
+    ``stored(name)`` returns whether the log has a column.
 
     - ``width[2]`` is the value of arm 2 in a column that has one for each arm, such as ``pulls``.
     - ``optimal`` of a population is stored as a number of learners, and read as their share.
     - ``reward_per_round`` is the mean reward of the rounds since the checkpoint before.
-    - ``average_reward`` is that of rounds 1 to t.
-    - ``simple_regret``, where no arm is recommended, is that of an action drawn uniformly from rounds 1 to t.
+    - ``average_reward`` is the mean reward of rounds 1 to t.
+    - ``simple_regret``, where no arm is recommended, is the regret of an action drawn uniformly from rounds 1 to t.
 
     A summarised log has the spread of a metric only if that is a multiple of its source; else the spread is NaN.
     """
     spread = next((end for end in ("_sd", "_quantile") if facts.block > 1 and column.endswith(end)), "")
     metric = column.removesuffix(spread)
     t = facts.checkpoints
+
     if (entry := re.fullmatch(r"(.+)\[(\d+)\]", metric)) and not stored(metric):
         if spread:
             return Derivation(entry[1], lambda values: np.full(values.shape[:2], np.nan))
-        return Derivation(entry[1], partial(_of_arm, entry[1], int(entry[2])))
+        return Derivation(entry[1], partial(_select_arm, entry[1], int(entry[2])))
     if metric == "optimal" and (n_learners := facts.n_learners) is not None:
         return Derivation(column, lambda count: count / n_learners)
+
     if metric not in DERIVED or stored(column):
         return None
     if metric == "average_reward":
@@ -55,8 +59,8 @@ def derivation(facts: CellInfo, column: str, stored: Callable[[str], bool]) -> D
     return Derivation(f"regret{spread}", lambda total: total / t)
 
 
-def _of_arm(column: str, arm: int, values: FloatArray) -> FloatArray:
-    """The values of one arm, (R, C), of a column of lists, (R, C, K)."""
+def _select_arm(column: str, arm: int, values: FloatArray) -> FloatArray:
+    """Select one arm's values, (R, C), from a per-arm column, (R, C, K)."""
     if values.ndim < 3:
         raise BadParameter(f"{column} has one value for all arms: leave out [{arm}]")
     if arm >= values.shape[2]:

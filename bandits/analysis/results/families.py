@@ -1,6 +1,6 @@
 """Parameter sweeps: cells that differ in one parameter (``Experiment.sweep``), arranged as panels and curves.
 
-A figure draws them so, and a pivot table has a row for each curve of each panel.
+Figures use this arrangement directly. A pivot table has a row for each curve of each panel.
 """
 
 from __future__ import annotations
@@ -46,9 +46,9 @@ class Families:
     Attributes:
         parameter: Name of the parameter alone.
         kind: "environment" or "agent".
-        owner: Registered name of what has it, where that is one; else empty.
-        points: One for each cell.
-        values: The values that it takes, in order.
+        owner: Registered name of the agent or environment with the parameter; empty if there are several.
+        points: One point for each cell.
+        values: The parameter's values, in order.
     """
 
     parameter: str
@@ -64,7 +64,7 @@ class Families:
 
 
 def families(cells: Sequence[CellInfo], target: str) -> Families:
-    """Sort the cells of a log by a parameter.
+    """Arrange the cells of a log into panels and curves along a swept parameter.
 
     Args:
         cells: The cells.
@@ -75,17 +75,19 @@ def families(cells: Sequence[CellInfo], target: str) -> Families:
         BadParameter: There is no such parameter, or it takes one value only.
     """
     kind, owner, parameter = _resolve_parameter(cells, target)
-    points = _points(cells, kind, owner, parameter)
-    of_family = _values_by_family(points, kind)
-    if max(map(len, of_family.values()), default=0) < 2:
-        only = sorted(set[str]().union(*of_family.values()))
-        raise BadParameter(_not_varied(cells, target, kind, parameter, only))
+    points = _build_points(cells, kind, owner, parameter)
+    family_values = _collect_family_values(points, kind)
+    if max(map(len, family_values.values()), default=0) < 2:
+        only = sorted(set[str]().union(*family_values.values()))
+        raise BadParameter(_explain_not_varied(cells, target, kind, parameter, only))
+
     if kind == "environment":
-        points = _joined(points)
-    fixed = {family for family, values in of_family.items() if len(values) < 2}
+        points = _merge_joint_sweeps(points)
+    fixed = {family for family, values in family_values.items() if len(values) < 2}
     for i, point in enumerate(points):
         if point.family(kind) in fixed:
-            points[i] = Point(*_names(point.facts), None, point.facts)
+            points[i] = Point(*_get_labels(point.facts), None, point.facts)
+
     values = {json.dumps(point.value): point.value for point in points if point.value is not None}
     owners = {point.facts.name_of(kind) for point in points if point.value is not None}
     owner = owners.pop() if len(owners) == 1 else ""
@@ -101,7 +103,7 @@ def pivot(log: Records, against: str, at: int | None = None, *, column: str | No
     An agent without the parameter has the same mean in every column.
 
     Args:
-        log: What was logged.
+        log: The log of the run.
         against: The parameter, such as ``environment.gap``, ``agent.c`` or ``ucb1.c``.
         at: Round; by default the horizon. It must be a checkpoint.
         column: Log column; by default that of `Log.column`.
@@ -111,7 +113,7 @@ def pivot(log: Records, against: str, at: int | None = None, *, column: str | No
     """
     import pandas as pd
 
-    values, rows = arranged(log.cells, against)
+    values, rows = arrange_sweep(log.cells, against)
     column = log.column(column)
 
     def mean(facts: CellInfo) -> float:
@@ -123,23 +125,24 @@ def pivot(log: Records, against: str, at: int | None = None, *, column: str | No
     return pd.DataFrame(means, index=index, columns=pd.Index(values, name=against))
 
 
-def arranged(cells: Sequence[CellInfo], against: str) -> tuple[list[Any], Rows]:
-    """Arrange a sweep as a table: the values of the parameter, which are its columns, and its rows.
+def arrange_sweep(cells: Sequence[CellInfo], against: str) -> tuple[list[Any], Rows]:
+    """Arrange a sweep as a table. Return the parameter's values, which head the columns, and the rows.
 
     Raises:
-        BadParameter: There is no such parameter, it does not vary, or two cells would have one place.
+        BadParameter: There is no such parameter, it does not vary, or two cells would fill the same entry.
     """
     sweep = families(cells, against)
-    own = {}  # of agents that were not swept, and have one value
+    cell_values = {}  # includes agents that were not swept and have a single value
     if sweep.kind == "agent" and against.removeprefix("agent.").removeprefix("trial.") == sweep.parameter:
-        own = {
+        cell_values = {
             point.facts.cell: point.facts.settings_of("agent", sweep.parameter).get(sweep.parameter)
             for point in sweep.points
         }
-        known = {json.dumps(value): value for value in (*sweep.values, *own.values()) if value is not None}
+        known = {json.dumps(value): value for value in (*sweep.values, *cell_values.values()) if value is not None}
         sweep = replace(sweep, values=list(known.values()))
         if sweep.numeric:
             sweep.values.sort()
+
     names = sweep.values
     if not sweep.numeric:
         names = format_values(names)
@@ -147,72 +150,73 @@ def arranged(cells: Sequence[CellInfo], against: str) -> tuple[list[Any], Rows]:
     for point in sweep.points:
         if point.value is None and sweep.kind == "environment":
             continue
-        value = own.get(point.facts.cell, point.value)
-        here = names if value is None else [names[sweep.values.index(value)]]
+        value = cell_values.get(point.facts.cell, point.value)
+        columns = names if value is None else [names[sweep.values.index(value)]]
         row = rows.setdefault((point.panel, point.curve), {})
-        if row.keys() & set(here):
+        if row.keys() & set(columns):
             raise BadParameter(
-                f"{point.curve} was played twice with {against} = {here[0]}, and the table has room for one: load one "
-                "run at a time"
+                f"{point.curve} was played twice with {against} = {columns[0]}, and the table has room for one: "
+                "load one run at a time"
             )
-        row.update(dict.fromkeys(here, point.facts))
+        row.update(dict.fromkeys(columns, point.facts))
     return names, rows
 
 
 def shown_value(value: Any) -> str:
-    """A parameter's value as a label shows it."""
+    """Format a parameter's value for a label."""
     return format_values([value])[0]
 
 
-def _joined(points: Sequence[Point]) -> list[Point]:
+def _merge_joint_sweeps(points: Sequence[Point]) -> list[Point]:
     """Put an agent whose parameters change with the environment's value, as in a joint sweep, on one curve."""
     groups = grouped(points, lambda point: (point.panel, point.facts.agent_name))
-    called = {}
+    curve_labels = {}
     for (panel, agent), members in groups.items():
         curves = [point.curve for point in members]
         values = {json.dumps(point.value) for point in members}
         if len(set(curves)) == len(values) == len(members) > 1:
-            called[panel, agent] = _shared_title(curves, agent)
-    return [replace(p, curve=called.get((p.panel, p.facts.agent_name), p.curve)) for p in points]
+            curve_labels[panel, agent] = _find_shared_title(curves, agent)
+    return [replace(p, curve=curve_labels.get((p.panel, p.facts.agent_name), p.curve)) for p in points]
 
 
-def _values_by_family(points: Sequence[Point], kind: str) -> dict[str, set[str]]:
-    """The values of a parameter, as JSON, within each family: it varies where one has two."""
+def _collect_family_values(points: Sequence[Point], kind: str) -> dict[str, set[str]]:
+    """Return the distinct values of the parameter within each family, as JSON."""
     groups = grouped((point for point in points if point.value is not None), lambda point: point.family(kind))
     return {family: {json.dumps(point.value) for point in members} for family, members in groups.items()}
 
 
-def _axes(cells: Sequence[CellInfo]) -> list[str]:
+def _list_swept_parameters(cells: Sequence[CellInfo]) -> list[str]:
     """Return the swept parameters, such as ``agent.c``; one that only differs between agents is not swept."""
     axes = []
     for target in varied(cells, nested=True):
         kind, _, parameter = target.partition(".")
-        points = _points(cells, kind, "", parameter)
-        if any(len(values) > 1 for values in _values_by_family(points, kind).values()):
+        points = _build_points(cells, kind, "", parameter)
+        if any(len(values) > 1 for values in _collect_family_values(points, kind).values()):
             axes.append(target)
     return axes
 
 
-def _names(facts: CellInfo) -> tuple[str, str]:
+def _get_labels(facts: CellInfo) -> tuple[str, str]:
     return facts.environment, facts.agent
 
 
 def _resolve_parameter(cells: Sequence[CellInfo], target: str) -> tuple[str, str, str]:
-    """Kind, registered name (or nothing) and name of the parameter that is meant.
+    """Resolve a target to its kind, its owner's registered name (or ""), and the parameter's name.
 
     Raises:
-        BadParameter: There is none.
+        BadParameter: No parameter matches the target.
     """
-    every = [(kind, facts) for kind in ("environment", "agent") for facts in cells]
-    known = [f"{kind}.{name}" for kind, facts in every for name in facts.settings_of(kind)]
-    owned = [f"{facts.name_of(kind)}.{name}" for kind, facts in every for name in facts.settings_of(kind)]
+    candidates = [(kind, facts) for kind in ("environment", "agent") for facts in cells]
+    known = [f"{kind}.{name}" for kind, facts in candidates for name in facts.settings_of(kind)]
+    owned = [f"{facts.name_of(kind)}.{name}" for kind, facts in candidates for name in facts.settings_of(kind)]
+
     if target not in known and target not in owned:
-        axes = _axes(cells)
+        axes = _list_swept_parameters(cells)
         paths = [(kind, path) for kind, _, path in (axis.partition(".") for axis in axes)]
-        meant = [axis for axis in paths if axis[1] == target]
-        meant = meant or [axis for axis in paths if any(target in facts.list_targets(*axis) for facts in cells)]
-        if len(meant) == 1:
-            return meant[0][0], "", meant[0][1]
+        matches = [axis for axis in paths if axis[1] == target]
+        matches = matches or [axis for axis in paths if any(target in facts.list_targets(*axis) for facts in cells)]
+        if len(matches) == 1:
+            return matches[0][0], "", matches[0][1]
         owners = "environment or agent"
         if name_kind(cells, "agent") == "trial":
             owners = "trial"
@@ -221,6 +225,7 @@ def _resolve_parameter(cells: Sequence[CellInfo], target: str) -> tuple[str, str
             f"no {owners} of this run has the parameter '{target}'."
             f"{did_you_mean(target, [*axes, *known, *owned])} Those that vary: {', '.join(axes) or 'none'}."
         )
+
     first, _, parameter = target.partition(".")
     if target in known:
         return first, "", parameter
@@ -229,17 +234,17 @@ def _resolve_parameter(cells: Sequence[CellInfo], target: str) -> tuple[str, str
     return "agent", first, parameter
 
 
-def _points(cells: Sequence[CellInfo], kind: str, owner: str, parameter: str) -> list[Point]:
+def _build_points(cells: Sequence[CellInfo], kind: str, owner: str, parameter: str) -> list[Point]:
     """Assign each cell its panel, its curve and its value of the parameter."""
     labels: dict[str, str] = {}
-    for name, alike in grouped(cells, lambda facts: facts.name_of(kind)).items():
+    for name, namesakes in grouped(cells, lambda facts: facts.name_of(kind)).items():
         if owner in ("", name):
-            labels |= _label_families(alike, kind, parameter)
+            labels |= _label_families(namesakes, kind, parameter)
 
     points = []
     for facts in cells:
         value = facts.settings_of(kind, parameter).get(parameter) if facts.cell in labels else None
-        panel, curve = _names(facts)
+        panel, curve = _get_labels(facts)
         if value is not None and kind == "environment":
             panel = labels[facts.cell]
         elif value is not None:
@@ -248,15 +253,15 @@ def _points(cells: Sequence[CellInfo], kind: str, owner: str, parameter: str) ->
     return points
 
 
-def _label_families(alike: Sequence[CellInfo], kind: str, parameter: str) -> dict[str, str]:
+def _label_families(namesakes: Sequence[CellInfo], kind: str, parameter: str) -> dict[str, str]:
     """Label the family of each cell of one registered name: by its title, and by the other parameters that differ.
 
     A parameter that changes in step with the swept one, as in a joint sweep, shows all its values.
     """
-    settings = {facts.cell: _list_settings(facts, kind, parameter) for facts in alike}
-    apart: dict[str, list[str]] = {cell: [] for cell in settings}
-    for name in dict.fromkeys(name for own in settings.values() for name in own if name != parameter):
-        values = {cell: own.get(name) for cell, own in settings.items()}
+    settings = {facts.cell: _list_settings(facts, kind, parameter) for facts in namesakes}
+    differences: dict[str, list[str]] = {cell: [] for cell in settings}
+    for name in dict.fromkeys(name for names in settings.values() for name in names if name != parameter):
+        values = {cell: by_name.get(name) for cell, by_name in settings.items()}
         distinct = {json.dumps(value): value for value in values.values()}
         if len(distinct) < 2:
             continue
@@ -266,27 +271,29 @@ def _label_families(alike: Sequence[CellInfo], kind: str, parameter: str) -> dic
             texts = format_values([list(distinct.values())]) * len(values)
         for cell, text in zip(values, texts, strict=True):
             if name in settings[cell]:
-                apart[cell].append(f"{name}={text}")
+                differences[cell].append(f"{name}={text}")
 
-    members = grouped(alike, lambda facts: tuple(apart[facts.cell]))
-    name = alike[0].name_of(kind)
-    titles = {key: _shared_title([getattr(facts, kind) for facts in own], name) for key, own in members.items()}
+    members = grouped(namesakes, lambda facts: tuple(differences[facts.cell]))
+    name = namesakes[0].name_of(kind)
+    titles = {
+        key: _find_shared_title([getattr(facts, kind) for facts in group], name) for key, group in members.items()
+    }
     uses = Counter(titles.values())
     labels = {
         key: title if uses[title] == 1 and title != name and len(uses) > 1 else as_call(title, key)
         for key, title in titles.items()
     }
-    return {cell: labels[tuple(own)] for cell, own in apart.items()}
+    return {cell: labels[tuple(parts)] for cell, parts in differences.items()}
 
 
 def _list_settings(facts: CellInfo, kind: str, parameter: str) -> dict[str, Any]:
-    """Return all in which two cells of one registered name can differ. A trial's last step follows from the rest."""
+    """Return every setting that can distinguish cells of one registered name. A trial's last step is implied."""
     settings = facts.settings_of(kind, parameter)
     seed = "run_seed" if "seed" in settings else "seed"
     return settings | {seed: facts.seed, "T": None if facts.is_trial else facts.horizon}
 
 
-def _shared_title(labels: Sequence[str], name: str) -> str:
+def _find_shared_title(labels: Sequence[str], name: str) -> str:
     """Return the title that all labels share before their brackets; otherwise the registered name."""
     titles = {_cut_title(label) for label in labels}
     if len(titles) == 1:
@@ -295,20 +302,22 @@ def _shared_title(labels: Sequence[str], name: str) -> str:
 
 
 def _cut_title(label: str) -> str:
-    """Return what stands before the last brackets of a label, which may have others inside; empty without any."""
+    """Return the text before a label's last top-level bracket, or "" if the label has no brackets."""
     starts = [k for k, letter in enumerate(label) if letter == "(" and label.count("(", 0, k) == label.count(")", 0, k)]
     return label[: max(starts, default=0)].strip()
 
 
-def _not_varied(cells: Sequence[CellInfo], target: str, kind: str, parameter: str, values: Sequence[str]) -> str:
+def _explain_not_varied(
+    cells: Sequence[CellInfo], target: str, kind: str, parameter: str, values: Sequence[str]
+) -> str:
     """Return the error message for a parameter that no sweep varied."""
-    elsewhere = [name for name in _axes(cells) if name != f"{kind}.{parameter}"]
+    elsewhere = [name for name in _list_swept_parameters(cells) if name != f"{kind}.{parameter}"]
     name = next(facts.name_of(kind) for facts in cells if parameter in facts.settings_of(kind))
-    vary = f"; what varies: {', '.join(elsewhere)}" if elsewhere else ""
+    hint = f"; what varies: {', '.join(elsewhere)}" if elsewhere else ""
     if not values:
-        much = "is null throughout"
+        problem = "is null throughout"
     elif len(values) == 1:
-        much = f"is {values[0]} throughout"
+        problem = f"is {values[0]} throughout"
     else:
-        much = f"takes one value for each {kind}"
-    return f"{target} {much}: run with --sweep '{name}.{parameter}=[...]' to vary it{vary}"
+        problem = f"takes one value for each {kind}"
+    return f"{target} {problem}: run with --sweep '{name}.{parameter}=[...]' to vary it{hint}"

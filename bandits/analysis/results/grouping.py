@@ -10,7 +10,7 @@ Key = TypeVar("Key")
 
 
 def grouped(items: Iterable[Item], key: Callable[[Item], Key]) -> dict[Key, list[Item]]:
-    """Items by their key, in order of first appearance; `itertools.groupby` joins only neighbours."""
+    """Group items by key, in order of first appearance. Unlike `itertools.groupby`, this needs no sorting."""
     groups: dict[Key, list[Item]] = {}
     for item in items:
         groups.setdefault(key(item), []).append(item)

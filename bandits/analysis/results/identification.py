@@ -10,7 +10,7 @@ import numpy as np
 from ...errors import NotLogged
 from ...text.numbers import interval, number
 from ...text.tables import TextTable
-from .cells import CellInfo, unfolded
+from .cells import CellInfo, expand_instances
 from .records import Records
 
 if TYPE_CHECKING:
@@ -21,15 +21,15 @@ def answering(log: Records, cells: Sequence[CellInfo] | None = None) -> list[Cel
     """Return the cells whose agents recommend an arm, among the given cells or all."""
     if cells is None:
         cells = log.cells
-    logging = (facts for facts in cells if log.logs(facts, "answer"))
-    return [facts for facts in logging if log.values(facts, "answer", facts.horizon)[0].size]
+    candidates = (facts for facts in cells if log.logs(facts, "answer"))
+    return [facts for facts in candidates if log.values(facts, "answer", facts.horizon)[0].size]
 
 
 def answers(log: Records, at: int | None = None, level: float = 0.95) -> pd.DataFrame:
     """Return the sample complexity (mean number of samples) and errors of best-arm identification: one row per cell.
 
     Args:
-        log: What was logged.
+        log: The log of the run.
         at: Round to look at; by default the horizon. It must be a checkpoint.
         level: Confidence level of the interval for the mean number of samples.
 
@@ -60,12 +60,13 @@ def answers(log: Records, at: int | None = None, level: float = 0.95) -> pd.Data
                 "low": float(samples.low),
                 "high": float(samples.high),
                 "wrong": float(log.values(facts, "wrong", t)[1].mean()) if log.logs(facts, "wrong") else float("nan"),
-                "undecided": _undecided(log, facts, t),
+                "undecided": _compute_undecided_share(log, facts, t),
                 "fewest": float("nan") if facts.fewest_samples is None else facts.fewest_samples,
             }
         )
         if averaged:
             rows[-1]["unit"] = facts.unit
+
     if not rows:
         raise NotLogged(
             "no agent of this run recommends an arm: run one for best-arm identification, such as track_and_stop"
@@ -73,14 +74,14 @@ def answers(log: Records, at: int | None = None, level: float = 0.95) -> pd.Data
     return pd.DataFrame(rows)
 
 
-def _undecided(log: Records, facts: CellInfo, t: int) -> float:
-    """Share of the replications without an answer at a round; of several instances, the mean of their shares."""
-    given = (log.values(instance, "answer", t)[1] for instance in unfolded([facts]))
-    return float(np.mean([np.mean(answer < 0) for answer in given if answer.size]))
+def _compute_undecided_share(log: Records, facts: CellInfo, t: int) -> float:
+    """Return the share of replications without a recommendation at round t, averaged over any instances."""
+    recommendations = (log.values(instance, "answer", t)[1] for instance in expand_instances([facts]))
+    return float(np.mean([np.mean(answer < 0) for answer in recommendations if answer.size]))
 
 
 def answer_tables(table: pd.DataFrame) -> list[TextTable]:
-    """`answers` as one table for each environment, the fewest samples first."""
+    """Format `answers` as one table for each environment, the fewest samples first."""
     tables = []
     for environment, rows in table.groupby("environment", sort=False):
         rows = rows.sort_values("samples")
@@ -92,9 +93,10 @@ def answer_tables(table: pd.DataFrame) -> list[TextTable]:
             "mean samples": [number(samples) for samples in rows["samples"]],
             "95 % interval": [interval(row.low, row.high) for row in rows.itertuples()],
             "lower bound": bounds,
-            "wrong": [_percentage(share) for share in rows["wrong"]],
-            "undecided": [_percentage(share) for share in rows["undecided"]],
+            "wrong": [_format_percentage(share) for share in rows["wrong"]],
+            "undecided": [_format_percentage(share) for share in rows["undecided"]],
         }
+
         if len(set(bounds)) == 1:  # say it once, in the title
             del columns["lower bound"]
             if bounds[0] != "-":
@@ -103,5 +105,5 @@ def answer_tables(table: pd.DataFrame) -> list[TextTable]:
     return tables
 
 
-def _percentage(share: float) -> str:
+def _format_percentage(share: float) -> str:
     return "-" if np.isnan(share) else f"{100 * share:.1f} %"

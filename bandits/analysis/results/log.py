@@ -36,7 +36,7 @@ from ...text.html import html, joined
 from ...text.tables import TextTable
 from ...text.wording import count
 from . import families, identification, pairs, results_table, summaries
-from .cells import read_facts, unfolded, varied
+from .cells import expand_instances, read_facts, varied
 from .reader import Reader
 from .records import Band, Curve, Records, band_of, with_mean_bounds
 from .results_table import ResultsTable
@@ -50,8 +50,8 @@ if TYPE_CHECKING:
 
 __all__ = ["Band", "Curve", "Log", "ResultsTable", "band_of", "load", "load_regret"]
 
-MOST_ROWS = 20_000_000  # of a log that is read to be shown: a second or two
-MOST_TABLES = 6  # that are shown at a glance
+MOST_ROWS = 20_000_000  # the largest log that `repr` reads, which takes a second or two
+MOST_TABLES = 6  # shown by `repr`
 
 
 class Log(LogView):
@@ -62,7 +62,7 @@ class Log(LogView):
     Args:
         cells: Metadata of the cells. A cell is one agent on one environment.
         reader: Source of their rows: run folders, or tables in memory.
-        whole: All cells of the run, if these are a part of it.
+        whole: All cells of the run, if ``cells`` is a subset.
 
     Attributes:
         cells: Metadata of each cell, in order of declaration.
@@ -107,25 +107,27 @@ class Log(LogView):
         return [f"Log of {count(len(self.cells), 'cell')} in {paths}", *failed, *notes]
 
     def _glance(self) -> tuple[list[TextTable], list[str]]:
-        """Tables of mean regret with their notes, if they are read in a moment; else none, and why."""
-        logged = unfolded(self.cells)
+        """Return tables of mean regret and their notes. If the log is slow to read, return only a note."""
+        logged = expand_instances(self.cells)
         if sum(facts.replications // facts.block * facts.checkpoints.size for facts in logged) > MOST_ROWS:
             return [], ["A large log: summary() has the table, and plot() the curves."]
+
         try:
             shown = self._averaged(["auto"])
             tables, notes = leading_tables(shown._round_labels(), speed=False)
         except BanditsError as error:
             return [], [str(error)]
-        more = []
+
+        hints = []
         if shown is not self:
-            more.append('summary() has each instance, and over("auto").summary() these means.')
+            hints.append('summary() has each instance, and over("auto").summary() these means.')
         if len(tables) > MOST_TABLES:
-            more.append(f"{len(tables) - MOST_TABLES} more environments: see summary().")
-        return tables[:MOST_TABLES], [*more, *notes]
+            hints.append(f"{len(tables) - MOST_TABLES} more environments: see summary().")
+        return tables[:MOST_TABLES], [*hints, *notes]
 
     def plot(self, kind: str = "regret", **choices: Any) -> Figure:
         """Draw a figure, which a notebook shows. `bandits.draw` describes the kinds and their options."""
-        from bandits import draw  # by the front door: figures are drawn above, from logs
+        from bandits import draw  # through the top-level package, since plots are a higher layer
 
         return draw(self, kind, **choices)
 
@@ -134,11 +136,11 @@ class Log(LogView):
 
         An instance counts once, with the mean of its replications. Instances then take the place of replications in
         every summary, test and figure: agents are paired by instance, and the bound is
-        the mean of theirs. Environments without the parameters stay as they are. One draw under several settings, as in
-        ``over("draw", "density")``, is one instance.
+        the mean of the instances' bounds. Environments without the parameters stay as they are. One draw under several
+        settings, as in ``over("draw", "density")``, is one instance.
 
         Instances of one seed share the noise of their replications, so intervals and tests count both as samples. With
-        one replication there are none, and a `UserWarning` says so.
+        one replication there are no intervals or tests, and a `UserWarning` says so.
 
         Args:
             parameters: Parameters of environments, such as "draw" or ``environment.draw``. "auto" averages where there
@@ -177,9 +179,9 @@ class Log(LogView):
     def to_pandas(self, *, at: int | None = None, columns: Sequence[str] | None = None) -> pd.DataFrame:
         """Return log rows, with the labels of their agent and environment.
 
-        Where seeds are pooled, replications are numbered on from seed to seed, and there is a column ``seed``. Rows of
-        single learners have the column ``bandit``, the one that the learner plays. After `over`, these are still the
-        rows of single instances.
+        Where seeds are pooled, replications are numbered consecutively across seeds, and there is a column ``seed``.
+        Rows of single learners have the column ``bandit``, the one that the learner plays. After `over`, these are
+        still the rows of single instances.
 
         Args:
             at: Only this round; it must be a checkpoint.
@@ -190,8 +192,9 @@ class Log(LogView):
         wanted = None
         if columns is not None:
             wanted = list(dict.fromkeys(["replication", "t", *columns]))
+
         frames = []
-        for facts in unfolded(self.cells):
+        for facts in expand_instances(self.cells):
             for source in facts.sources:
                 for table in self._reader.rows(replace(facts, pooled=(source,)), wanted):
                     if at is not None:
@@ -206,6 +209,7 @@ class Log(LogView):
                     frame.insert(0, "environment", facts.environment)
                     frame.insert(0, "cell", facts.cell)
                     frames.append(frame)
+
         if not frames:
             return pd.DataFrame(columns=["cell", "environment", "agent", "replication", "t", *(columns or ())])
         return pd.concat(frames, ignore_index=True)
@@ -213,8 +217,8 @@ class Log(LogView):
     def dataset(self) -> Any:
         """Return the log files as a `pyarrow.dataset.Dataset`, with the column ``cell``, for your own queries.
 
-        It contains what is finished now. If two runs share replications, it contains both copies. A column that only
-        some files have, such as ``answer`` of a best-arm agent, is null in the rows of the others.
+        The dataset contains the replications finished so far. If two runs share replications, it contains both copies.
+        A column that only some files have, such as ``answer`` of a best-arm agent, is null in the rows of the others.
 
         Raises:
             RunFolderError: The log is in memory, or nothing is finished.
@@ -225,9 +229,10 @@ class Log(LogView):
         datasets = [rows for folder in self.folders if (rows := folder.dataset(wanted)) is not None]
         if not datasets:
             raise RunFolderError(self.why_empty())
+
         # Left alone, pyarrow takes the columns of the first file, and silently drops those of the others.
-        of_files = [file.physical_schema for rows in datasets for file in rows.get_fragments()]
-        schema = unify_schemas([*of_files, datasets[0].schema]).remove_metadata()
+        file_schemas = [file.physical_schema for rows in datasets for file in rows.get_fragments()]
+        schema = unify_schemas([*file_schemas, datasets[0].schema]).remove_metadata()
         datasets = [rows.replace_schema(schema) for rows in datasets]
         return datasets[0] if len(datasets) == 1 else dataset.dataset(datasets)
 
@@ -296,7 +301,8 @@ def load_quietly(place: Runs, skip_damaged: bool) -> Any:
     """Open a run as `load` does, but do not warn about failed cells."""
     if isinstance(place, Log):
         return place
-    paths = _paths(place)
+
+    paths = _expand_run_paths(place)
     folders = [RunView(path, beside_others=len(paths) > 1) for path in paths]
     cells = []
     runs = {folder.place: folder.facts() for folder in folders}
@@ -307,6 +313,7 @@ def load_quietly(place: Runs, skip_damaged: bool) -> Any:
         return open_log(folders, skip_damaged)
     if any(neural):
         raise RunFolderError("some of these runs are neural and others are not: open them separately")
+
     for folder in folders:
         facts = runs[folder.place]
         try:
@@ -334,7 +341,7 @@ def load_regret(place: Runs, *, skip_damaged: bool = False) -> Log:
     return opened
 
 
-def _paths(place: Runs) -> list[str]:
+def _expand_run_paths(place: Runs) -> list[str]:
     """Expand a path, a pattern, a run or a list of these to run folders, each once."""
     if isinstance(place, HasPlace):
         return [place.place]
@@ -345,18 +352,19 @@ def _paths(place: Runs) -> list[str]:
     if not isinstance(place, str | PathLike):
         if not isinstance(place, Iterable):
             raise BadParameter(f"expected a run folder, a finished run or a list of them, got {place!r:.60}")
-        paths = list(dict.fromkeys(str(path) for entry in place for path in _paths(entry)))
+        paths = list(dict.fromkeys(str(path) for entry in place for path in _expand_run_paths(entry)))
         if not paths:
             raise RunFolderError("no run to open: the list is empty")
         return paths
+
     text = fspath(place)
     if "://" in text or not any(c in text for c in "*?["):
         return [text]
     try:
         if Path(text).exists():
             return [text]
-        below = Path(Path(text).anchor)
-        runs = sorted(str(path) for path in below.glob(text[len(below.anchor) :]) if (path / "run.json").is_file())
+        root = Path(Path(text).anchor)
+        runs = sorted(str(path) for path in root.glob(text[len(root.anchor) :]) if (path / "run.json").is_file())
     except (OSError, ValueError):  # longer than a name can be, or no pattern, such as a**
         runs = []
     if not runs:

@@ -5,18 +5,18 @@ replications do not remove: the clicks in the log are a sample, and agents that 
 
 - Clicks: each replay was also scored on random halves of the log. A mean over replications differs from half to half as
   it would from log to log [1].
-- Learning: replications vary more than their clicks alone do, because learning goes better in some. Of that variance
-  the share f counts that a replay uses up of the log: a log holds only 1 / f such plays. The rest shrinks with
-  replications. Clicks alone vary less from replay to replay than from log to log, as replays have visitors in common:
-  by as much as their mean varies from half to half, beyond what independent replays would.
+- Learning: replications vary more than their clicks alone, because learning goes better in some replications. If a
+  replay uses the share f of the log, the log holds only 1 / f independent replays, so the share f of this variance
+  remains. The rest shrinks with more replications. Replays share visitors, so clicks vary less between replays than
+  between logs. The shortfall is the variance of the mean across halves, beyond that of independent replays.
 
-The share f is a bound [3]: less varies from log to log where what a replay learns depends on many visitors together, or
-on the agent's own random numbers. So errors are too large rather than too small, most of all those of differences
+The share f is an upper bound [3]: the variance between logs is smaller if learning depends on many visitors together,
+or on the agent's own random numbers. So errors are too large rather than too small, most of all those of differences
 between two agents that learn: by a factor of 2.5 to 3.3 in logs of 500 and 5000 visitors without contexts.
 
-The two are put into pseudo-values, as Tukey did for the jackknife [2]: one number for each half, whose mean is that
-over the replications, and whose standard error is that of a single log. Intervals and tests then take them as they take
-replications. Agents are compared half by half.
+Both sources of error are combined into pseudo-values, as in Tukey's jackknife [2]. Each half has one pseudo-value. The
+pseudo-values have the mean of the replications and the standard error of a single log. Intervals and tests treat
+pseudo-values like replications, and agents are compared half by half.
 
 References:
     [1] Owen and Eckles, "Bootstrapping data arrays of arbitrary order", Annals of Applied Statistics 6 (2012).
@@ -47,24 +47,27 @@ def pseudo_values(values: FloatArray, halves: FloatArray, share: FloatArray) -> 
 
     n, m = halves.shape[:2]
     if n < 2:
-        return values  # from which nobody takes an interval
+        return values  # too few for an interval
+
     mean, by_half = values.mean(axis=0), halves.mean(axis=0)
-    clicks = halves.var(axis=1, ddof=1).mean(axis=0)
-    in_common = by_half.var(axis=0, ddof=1)
-    in_common = np.maximum(n * in_common - clicks, 0.0) / (n - 1)
-    learning = np.maximum(values.var(axis=0, ddof=1) - (clicks - in_common), 0.0)
-    luck = _in_groups(values - mean, m)
-    spread = luck.std(axis=0, ddof=1)
-    luck = np.divide(luck, spread, out=np.zeros_like(luck), where=spread > 0)
+    click_variance = halves.var(axis=1, ddof=1).mean(axis=0)
+    shared_variance = by_half.var(axis=0, ddof=1)
+    shared_variance = np.maximum(n * shared_variance - click_variance, 0.0) / (n - 1)
+    learning_variance = np.maximum(values.var(axis=0, ddof=1) - (click_variance - shared_variance), 0.0)
+
+    residuals = _compute_group_means(values - mean, m)
+    spread = residuals.std(axis=0, ddof=1)
+    residuals = np.divide(residuals, spread, out=np.zeros_like(residuals), where=spread > 0)
+
     # the interval will use m - 1 degrees of freedom, but only n replays are independent
-    few = stdtrit(n - 1, 0.975) / stdtrit(m - 1, 0.975) if n < m else 1.0
-    error = by_half - by_half.mean(axis=0) + few * np.sqrt(learning * (share + 1 / n)) * luck
+    correction = stdtrit(n - 1, 0.975) / stdtrit(m - 1, 0.975) if n < m else 1.0
+    error = by_half - by_half.mean(axis=0) + correction * np.sqrt(learning_variance * (share + 1 / n)) * residuals
     pseudo: FloatArray = mean + np.sqrt(m) * error
     return pseudo
 
 
-def _in_groups(values: FloatArray, m: int) -> FloatArray:
-    """Means of m groups of replications, or each replication in turn where there are fewer: (m, C), with mean 0."""
+def _compute_group_means(values: FloatArray, m: int) -> FloatArray:
+    """Return the centred means of m groups of replications, (m, C). With fewer than m, replications repeat."""
     n = len(values)
     means = values[np.arange(m) % n]  # with fewer replications than halves, they repeat
     if n >= m:

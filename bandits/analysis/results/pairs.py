@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 
 NAN = float("nan")
-MANY_PAIRS = 2_000  # of an environment: of so many, people look at those of the best agent only
+MANY_PAIRS = 2_000  # with more pairs per environment, only the best agent's pairs are shown
 
 
 def compare(
@@ -37,13 +37,13 @@ def compare(
 ) -> pd.DataFrame:
     """Compare every pair of agents on each environment: one row per pair, the better agent first.
 
-    Agents with the same seed face the same noise. They are compared with the paired t test, on the replications that
-    both have finished. Other agents are compared with Welch's test. p-values have Holm's correction for the pairs of
-    one environment, among the agents in this log. So for each environment, the probability of separating any equal
+    Agents with the same seed share common random numbers. They are compared with the paired t test, on the replications
+    that both have finished. Other agents are compared with Welch's test. p-values have Holm's correction for the pairs
+    of one environment, among the agents in this log. So for each environment, the probability of separating any equal
     pair is at most alpha.
 
     Args:
-        log: What was logged.
+        log: The log of the run.
         at: Round to compare at; by default the horizon. It must be a checkpoint.
         column: Log column to compare; by default that of `Log.column`. More is better for "reward", "optimal" and
             "holders", less for "regret", "messages" and other costs. For columns that your environment adds, this is
@@ -73,15 +73,15 @@ def comparisons(
 ) -> list[Comparison]:
     """Return the comparisons of `compare` as objects.
 
-    Where an environment has more than ``most`` pairs, only those of its best agent are returned. They are corrected for
-    all.
+    If an environment has more than ``most`` pairs, only the best agent's pairs are returned. The p-values are still
+    corrected for all pairs.
     """
     pairs = []
     finished = 0
     column = log.column(column)
     for environment, cells in by_environment(log.cells).items():
-        t = _common_round(cells, at)
-        samples = [_sample(log, facts, column, t) for facts in _comparable(log, cells, column)]
+        t = _find_common_round(cells, at)
+        samples = [_read_sample(log, facts, column, t) for facts in _select_comparable(log, cells, column)]
         samples = [sample for sample in samples if len(sample.values)]
         finished += len(samples)
         only = None
@@ -91,16 +91,17 @@ def comparisons(
         pairs += compare_samples(
             environment, samples, t=t, horizon=horizon, column=column, alpha=alpha, level=level, only=only
         )
+
     if not pairs:
-        alone = all(len(cells) < 2 for cells in by_environment(log.cells).values())
-        two = "two agents" if alone else "two agents with finished replications"
+        single_agent = all(len(cells) < 2 for cells in by_environment(log.cells).values())
+        requirement = "two agents" if single_agent else "two agents with finished replications"
         if not all(log.logs(facts, column) for facts in log.cells):
-            two = f"two agents whose logs have '{column}'"
-        elif not alone and answering(log):
-            two = "two agents that play to the end; compare those that stop with --column samples"
-        if not (alone or finished):
+            requirement = f"two agents whose logs have '{column}'"
+        elif not single_agent and answering(log):
+            requirement = "two agents that play to the end; compare those that stop with --column samples"
+        if not (single_agent or finished):
             raise NotLogged(log.why_empty())
-        raise NotLogged(f"nothing to compare: no environment has {two}")
+        raise NotLogged(f"nothing to compare: no environment has {requirement}")
     return pairs
 
 
@@ -112,8 +113,8 @@ def best(log: Records, at: int | None = None, column: str | None = None) -> pd.D
     Returns:
         Columns environment, agent, t, replications (finished by all agents), mean, share_best (share of the
         replications in which the agent was the best; ties are divided) and chance_best_mean (probability that its
-        mean is the best). The last one is above 90 % only if the agent is separated from every other one, as `compare`
-        or `verdicts` says.
+        mean is the best). chance_best_mean is above 90 % only if the agent is separated from every other one, as
+        `compare` or `verdicts` says.
     """
     rows = []
     column = log.column(column)
@@ -121,27 +122,30 @@ def best(log: Records, at: int | None = None, column: str | None = None) -> pd.D
     design = {}
     if log.folder is not None and not any(facts.instances for facts in log.cells):
         design = log.folder.facts().get("sequential", {})
-    settled = None
+    sequential = None
     if column == design.get("column"):
-        settled = verdicts(log)
+        sequential = verdicts(log)
+
     for environment, cells in by_environment(log.cells).items():
-        t = _common_round(cells, at)
-        cells = _comparable(log, cells, column)
+        t = _find_common_round(cells, at)
+        cells = _select_comparable(log, cells, column)
         cells = [facts for facts in cells if log.values(facts, column, t)[0].size] or cells  # one may have failed
         units, values = common_values(log, cells, column, t)
-        sure = Margins(values)
+        margins = Margins(values)
         if len(values) > 1 and all(log.replays_log(facts, column) for facts in cells):
-            sure = Margins.stack([log.margins(facts, column, t) for facts in cells])
+            margins = Margins.stack([log.margins(facts, column, t) for facts in cells])
         elif any(facts.shares_noise for facts in cells):
-            sure = Margins.stack([log.margins(facts, column, t, units) for facts in cells])
+            margins = Margins.stack([log.margins(facts, column, t, units) for facts in cells])
+
         shares = share_best(sign * values)
-        chances = chance_of_least_mean(sign * sure.values, sure.fold_noise())
+        chances = chance_of_least_mean(sign * margins.values, margins.fold_noise())
         if any(facts.block > 1 for facts in cells):
             shares = np.full_like(shares, NAN)  # single replications were not kept
         if np.isfinite(chances).all():
             likeliest = cells[chances.argmax()].agent
-            p = _p_values(log, environment, cells, column, t, settled, likeliest)
+            p = _compute_p_values(log, environment, cells, column, t, sequential, likeliest)
             chances = cap_by_p_values(chances, np.array([p.get(frozenset((likeliest, f.agent)), 0.0) for f in cells]))
+
         for j, facts in enumerate(cells):
             rows.append(
                 {
@@ -157,20 +161,20 @@ def best(log: Records, at: int | None = None, column: str | None = None) -> pd.D
     return frame(rows, "environment agent t replications mean share_best chance_best_mean")
 
 
-def _p_values(
+def _compute_p_values(
     log: Records,
     environment: str,
     cells: list[CellInfo],
     column: str,
     t: int,
-    settled: pd.DataFrame | None,
+    sequential: pd.DataFrame | None,
     agent: str,
 ) -> dict[frozenset[str], float]:
-    """Corrected p-values of an agent's pairs: those of `compare`, or of the sequential test that decided on the run."""
-    if settled is not None and t == cells[0].horizon:
-        mine = settled[settled["environment"] == environment]
-        return {frozenset((row.agent, row.other)): row.alpha * row.p / row.threshold for row in mine.itertuples()}
-    samples = [_sample(log, facts, column, t) for facts in cells]
+    """Return the corrected p-values of an agent's pairs, from the run's sequential test or else from `compare`."""
+    if sequential is not None and t == cells[0].horizon:
+        rows = sequential[sequential["environment"] == environment]
+        return {frozenset((row.agent, row.other)): row.alpha * row.p / row.threshold for row in rows.itertuples()}
+    samples = [_read_sample(log, facts, column, t) for facts in cells]
     pairs = compare_samples(environment, samples, t=t, horizon=t, column=column, alpha=0.05, level=0.95, only=agent)
     return {frozenset((pair.agent, pair.other)): pair.p_holm for pair in pairs}
 
@@ -178,7 +182,7 @@ def _p_values(
 def verdicts(log: Records) -> pd.DataFrame | None:
     """Return the result of ``--until-separated`` for each pair; None for a run with a fixed number of replications.
 
-    The bound on errors holds for all pairs of the run together. So they are judged together, also if the log is a part.
+    The error bound holds jointly for all pairs of the run, so all pairs are tested even if the log is a selection.
 
     Returns:
         Columns environment, agent, other, state, look, replications, gain, low, high, p, threshold, alpha and
@@ -188,10 +192,12 @@ def verdicts(log: Records) -> pd.DataFrame | None:
         return None
     if log.folder is None or not (design := log.folder.facts().get("sequential")) or not design["looks"]:
         return None
-    everyone = Records(read_facts(log.folder.cells(), log.folder.facts()["timing"], log.folder.place), log._reader)
-    pairs, differences = pair_differences(everyone, design["column"], design["looks"][-1])
+
+    whole_run = Records(read_facts(log.folder.cells(), log.folder.facts()["timing"], log.folder.place), log._reader)
+    pairs, differences = pair_differences(whole_run, design["column"], design["looks"][-1])
     shown = {facts.cell: facts for facts in log.cells}
     judged = judge(differences, design["looks"], design["alpha"], design["margin"])
+
     rows = []
     for (first, second), verdict in zip(pairs, judged, strict=True):
         if not {first.cell, second.cell} <= shown.keys():
@@ -203,6 +209,7 @@ def verdicts(log: Records) -> pd.DataFrame | None:
             first, second = second, first
             gain = -gain
             low, high = -high, -low
+
         row = {
             "environment": first.environment,
             "agent": first.agent,
@@ -224,13 +231,13 @@ def verdicts(log: Records) -> pd.DataFrame | None:
 def pair_differences(log: Records, column: str, most: int) -> tuple[list[tuple[CellInfo, CellInfo]], FloatArray]:
     """Return all pairs of agents within environments, and second minus first in replications 0 .. most - 1: (R, m).
 
-    Of a column where more is better, first minus second: less is better in what is returned.
+    If more is better in the column, the sign is reversed, so that the result is always a difference of costs.
     """
     pairs: list[tuple[CellInfo, CellInfo]] = []
     differences: list[FloatArray] = [np.empty((most, 0))]
     sign = cost_sign(column)
     for cells in by_environment(log.cells).values():
-        cells = _comparable(log, cells, column)
+        cells = _select_comparable(log, cells, column)
         replications, played = common_values(log, cells, column, cells[0].horizon)
         if (finished := int((replications < most).sum())) < most:
             raise NotLogged(f"{cells[0].environment}: {finished} of {most} replications are finished by all agents")
@@ -241,24 +248,24 @@ def pair_differences(log: Records, column: str, most: int) -> tuple[list[tuple[C
     return pairs, np.concatenate(differences, axis=1)
 
 
-def _comparable(log: Records, cells: list[CellInfo], column: str) -> list[CellInfo]:
+def _select_comparable(log: Records, cells: list[CellInfo], column: str) -> list[CellInfo]:
     """Return the cells whose totals of a column can be compared; all cells if there is none.
 
-    An agent that stops loses nothing more, and earns nothing. One that shares rewards outside the network needs no
-    messages.
+    Regret and reward exclude agents that stop early, whose totals stop growing. Communication costs exclude agents that
+    share rewards outside the network, which need no messages.
     """
     if column in SENT:
-        alike = [facts for facts in cells if why_uncounted(facts, log.values(facts, column)[1]) is None]
+        comparable = [facts for facts in cells if why_uncounted(facts, log.values(facts, column)[1]) is None]
     elif column in ("regret", *REWARDS):
         stops = {facts.cell for facts in answering(log, cells)}
-        alike = [facts for facts in cells if facts.cell not in stops]
+        comparable = [facts for facts in cells if facts.cell not in stops]
     else:
-        alike = cells
-    return alike or cells
+        comparable = cells
+    return comparable or cells
 
 
 def common_values(log: Records, cells: Sequence[CellInfo], column: str, t: int) -> tuple[IntArray, FloatArray]:
-    """The replications that all cells have finished, (R,), and a column of them at one round: (R, A).
+    """Return the replications that all cells have finished, (R,), and the column's values at round t, (R, A).
 
     Raises:
         BadParameter: The cells do not share their noise.
@@ -268,6 +275,7 @@ def common_values(log: Records, cells: Sequence[CellInfo], column: str, t: int) 
             f"agents on {cells[0].environment} were played with different seeds, so their replications are not paired. "
             "Run them with the same seed"
         )
+
     columns = []
     for facts in cells:
         read = log.evidence if facts.block > 1 else log.values
@@ -278,8 +286,8 @@ def common_values(log: Records, cells: Sequence[CellInfo], column: str, t: int) 
     return common, np.column_stack([values[shared(replications, common)[0]] for replications, values in columns])
 
 
-def _common_round(cells: Sequence[CellInfo], at: int | None) -> int:
-    """The round asked for, by default the horizon that all share.
+def _find_common_round(cells: Sequence[CellInfo], at: int | None) -> int:
+    """Return the round asked for, by default the horizon that all share.
 
     Raises:
         BadParameter: Agents of one environment were played for different horizons, or the round was not recorded.
@@ -294,7 +302,7 @@ def _common_round(cells: Sequence[CellInfo], at: int | None) -> int:
     return max(facts.checkpoint(at) for facts in cells)
 
 
-def _sample(log: Records, facts: CellInfo, column: str, t: int) -> Sample:
+def _read_sample(log: Records, facts: CellInfo, column: str, t: int) -> Sample:
     numbers, values = log.evidence(facts, column, t)
     if facts.block > 1:
         blocks = f"{count(len(values), 'block')} of {count(facts.block, 'replication')}"

@@ -18,8 +18,8 @@ from ...io.store.parts import LATER_COLUMNS, Part, flat
 from ...io.store.run_folder import RunFolder
 from ...numerics.arrays import FloatArray, IntArray
 from ...simulation.instances import BOUND_COLUMN
-from .cells import CellInfo, unfolded
-from .derived import Derivation, derivation
+from .cells import CellInfo, expand_instances
+from .derived import Derivation, find_derivation
 
 MOST_CACHED = 2**26  # numbers in memory, 512 MB
 
@@ -28,7 +28,7 @@ class Reader:
     """Rows of the finished replications of cells.
 
     Args:
-        folders: Run folders. A replication that several hold is read from the first.
+        folders: Run folders. A replication that several folders hold is read from the first.
         tables: Rows in memory, by cell key.
         skip_damaged: Go on without damaged files; they are listed in ``damaged``.
 
@@ -53,14 +53,14 @@ class Reader:
         self._latest = np.zeros(0, dtype=np.int64)  # replications that entered the cache last
 
     def tables(self, facts: CellInfo, columns: Sequence[str] | None = None) -> Iterator[tuple[IntArray, pa.Table]]:
-        """Pieces of a cell's log: the replications, increasing, (r,), and their rows.
+        """Yield a cell's log in pieces: increasing replication numbers, (r,), and a table of their rows.
 
-        Of blocks of replications, each is named by its first.
+        In a summarised log, a block has the number of its first replication.
 
         Raises:
             DamagedPart: A file is damaged, and damaged files are not skipped.
             NotLogged: There is no such column.
-            RunFolderError: Two runs have other results for the same replications.
+            RunFolderError: Two runs have different results for the same replications.
         """
         return self._pieces(facts, columns, outlines=False)
 
@@ -72,24 +72,27 @@ class Reader:
         """
         source, compute = self._derivation(facts, column) or (column, np.asarray)
         for replications, table in self.tables(facts, [source]):
-            yield replications, compute(_as_array(facts, table, len(replications)))
+            yield replications, compute(_aggregate_learners(facts, table, len(replications)))
 
     def rows(self, facts: CellInfo, columns: Sequence[str] | None = None) -> Iterator[pa.Table]:
-        """The pieces of `tables`, where columns may be derived metrics, too."""
-        derived = {name: how for name in columns or () if (how := self._derivation(facts, name)) and how.source != name}
+        """Yield the rows of `tables`, where ``columns`` may include derived metrics."""
+        derived = {
+            name: rule for name in columns or () if (rule := self._derivation(facts, name)) and rule.source != name
+        }
         sources = None
         if columns is not None:
-            source_of = {name: how.source for name, how in derived.items()}
+            source_of = {name: rule.source for name, rule in derived.items()}
             sources = list(dict.fromkeys(source_of.get(name, name) for name in columns))
+
         for replications, table in self.tables(facts, sources):
             for name, (source, compute) in derived.items():
-                values = _by_learner(facts, table.select([source]), len(replications))
+                values = _reshape_by_learner(facts, table.select([source]), len(replications))
                 computed = [compute(values[:, :, learner]) for learner in range(facts.learners)]
                 table = table.append_column(name, [np.stack(computed, axis=2).ravel()])
             yield table if columns is None else table.select(list(columns))
 
     def values(self, facts: CellInfo, column: str, at: int | None = None) -> tuple[IntArray, FloatArray]:
-        """Replications (R,) and a column's values, (R, C) at all checkpoints or (R,) at one round."""
+        """Return the replications (R,) and a column's values, (R, C) at all checkpoints or (R,) at one round."""
         if facts.instances:
             numbers, means = self._instance_means(facts, column)
             return numbers, means if at is None else means[:, facts.position(at)]
@@ -103,7 +106,7 @@ class Reader:
         return replications.copy(), values.copy()
 
     def outline(self, facts: CellInfo, column: str) -> tuple[IntArray, Outline]:
-        """Replications (R,) and the outline of a column, read part by part: the log may be larger than the memory.
+        """Return the replications (R,) and a column's `Outline`, reading part by part to bound the memory.
 
         Raises:
             NotLogged: There is no such column, or it has lists of numbers.
@@ -117,21 +120,21 @@ class Reader:
             return numbers, Outline.of(facts.checkpoints, means)
 
     def has(self, facts: CellInfo, column: str) -> bool:
-        """Whether the log of a cell has a column, or can derive it; a cell without replications has all."""
+        """Return whether the log of a cell has a column, or can derive it; a cell without replications has all."""
         if facts.instances:
             return all(self.has(instance, column) for instance in facts.instances.values())
         derived = self._derivation(facts, column)
         return self._stores(facts, derived.source if derived else column)
 
     def quantities(self, facts: CellInfo) -> dict[str, int | None]:
-        """The columns that a cell's agent logs itself: for each its number of arms, or None if it has one value."""
-        for instance in unfolded([facts]):
+        """Map each column that a cell's agent logs to its number of arms, or to None for a scalar column."""
+        for instance in expand_instances([facts]):
             if (schema := self._schema(instance)) is not None:
-                return {field.name: self._arms(instance, field) for field in schema if _logged_by_agent(field)}
+                return {field.name: self._arms(instance, field) for field in schema if _is_logged_by_agent(field)}
         return {}
 
     def _schema(self, facts: CellInfo) -> pa.Schema | None:
-        """The columns of a cell's first part, without reading any rows; None if it has no part that opens."""
+        """Return the columns of a cell's first part, without reading any rows; None if it has no part that opens."""
         if (table := self._tables.get(facts.cell)) is not None:
             return table.schema
         for folder in self.folders:
@@ -140,23 +143,24 @@ class Reader:
         return None
 
     def _arms(self, facts: CellInfo, field: pa.Field) -> int | None:
-        """The length of the lists in a column; None for a column of numbers."""
+        """Return the length of the lists in a column; None for a column of numbers."""
         if not pa.types.is_nested(field.type):
             return None
         return next((len(table.column(0)[0]) for _, table in self.tables(facts, [field.name])), 0)
 
     def _instance_means(self, facts: CellInfo, column: str) -> tuple[IntArray, FloatArray]:
-        """Numbers of the instances that have a finished replication, (I,), and the mean of each, (I, C)."""
+        """Return the numbers of the instances with a finished replication, (I,), and the instances' means, (I, C)."""
         outlines = {number: self.outline(instance, column)[1] for number, instance in facts.instances.items()}
         means = {number: outline.mean[:-1] for number, outline in outlines.items() if outline.last.size}
         numbers = np.array(list(means), dtype=np.int64)
         return numbers, np.array(list(means.values())).reshape(numbers.size, facts.checkpoints.size)
 
     def _derivation(self, facts: CellInfo, column: str) -> Derivation | None:
-        return derivation(facts, column, partial(self._stores, facts))
+        return find_derivation(facts, column, partial(self._stores, facts))
 
     def _stores(self, facts: CellInfo, column: str) -> bool:
-        if (key := (facts.cell, column)) not in self._has:
+        key = (facts.cell, column)
+        if key not in self._has:
             try:
                 if next(self.tables(facts, [column]), None) is None:
                     return True
@@ -168,10 +172,13 @@ class Reader:
     def _cached(self, facts: CellInfo, what: Any, read: Callable[[], tuple[IntArray, Any]]) -> tuple[IntArray, Any]:
         """Read values through a cache, since tables and figures ask for them repeatedly. New parts invalidate it."""
         parts = (tuple(folder.unopened_parts(source.cell)) for source in facts.sources for folder in self.folders)
-        if (key := (what, facts.cell, *parts)) in self._cache:
+        key = (what, facts.cell, *parts)
+        if key in self._cache:
             return self._cache[key]
+
         replications, values = read()
-        if shared := np.array_equal(replications, self._latest):  # as a rule, all cells have the same
+        shared = np.array_equal(replications, self._latest)
+        if shared:  # most cells have the same replications, so one array serves them all
             replications = self._latest
         size = replications.size * (1 if shared else 2) + 2 * facts.checkpoints.size
         if size <= self._room:
@@ -181,28 +188,32 @@ class Reader:
         return replications, values
 
     def _values(self, facts: CellInfo, column: str, j: int | slice) -> tuple[IntArray, FloatArray]:
-        """Values at the checkpoints with the positions j, in the order of replications."""
+        """Return the values at the checkpoints with the positions j, in the order of replications."""
         replications = [np.zeros(0, dtype=np.int64)]
         values = [np.zeros((0, facts.checkpoints.size))[:, j]]
         for numbers, array in self.arrays(facts, column):
             replications.append(numbers)
-            values.append(np.array(_single(array, column)[:, j]))  # a view would keep all checkpoints in memory
-        return _in_order(np.concatenate(replications), np.concatenate(values))
+            values.append(
+                np.array(_require_scalar_column(array, column)[:, j])
+            )  # a view would keep all checkpoints in memory
+        return _sort_by_replication(np.concatenate(replications), np.concatenate(values))
 
     def _outline(self, facts: CellInfo, column: str) -> tuple[IntArray, Outline]:
         numbers = [np.zeros(0, dtype=np.int64)]
         outlines = []
-        source, compute = (derived := self._derivation(facts, column)) or (column, np.asarray)
+        derived = self._derivation(facts, column)
+        source, compute = derived or (column, np.asarray)
         for replications, piece in self._pieces(facts, [source], outlines=not derived):
             if not isinstance(piece, Outline):
-                values = compute(_as_array(facts, piece, len(replications)))
+                values = compute(_aggregate_learners(facts, piece, len(replications)))
                 with np.errstate(invalid="ignore"):  # an agent's quantity may be infinite
-                    piece = Outline.of(facts.checkpoints, _single(values, column))
+                    piece = Outline.of(facts.checkpoints, _require_scalar_column(values, column))
             numbers.append(replications)
             outlines.append(piece)
+
         with np.errstate(invalid="ignore"):
             whole = Outline.joined(outlines, facts.checkpoints.size)
-        replications, last = _in_order(np.concatenate(numbers), whole.last)
+        replications, last = _sort_by_replication(np.concatenate(numbers), whole.last)
         return replications, Outline(last, whole.mean, whole.squares)
 
     def _pieces(
@@ -210,30 +221,33 @@ class Reader:
     ) -> Iterator[tuple[IntArray, Any]]:
         """Yield the pieces of `tables`; with ``outlines``, a part's stored outline of the column replaces its rows.
 
-        A run of an earlier release has `LATER_COLUMNS` only in the parts that were added since: the others are skipped.
+        In a run begun by an earlier release, parts that lack a requested column of `LATER_COLUMNS` are skipped.
         """
-        lacks, found = None, False
+        missing_column_error = None
+        has_rows = False
         if (table := self._tables.get(facts.cell)) is not None:
-            if lacking := [name for name in columns or () if name not in table.column_names]:
-                raise NotLogged(f"the log has no column '{lacking[0]}', it has {', '.join(table.column_names)}")
+            if missing := [name for name in columns or () if name not in table.column_names]:
+                raise NotLogged(f"the log has no column '{missing[0]}', it has {', '.join(table.column_names)}")
             replications = np.unique(flat(table["replication"])).astype(np.int64)
             yield replications, table if columns is None else table.select(list(columns))
+
         for source in facts.sources:
-            read: list[range] = []
+            read_spans: list[range] = []
             for folder in self.folders:
-                earlier = read.copy()  # parts of one folder do not overlap
+                earlier = read_spans.copy()  # parts of one folder do not overlap
                 for part in folder.unopened_parts(source.cell):
                     span = range(part.first, part.last + 1)
                     replications = np.arange(span.start, span.stop, facts.block)
-                    fresh = _outside(replications, earlier)
-                    if not fresh.all():
+                    unread = _mask_outside_spans(replications, earlier)
+                    if not unread.all():
                         self._check_same(facts, source.cell, folder)
-                    if not fresh.any():
+                    if not unread.any():
                         continue
+
                     outline = None
-                    if outlines and columns and fresh.all():
+                    if outlines and columns and unread.all():
                         outline = folder.outline(part, columns[0])
-                    if outline and (outline.last.size, outline.mean.size) == (fresh.size, facts.checkpoints.size + 1):
+                    if outline and (outline.last.size, outline.mean.size) == (unread.size, facts.checkpoints.size + 1):
                         yield replications + source.offset, outline
                     else:
                         try:
@@ -242,18 +256,19 @@ class Reader:
                         except NotLogged as error:
                             if LATER_COLUMNS.isdisjoint(columns or ()):
                                 raise
-                            lacks = error
+                            missing_column_error = error
                             continue
-                        if not fresh.all():
-                            rows = rows.filter(np.repeat(fresh, rows.num_rows // fresh.size))
-                        yield replications[fresh] + source.offset, rows
-                    read.append(span)
-                    found = True
-        if lacks is not None and not found:
-            raise lacks
+                        if not unread.all():
+                            rows = rows.filter(np.repeat(unread, rows.num_rows // unread.size))
+                        yield replications[unread] + source.offset, rows
+                    read_spans.append(span)
+                    has_rows = True
+
+        if missing_column_error is not None and not has_rows:
+            raise missing_column_error
 
     def _check_same(self, facts: CellInfo, cell: str, folder: RunFolder) -> None:
-        """Refuse a run whose first part of a cell differs from that of the first run that has it.
+        """Check that a cell's first part in this folder agrees with the first run that has the cell.
 
         Raises:
             RunFolderError: The code of the agent or environment has changed between the runs.
@@ -261,6 +276,7 @@ class Reader:
         first = next(run for run in self.folders if run.unopened_parts(cell))
         if first is folder or (cell, folder.place) in self._compared:
             return
+
         names = ["replication", "reward"]
         tables = [self._read(run, run.unopened_parts(cell)[0], names) for run in (first, folder)]
         (a, x), (b, y) = ([flat(rows[name]) if rows else np.zeros(0) for name in names] for rows in tables)
@@ -282,7 +298,7 @@ class Reader:
             return None
 
 
-def _outside(replications: IntArray, spans: Sequence[range]) -> Any:
+def _mask_outside_spans(replications: IntArray, spans: Sequence[range]) -> Any:
     """Return a mask (r,) of the increasing replications (r,) that lie in none of the spans."""
     outside = np.ones(replications.size, dtype=bool)
     first = int(replications[0])
@@ -293,8 +309,8 @@ def _outside(replications: IntArray, spans: Sequence[range]) -> Any:
     return outside
 
 
-def _by_learner(facts: CellInfo, table: pa.Table, replications: int) -> Any:
-    """The only column of a table: (r, C, L) for L rows of learners, or (r, C, L, K) of lists."""
+def _reshape_by_learner(facts: CellInfo, table: pa.Table, replications: int) -> Any:
+    """Reshape a one-column table to (r, C, L) for L learners, or to (r, C, L, K) for a column of lists."""
     rounds = facts.checkpoints.size
     if table.num_rows != replications * rounds * facts.learners:
         raise RunFolderError(f"cells.parquet and the log of {facts.agent} do not match: see 'bandits verify'")
@@ -305,9 +321,9 @@ def _by_learner(facts: CellInfo, table: pa.Table, replications: int) -> Any:
     return values.reshape(replications, rounds, facts.learners, *width)
 
 
-def _as_array(facts: CellInfo, table: pa.Table, replications: int) -> Any:
-    """The only column of a table, of a population as a whole: (r, C), or (r, C, K) of lists."""
-    values = _by_learner(facts, table, replications)
+def _aggregate_learners(facts: CellInfo, table: pa.Table, replications: int) -> Any:
+    """Aggregate a one-column table over the learners: (r, C), or (r, C, K) for a column of lists."""
+    values = _reshape_by_learner(facts, table, replications)
     if facts.learners > 1 and _is_mean_of_learners(table.field(0)):
         return values.mean(axis=2)
     if facts.learners > 1:
@@ -316,27 +332,27 @@ def _as_array(facts: CellInfo, table: pa.Table, replications: int) -> Any:
 
 
 def _is_mean_of_learners(field: pa.Field) -> bool:
-    """Whether a population's value is the mean of its learners' rows, not their sum."""
-    return field.name == BOUND_COLUMN or _logged_by_agent(field)
+    """Return whether a population's value is the mean of its learners' rows, not their sum."""
+    return field.name == BOUND_COLUMN or _is_logged_by_agent(field)
 
 
-def _logged_by_agent(field: pa.Field) -> bool:
-    """Whether a column is one of the quantities that an agent logs itself."""
+def _is_logged_by_agent(field: pa.Field) -> bool:
+    """Return whether a column is one of the quantities that an agent logs itself."""
     return (field.metadata or {}).get(b"logged_by") == b"agent"
 
 
-def _single(values: Any, column: str) -> FloatArray:
-    """Values (r, C) as floats.
+def _require_scalar_column(values: Any, column: str) -> FloatArray:
+    """Return the values of a scalar column as floats, (r, C).
 
     Raises:
-        NotLogged: They are lists.
+        NotLogged: The column holds lists.
     """
     if values.ndim > 2:
         raise NotLogged(f"{column} has several values per round: choose one, such as '{column}[0]', or plot them all")
     return np.asarray(values, dtype=np.float64)
 
 
-def _in_order(replications: IntArray, values: FloatArray) -> tuple[IntArray, FloatArray]:
+def _sort_by_replication(replications: IntArray, values: FloatArray) -> tuple[IntArray, FloatArray]:
     """Sort replications and their values by replication; they can be out of order only if several runs are read."""
     if (replications[1:] > replications[:-1]).all():
         return replications, values

@@ -27,8 +27,8 @@ from ..statistics.intervals import (
     quantiles,
 )
 from ..statistics.significance import shared
-from .cells import CellInfo, unfolded
-from .derived import DERIVED, derivation
+from .cells import CellInfo, expand_instances
+from .derived import DERIVED, find_derivation
 from .grouping import grouped
 from .one_log import pseudo_values
 from .reader import Reader
@@ -83,13 +83,13 @@ class Records:
     """Cells and their logged values.
 
     Attributes:
-        cells: What is known of each cell, in order of declaration.
+        cells: Metadata of each cell, in order of declaration.
     """
 
     def __init__(self, cells: Sequence[CellInfo], reader: Reader, whole: Sequence[CellInfo] = ()) -> None:
         self.cells = list(cells)
         self._reader = reader
-        self._whole = list(whole) or self.cells  # of the log that this one is a part of
+        self._whole = list(whole) or self.cells  # all cells of the run, before any selection
 
     @property
     def agent_labels(self) -> list[str]:
@@ -124,7 +124,7 @@ class Records:
         return {keys[f["cell"]]: (f["label"], f["cause"]) for f in failures if f["cell"] in keys}
 
     def column(self, asked: str | None = None) -> str:
-        """The column to look at: the one asked for, else the metric that all environments name, else `total`."""
+        """Return the requested column, else the metric that all environments declare, else `total`."""
         if asked:
             return asked
         metrics = {facts.metric for facts in self.cells}
@@ -140,29 +140,30 @@ class Records:
         return "regret"
 
     def by_metric(self) -> list[Records]:
-        """The parts of the log whose environments name the same metric."""
+        """Split the log into parts whose environments declare the same metric."""
         groups = grouped(self.cells, lambda facts: facts.metric).values()
         return [Records(cells, self._reader) for cells in groups] or [self]
 
     def logs(self, facts: CellInfo, column: str) -> bool:
-        """Whether the log of a cell has a column; always true for a cell without replications."""
+        """Return whether the log of a cell has a column; always true for a cell without replications."""
         return self._reader.has(facts, column)
 
     def quantities(self, facts: CellInfo) -> dict[str, int | None]:
-        """The columns that a cell's agent logs itself: for each its number of arms, or None if it has one value."""
+        """Map each column that a cell's agent logs to its number of arms, or to None for a scalar column."""
         return self._reader.quantities(facts)
 
     def logged_by_agent(self, column: str) -> bool:
-        """Whether a column, or that of which it is one arm, is a quantity of an agent."""
+        """Return whether an agent logged the column. An arm's index, as in ``width[2]``, is ignored."""
         name = column.partition("[")[0]
         return name not in (*OF_MEANS, *REWARDS) and any(name in self.quantities(facts) for facts in self.cells)
 
     def values(self, facts: CellInfo, column: str = "regret", at: int | None = None) -> tuple[IntArray, FloatArray]:
         """Return the numbers of the finished replications, (R,), and the values of a column.
 
-        Values have shape (R, C) for C checkpoints, or (R,) at one round. There are none if only other cells log the
-        column. Of a log that was summarised, they are one quantile of each block: together they are spread as single
-        replications are, but their mean is rough, and no two agents' are pairs. `evidence` has both.
+        Values have shape (R, C) for C checkpoints, or (R,) at one round. The arrays are empty if only other cells log
+        the column. A summarised log gives one quantile of each block. The quantiles are distributed like single
+        replications, but their mean is imprecise and they are not paired across agents. Use `evidence` for means and
+        paired tests.
 
         Raises:
             NotLogged: No cell has such a column, or it does not have one value per round.
@@ -179,7 +180,7 @@ class Records:
         return numbers, values
 
     def _read(self, facts: CellInfo, column: str, at: int | None) -> tuple[IntArray, FloatArray]:
-        """A column as it is in the log."""
+        """Read a column as logged, without substituting quantiles or pseudo-values."""
         _check_quantity(column)
         if facts.regret_unknown and column in OF_MEANS and (column == "regret" or not self.logs(facts, column)):
             raise NotLogged(
@@ -196,20 +197,22 @@ class Records:
     def evidence(self, facts: CellInfo, column: str, at: int | None = None) -> tuple[IntArray, FloatArray]:
         """Return the values on which means, intervals and tests rest; usually these are `values`.
 
-        Of a log that was summarised, these are the means of the blocks. Where all replications replay one log, they are
-        its pseudo-values: see `bandits.analysis.results.one_log`.
+        A summarised log gives the means of its blocks. If all replications replay one click log, the result is
+        pseudo-values: see `bandits.analysis.results.one_log`.
         """
         if facts.block > 1:
             return self._read(facts, column, at)
         numbers, values = self.values(facts, column, at)
         if not (len(values) and self.replays_log(facts, column)):
             return numbers, values
-        if derived := derivation(facts, column, lambda name: False):  # it is linear in the reward
+
+        if derived := find_derivation(facts, column, lambda name: False):  # it is linear in the reward
             numbers, values = self.evidence(facts, derived.source)
             values = derived.compute(values)
             if at is not None:
                 values = values[:, facts.position(at)]
             return numbers, values
+
         j = slice(None) if at is None else [facts.position(at)]
         halves = np.concatenate([block[:, j] for _, block in self._reader.arrays(facts, "halves")]).astype(np.float64)
         share = self._reader.values(facts, "log_share")[1][:, j].mean(axis=0)
@@ -219,7 +222,7 @@ class Records:
     def margins(
         self, facts: CellInfo, column: str, at: int | None = None, units: Sequence[int] | IntArray | None = None
     ) -> Margins:
-        """Return the `evidence`, or that of some units, with the noise that instances share, for an interval."""
+        """Return the `evidence`, optionally for some units only, with the noise that instances share."""
         numbers, values = self.evidence(facts, column, at)
         if units is not None:
             chosen = shared(numbers, np.asarray(units))[0]
@@ -227,17 +230,17 @@ class Records:
 
         total = Margins(values[:0])
         for number in numbers.tolist() if facts.shares_noise else ():  # one by one: all may not fit into memory
-            settings = [self.evidence(one, column, at) for one in unfolded([facts.instances[number]])]
-            settings = [(replications, own) for replications, own in settings if len(own)]
-            for replications, own in settings:
+            settings = [self.evidence(instance, column, at) for instance in expand_instances([facts.instances[number]])]
+            settings = [(replications, sample) for replications, sample in settings if len(sample)]
+            for replications, sample in settings:
                 with np.errstate(invalid="ignore"):  # an agent's quantity may be infinite
-                    noise = (own - own.mean(axis=0)) / (len(own) * len(settings) * len(numbers))
-                    both = Margins.stack([total, Margins(values[:0], noise, replications, len(own))])
+                    noise = (sample - sample.mean(axis=0)) / (len(sample) * len(settings) * len(numbers))
+                    both = Margins.stack([total, Margins(values[:0], noise, replications, len(sample))])
                     total = both.apply(lambda terms: terms.sum(axis=-1))
         return replace(total, values=values)
 
     def replays_log(self, facts: CellInfo, column: str = "reward") -> bool:
-        """Whether the rewards of a cell come from one log, so that more replications are no more data."""
+        """Return whether all replications of a cell replay one click log, so that more replications add no data."""
         return column in REWARDS and facts.regret_unknown and not facts.instances and self.logs(facts, "halves")
 
     def curve(self, facts: CellInfo, column: str | None = None) -> Curve:
@@ -252,18 +255,19 @@ class Records:
                 with np.errstate(invalid="ignore"):
                     sd = values.std(axis=0, ddof=1)
             return Curve(facts.checkpoints, interval.mean, interval.high - interval.mean, sd, len(values))
+
         outline = self._outline(facts, column)
         n = len(outline.last)
         sd = outline.sd[:-1]
         half = half_width(sd, n)
         if facts.block > 1 and n:
-            inside = self._outline(facts, f"{column}_sd")
-            squares = facts.block * (outline.squares + n * inside.mean**2 + inside.squares)
+            within_blocks = self._outline(facts, f"{column}_sd")
+            squares = facts.block * (outline.squares + n * within_blocks.mean**2 + within_blocks.squares)
             sd = np.sqrt(squares[:-1] / (n * facts.block - 1))
         return Curve(facts.checkpoints, outline.mean[:-1].copy(), half, sd, n * facts.block)
 
     def growth(self, facts: CellInfo, decades: float = 1.0, level: float = 0.95) -> Interval:
-        """Mean growth of the regret per unit of ln t in the last decades of rounds, over replications or blocks."""
+        """Estimate the mean slope of regret against ln t in the last decades of rounds, over replications or blocks."""
         if decades != 1.0 or facts.regret_unknown or facts.shares_noise:
             return self.margins(facts, "regret").apply(partial(fit_slopes, facts, decades)).estimate_mean(level)
         outline = self._outline(facts, "regret")
@@ -282,6 +286,7 @@ class Records:
                 f"the median has no interval on {facts.environment}, where all replications replay one log: choose "
                 "band t or quantiles"
             )
+
         values = Margins(self.singles(facts, column)[1]) if kind == "quantiles" else self.margins(facts, column)
         played = len(values)
         if self.replays_log(facts, column):  # its rows are pseudo-values, not replications
@@ -289,10 +294,10 @@ class Records:
         return replace(band_of(facts.checkpoints, values, kind, level), replications=facts.block * played)
 
     def ratio(self, facts: CellInfo) -> Curve | None:
-        """Mean regret over the lower bound, from round 10 on; None where the bound is unknown or 0.
+        """Return mean regret over the lower bound, from round 10 on; None where the bound is unknown or 0.
 
-        Earlier, ln t is so small that the ratio says nothing. The interval is that of the regret, in the same unit; of
-        several instances, that of `ratios`.
+        Before round 10, ln t is too small for a meaningful ratio. The interval is the regret's interval divided by the
+        bound. For several instances, the interval comes from `ratios`.
         """
         curve = self.curve(facts, "regret")
         late = curve.t >= min(10, facts.horizon)
@@ -300,6 +305,7 @@ class Records:
         bound = np.zeros(1) if facts.bound is None else facts.bound.at(t)
         if not (bound > 0).all():
             return None
+
         if facts.bound_varies and curve.replications:
             ratios = self.ratio_margins(facts, lambda values: values[:, late])
             interval = ratios.estimate_mean()
@@ -314,14 +320,16 @@ class Records:
         if facts.bound is None:
             return np.full((numbers.size, t.size), np.nan)
         if facts.instances:
-            own = [facts.instances[number].bound for number in numbers.tolist()]
-            return np.array([bound.at(t) for bound in own if bound is not None]).reshape(numbers.size, t.size)
+            instance_bounds = [facts.instances[number].bound for number in numbers.tolist()]
+            return np.array([bound.at(t) for bound in instance_bounds if bound is not None]).reshape(
+                numbers.size, t.size
+            )
         if facts.own_bounds:
             return np.outer(self.own_constants(facts, numbers), np.log(t))
         return np.tile(facts.bound.at(t), (numbers.size, 1))
 
     def own_constants(self, facts: CellInfo, numbers: IntArray) -> FloatArray:
-        """Return the constants of the bounds of some replications that have drawn their instances, (R,); else NaN."""
+        """Return the bound's constant for replications that drew their own instance, (R,); NaN if not logged."""
         logged, values = self.evidence(facts, BOUND_COLUMN, facts.horizon)  # in a run in progress, there may be more
         in_numbers, in_logged = shared(numbers, logged)
         constants = np.full(numbers.size, np.nan)
@@ -331,8 +339,8 @@ class Records:
     def ratios(self, facts: CellInfo, at: int | None = None) -> FloatArray:
         """Return a value for each unit whose mean is mean regret over the mean bound: (R, C), or (R,) at one round.
 
-        Where instances differ, the mean bound is an estimate, too, and hard instances have more of both: the spread of
-        these values allows for that.
+        If instances differ, the mean bound is also an estimate, and is correlated with the regret. The spread of the
+        returned values accounts for both effects.
         """
         return self.ratio_margins(facts, at=at).values
 
@@ -358,6 +366,7 @@ class Records:
         """
         if facts.instances:
             raise NotLogged("the arms of different instances have no common mean: choose one with --environment")
+
         j = facts.position(at)
         try:
             plays = [values[:, j] for _, values in self._reader.arrays(facts, "pulls")]
@@ -385,10 +394,10 @@ class Records:
             raise NotLogged(f"{error}; derived metrics: {derived}") from None
 
     def _only_others_log(self, facts: CellInfo, column: str) -> bool:
-        """Whether a cell lacks a column because of its agent: what every agent logs is missing for another reason."""
+        """Return whether a cell lacks an agent-specific column that another cell has."""
         if column in ("regret", "reward") or self.logs(facts, column):
             return False
-        for other in unfolded(self.cells):
+        for other in expand_instances(self.cells):
             with suppress(NotLogged):
                 if next(self._reader.tables(other, [column.partition("[")[0]]), None) is not None:
                     return True
@@ -400,7 +409,7 @@ class Records:
 
 
 def with_mean_bounds(cells: Sequence[CellInfo], reader: Reader) -> list[CellInfo]:
-    """Give each cell whose replications have bounds of their own the mean of these, if it is finite."""
+    """Set a cell's bound to the mean of its per-replication bounds, if such bounds are logged and finite."""
     log = Records(cells, reader)
     bounded = []
     for facts in cells:
@@ -434,6 +443,7 @@ def band_of(t: IntArray, values: FloatArray | Margins, kind: BandKind = "t", lev
     check_level(level)
     margins = values if isinstance(values, Margins) else Margins(values)
     values = margins.values
+
     if kind == "quantiles":
         low, middle, high = quantiles(values, ((1 - level) / 2, 0.5, (1 + level) / 2))
     elif kind == "median":

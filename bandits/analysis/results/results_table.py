@@ -13,8 +13,8 @@ from ...text.html import html, joined
 from ...text.labels import round_labels, tell_apart
 from ...text.markdown import markdown_table, markdown_text
 from ...text.tables import TextTable
-from .cells import CellInfo, by_environment, name_clock, name_kind, name_quantities, units_of
-from .families import Rows, arranged
+from .cells import CellInfo, by_environment, name_clock, name_kind, name_quantities, name_units
+from .families import Rows, arrange_sweep
 from .grouping import grouped
 from .summaries import estimate_column
 from .tables import explain_missing_intervals
@@ -23,7 +23,7 @@ from .views import LogView
 if TYPE_CHECKING:
     import pandas as pd
 
-SIGNIFICANT_DIGITS = 4  # of a mean at most, however narrow its interval
+SIGNIFICANT_DIGITS = 4  # upper limit for a mean, however narrow the interval
 
 
 @dataclass(frozen=True)
@@ -32,7 +32,7 @@ class Result:
 
     Attributes:
         mean, half_width: The mean and the half-width of its confidence interval; NaN where unknown.
-        best: Whether it is the best of its environment, or not separated from that.
+        best: Whether the entry is the best on its environment, or not significantly worse than the best.
     """
 
     mean: float = math.nan
@@ -83,25 +83,27 @@ class ResultsTable:
             math: Text between dollar signs in labels is mathematics.
         """
 
-        def label(text: str) -> latex.Entry:
+        def make_entry(text: str) -> latex.Entry:
             return latex.Entry.of(text, math=math)
 
-        def lines(head: Sequence[latex.Entry], groups: Sequence[latex.Group]) -> int:
-            return len(latex.layout_of(head, groups).blocks) * (2 + sum(len(group.rows) for group in groups))
+        def count_lines(head: Sequence[latex.Entry], groups: Sequence[latex.Group]) -> int:
+            return len(latex.choose_layout(head, groups).blocks) * (2 + sum(len(group.rows) for group in groups))
 
         decimals = self._decimals
-        entries = {key: list(map(_latex_entry, row, decimals)) for key, row in self.rows.items()}
-        head = [label(self.kinds[1]), *map(label, self._heads)]
+        entries = {key: list(map(_make_latex_entry, row, decimals)) for key, row in self.rows.items()}
+        head = [make_entry(self.kinds[1]), *map(make_entry, self._heads)]
         groups = [
-            latex.Group(label(title), [[label(key[1]), *entries[key]] for key in keys])
+            latex.Group(make_entry(title), [[make_entry(key[1]), *entries[key]] for key in keys])
             for title, keys in grouped(entries, lambda key: key[0]).items()
         ]
-        if not self._grouped and len(latex.layout_of(head, groups).blocks) > 1:
+
+        if not self._grouped and len(latex.choose_layout(head, groups).blocks) > 1:
             turned_head, *turned = zip(head, *groups[0].rows, strict=True)
-            turned_head = (label(""), *turned_head[1:])
-            turned_groups = [latex.Group(label(""), turned)]
-            if lines(turned_head, turned_groups) <= lines(head, groups):
+            turned_head = (make_entry(""), *turned_head[1:])
+            turned_groups = [latex.Group(make_entry(""), turned)]
+            if count_lines(turned_head, turned_groups) <= count_lines(head, groups):
                 head, groups = list(turned_head), turned_groups
+
         comment = f"% {latex.latex_text(self.caption)}\n"
         return latex.NEEDS_BOOKTABS + comment + latex.fitted_tabular(head, groups)
 
@@ -133,15 +135,15 @@ class ResultsTable:
     @property
     def _decimals(self) -> list[int]:
         """Decimals of each column: as many as its most precise entry needs."""
-        return [max(map(_decimals_of, column)) for column in zip(*self.rows.values(), strict=True)]
+        return [max(map(_count_decimals, column)) for column in zip(*self.rows.values(), strict=True)]
 
     def _as_text(self, bold: Callable[[str], str], escaped: Callable[[str], str]) -> tuple[list[str], list[list[str]]]:
-        """The heads and the rows, with the best entries in bold, and the labels escaped."""
+        """Return the heads and the rows, with the best entries in bold, and the labels escaped."""
         skipped = 0 if self._grouped else 1
         decimals = self._decimals
         body = []
         for key, row in self.rows.items():
-            texts = [" ± ".join(_numbers(*pair)) or "-" for pair in zip(row, decimals, strict=True)]
+            texts = [" ± ".join(_format_result(*pair)) or "-" for pair in zip(row, decimals, strict=True)]
             entries = [bold(text) if result.best else text for text, result in zip(texts, row, strict=True)]
             body.append([*map(escaped, key[skipped:]), *entries])
         return [escaped(text) for text in (*self.kinds, *self._heads)[skipped:]], body
@@ -158,11 +160,11 @@ def table(
 ) -> ResultsTable:
     """Return the table for a paper: agents by environments or by a swept parameter, with mean ± interval.
 
-    Bold are the best agent of each environment, and those that `compare` does not separate from it at alpha = 1 -
-    level. Nothing is bold for a column of which it is unknown whether more is better.
+    Bold type marks the best agent of each environment, and the agents that are not significantly worse by `compare` at
+    alpha = 1 - level. Nothing is bold if the column's direction is unknown.
 
     Args:
-        log: What was logged.
+        log: The log of the run.
         against: A swept parameter whose values are the columns, such as ``environment.gap`` or ``agent.c``; by default
             the columns are the environments. An agent without the parameter has the same entry in every column.
         at: Round; by default the horizon. It must be a checkpoint.
@@ -189,27 +191,27 @@ def table(
     estimates = {facts.cell: estimate_column(log, facts, column, facts.checkpoint(at), level) for facts in log.cells}
     sizes = {facts.cell: facts.block * len(estimates[facts.cell][0]) for facts in log.cells}
     means = {cell: float(interval.mean) for cell, (_, interval) in estimates.items()}
-    best = _best_cells(log, means, column, at, 1 - level)
+    best = _find_best_cells(log, means, column, at, 1 - level)
 
     heads: list[Any]
     if against is None:
-        heads, rows, settings = _by_environment(log.cells)
+        heads, rows, settings = _arrange_by_environment(log.cells)
     else:
-        heads, rows, settings = _by_parameter(log.cells, against)
+        heads, rows, settings = _arrange_by_parameter(log.cells, against)
 
-    def result(facts: CellInfo | None) -> Result:
+    def make_result(facts: CellInfo | None) -> Result:
         if facts is None:
             return Result()
         interval = estimates[facts.cell][1]
         return Result(means[facts.cell], float(interval.high - interval.low) / 2, facts.cell in best)
 
-    results = {key: [result(row.get(head)) for head in heads] for key, row in rows.items()}
+    results = {key: [make_result(row.get(head)) for head in heads] for key, row in rows.items()}
     shown = [facts for row in rows.values() for facts in row.values() if sizes[facts.cell]]
     if not shown:
         raise NotLogged(log.why_empty())
 
     kinds = name_kind(log.cells, "environment"), name_kind(log.cells, "agent")
-    caption = _write_caption(shown, sizes, list(map(result, shown)), column, at, level)
+    caption = _write_caption(shown, sizes, list(map(make_result, shown)), column, at, level)
     columns = round_labels(str(head).removesuffix(".0") if isinstance(head, float) else str(head) for head in heads)
     heading = kinds[0] if against is None else label or against.rpartition(".")[2]
     return ResultsTable(list(columns.values()), results, heading, " ".join(caption + settings), kinds)
@@ -225,14 +227,15 @@ def _write_caption(
 ) -> list[str]:
     """Return the sentences that say what the numbers and the bold type mean."""
     rounds = [facts.checkpoint(at) for facts in shown]
-    when = f"{name_clock(shown, at)} {_span(rounds)}"
+    when = f"{name_clock(shown, at)} {_format_range(rounds)}"
     if len(set(rounds)) > 1 and shown[0].is_trial:
         when = "the last step"
     mean = f"Mean {name_quantities(shown, column)} at {when}"
-    size = _span([sizes[facts.cell] for facts in shown])
-    over = units_of(shown, 1) if size == "1" else f"{size} {units_of(shown)}"
+    size = _format_range([sizes[facts.cell] for facts in shown])
+    over = name_units(shown, 1) if size == "1" else f"{size} {name_units(shown)}"
     caption = [
-        f"{mean}, ± the half-width of its {100 * level:g} % confidence interval over {over}{_name_shared(shown)}."
+        f"{mean}, ± the half-width of its {100 * level:g} % confidence interval over {over}"
+        f"{_describe_crossed_samples(shown)}."
     ]
     if all(math.isnan(entry.half_width) for entry in results):
         caption = [f"{mean} over {over}."]
@@ -241,7 +244,7 @@ def _write_caption(
     if shown[0].is_trial and any(math.isnan(entry.mean) for entry in results):
         caption.append("A dash: no result, or NaN in a replication.")
     if any(entry.best for entry in results):
-        paired = all(len({facts.noise for facts in own}) == 1 for own in by_environment(shown).values())
+        paired = all(len({facts.noise for facts in group}) == 1 for group in by_environment(shown).values())
         caption.append(
             f"Bold: the best on each {name_kind(shown, 'environment')}, and those not separated from it "
             f"({'paired ' * paired}t tests, Holm's correction, alpha = {1 - level:.3g})."
@@ -249,16 +252,16 @@ def _write_caption(
     return caption
 
 
-def _name_shared(cells: Sequence[CellInfo]) -> str:
-    """The end of a sentence on the second sample of crossed intervals; empty if there is none."""
+def _describe_crossed_samples(cells: Sequence[CellInfo]) -> str:
+    """Return the caption's clause on the second sample of crossed intervals, or "" if no interval is crossed."""
     crossed = [facts for facts in cells if facts.shares_noise]
     if any(facts.is_trial for facts in crossed):
         return ", with items and networks as the samples"
     return " and the replications that they share" if crossed else ""
 
 
-def _by_environment(cells: Sequence[CellInfo]) -> tuple[list[str], Rows, list[str]]:
-    """A column for each environment, named by what tells it apart; and lines on what they share."""
+def _arrange_by_environment(cells: Sequence[CellInfo]) -> tuple[list[str], Rows, list[str]]:
+    """Arrange cells with a column per environment. Return short headings, rows, and notes on shared parameters."""
     environments = list(by_environment(cells))
     heads, shared = tell_apart(environments)
     head_of = dict(zip(environments, heads, strict=True))
@@ -268,9 +271,9 @@ def _by_environment(cells: Sequence[CellInfo]) -> tuple[list[str], Rows, list[st
     return heads, rows, shared
 
 
-def _by_parameter(cells: Sequence[CellInfo], against: str) -> tuple[list[Any], Rows, list[str]]:
-    """A column for each value of a parameter; and lines on the environments."""
-    values, rows = arranged(cells, against)
+def _arrange_by_parameter(cells: Sequence[CellInfo], against: str) -> tuple[list[Any], Rows, list[str]]:
+    """Arrange cells with a column per parameter value. Return the values, rows, and notes on the environments."""
+    values, rows = arrange_sweep(cells, against)
     groups = list(dict.fromkeys(group for group, _ in rows))
     shown = {facts.environment for row in rows.values() for facts in row.values()}
     titles, lines = tell_apart(groups)
@@ -283,33 +286,34 @@ def _by_parameter(cells: Sequence[CellInfo], against: str) -> tuple[list[Any], R
     return values, rows, lines
 
 
-def _best_cells(log: LogView, means: Mapping[str, float], column: str, at: int | None, alpha: float) -> set[str]:
-    """Keys of the best cell of each environment, and of those that are not separated from it."""
+def _find_best_cells(log: LogView, means: Mapping[str, float], column: str, at: int | None, alpha: float) -> set[str]:
+    """Return the keys of each environment's best cell and of the cells that are not significantly worse."""
     signs = {facts.cell: sign for facts in log.cells if (sign := facts.find_cost_sign(column))}
     pairs = log._compare_with_best(at, column, alpha) if signs else []
     environments = by_environment(log.cells)
     best = set()
-    for environment, own in grouped(pairs, lambda pair: pair.environment).items():
-        compared = {agent for pair in own for agent in (pair.agent, pair.other)}
+    for environment, group in grouped(pairs, lambda pair: pair.environment).items():
+        compared = {agent for pair in group for agent in (pair.agent, pair.other)}
         cells = [f for f in environments[environment] if f.agent in compared and math.isfinite(means[f.cell])]
         if not cells or cells[0].cell not in signs:
             continue
+
         leader = min(cells, key=lambda facts: signs[facts.cell] * means[facts.cell]).agent
-        tested = [pair for pair in own if leader in (pair.agent, pair.other) and not math.isnan(pair.p)]
+        tested = [pair for pair in group if leader in (pair.agent, pair.other) and not math.isnan(pair.p)]
         beaten = {pair.other for pair in tested if pair.separated}
         unbeaten = {agent for pair in tested for agent in (pair.agent, pair.other)} - beaten
         best |= {facts.cell for facts in cells if facts.agent in unbeaten}
     return best
 
 
-def _span(numbers: Sequence[int]) -> str:
-    """One number, or the range of several: "200", "180 to 200"."""
+def _format_range(numbers: Sequence[int]) -> str:
+    """Format one number, or the range of several: "200", "180 to 200"."""
     low, high = min(numbers, default=0), max(numbers, default=0)
     return f"{low:,}" if low == high else f"{low:,} to {high:,}"
 
 
-def _decimals_of(result: Result) -> int:
-    """Decimals that show two digits of the half-width."""
+def _count_decimals(result: Result) -> int:
+    """Return the number of decimals that shows two digits of the half-width."""
     if not math.isfinite(result.mean) or result.mean == 0:
         return 0
     decimals = SIGNIFICANT_DIGITS - 1 - math.floor(math.log10(abs(result.mean)))
@@ -320,16 +324,16 @@ def _decimals_of(result: Result) -> int:
     return max(0, decimals)
 
 
-def _numbers(result: Result, decimals: int) -> list[str]:
-    """The mean and the half-width as text, as far as they are known; a mean without any spread stands alone."""
+def _format_result(result: Result, decimals: int) -> list[str]:
+    """Format the mean and the half-width. Omit unknown values, and a half-width of 0."""
     if math.isnan(result.mean):
         return []
     values = [result.mean, result.half_width] if result.half_width > 0 else [result.mean]
     return [f"{value:z,.{decimals}f}" for value in values]
 
 
-def _latex_entry(result: Result, decimals: int) -> latex.Entry:
-    numbers = _numbers(result, decimals)
+def _make_latex_entry(result: Result, decimals: int) -> latex.Entry:
+    numbers = _format_result(result, decimals)
     if not numbers:
         return latex.Entry.of("\u2013")
     width = latex.text_width(" ± ".join(numbers).replace("-", "+")) - 0.38 * (len(numbers) - 1)  # thin spaces

@@ -1,7 +1,7 @@
 """Several runs read as one log: they may differ in agents, environments, replications and seed.
 
 Cells with the same key are one cell, and so are cells that differ in nothing but the seed: their replications are
-independent draws of the same thing. Whatever else would have the same label gets one that tells it apart.
+independent draws of the same thing. Other cells with equal labels get a distinguishing suffix.
 `bandits merge` writes the same cells into one folder.
 """
 
@@ -24,23 +24,26 @@ from .versions import infer_versions
 
 
 def as_one_run(cells: Iterable[CellInfo], runs: Mapping[str, Mapping[str, Any]] | None = None) -> list[CellInfo]:
-    """Cells of several runs, each once, with labels that tell them apart.
+    """Combine the cells of several runs without duplicates, and give the cells distinct labels.
 
     Args:
         cells: Cells of all runs.
-        runs: What run.json holds, by run folder; without it, seeds are not pooled.
+        runs: The contents of run.json, by run folder. If omitted, seeds are not pooled.
     """
-    setups = {run: _setup(facts) for run, facts in (runs or {}).items() if facts.get("role") != "replaced"}
+    setups = {run: _make_setup_key(facts) for run, facts in (runs or {}).items() if facts.get("role") != "replaced"}
 
     def setup(facts: CellInfo) -> str:
-        """Replays of a log stay apart: each seed has its own halves of the log, and more replays are no more data."""
+        """Return a key that is equal for cells whose seeds may be pooled.
+
+        Replays of a click log are never pooled: each seed has its own halves, and more replays add no data.
+        """
         if facts.regret_unknown:
             return facts.cell
         return setups.get(facts.run, facts.run)
 
-    labelled = _with_environment_labels(joined(infer_versions(list(cells), runs or {}), setup))
-    alike = grouped(labelled, lambda facts: (facts.environment, facts.agent))
-    return [_with_agent_label(facts, alike[facts.environment, facts.agent]) for facts in labelled]
+    labelled = _label_environments(joined(infer_versions(list(cells), runs or {}), setup))
+    namesakes = grouped(labelled, lambda facts: (facts.environment, facts.agent))
+    return [_label_agent(facts, namesakes[facts.environment, facts.agent]) for facts in labelled]
 
 
 def joined(cells: Iterable[CellInfo], setup: Callable[[CellInfo], str] = lambda facts: "") -> list[CellInfo]:
@@ -48,23 +51,23 @@ def joined(cells: Iterable[CellInfo], setup: Callable[[CellInfo], str] = lambda 
 
     Args:
         cells: Cells of all runs.
-        setup: Tells cells apart whose seeds must not be pooled.
+        setup: Returns a key for a cell. Only cells with equal keys are pooled.
 
     Raises:
         RunFolderError: Two versions of a parent class have played one cell.
     """
-    once: dict[str, CellInfo] = {}
+    unique: dict[str, CellInfo] = {}
     for facts in cells:
-        first = once.setdefault(facts.cell, facts)
+        first = unique.setdefault(facts.cell, facts)
         _check_parents(first, facts)
-        once[facts.cell] = replace(first, replications=max(first.replications, facts.replications))
-    environments = grouped(once.values(), lambda facts: facts.environment_identity).values()
-    pooled = {facts.cell: facts for group in environments for facts in _over_seeds(group, setup)}
-    return [pooled[key] for key in once if key in pooled]
+        unique[facts.cell] = replace(first, replications=max(first.replications, facts.replications))
+    environments = grouped(unique.values(), lambda facts: facts.environment_identity).values()
+    pooled = {facts.cell: facts for group in environments for facts in _pool_seeds(group, setup)}
+    return [pooled[key] for key in unique if key in pooled]
 
 
 def _check_parents(first: CellInfo, second: CellInfo) -> None:
-    """Refuse two parts of a cell that different rules have played: old keys of subclasses lack the parent's version."""
+    """Reject two parts of a cell played by different versions of a parent class, which old keys do not record."""
     for kind in ("agent", "environment"):
         for name, version in first.versions_of(kind).items():
             other = second.versions_of(kind).get(name, version)
@@ -76,11 +79,11 @@ def _check_parents(first: CellInfo, second: CellInfo) -> None:
 
 
 def facts_together(runs: Sequence[Mapping[str, Any]], *, finished: bool) -> dict[str, Any]:
-    """Return the contents of run.json for runs that are read as one: those of the first, with the failures of all.
+    """Combine the run.json of several runs: the entries of the first run, with the failures of all runs.
 
     Args:
-        runs: What each run.json holds.
-        finished: Whether they have all replications between them.
+        runs: The contents of each run.json.
+        finished: Whether the runs together have all replications.
     """
     seeds = dict.fromkeys(str(facts["experiment"]["seed"]) for facts in runs)
     return dict(runs[0]) | {
@@ -93,31 +96,32 @@ def facts_together(runs: Sequence[Mapping[str, Any]], *, finished: bool) -> dict
 
 
 def union(lists: Iterable[Sequence[Any]]) -> list[Any]:
-    """The items of lists of plain data, each once, in their order."""
+    """Concatenate lists of plain data, keeping the first occurrence of each item."""
     return list({repr(item): item for items in lists for item in items}.values())
 
 
 def release_of(run: Mapping[str, Any]) -> str | None:
-    """The earliest release with the numbers of the one that began a run."""
+    """Return the earliest release that gives the same numbers as the release that began a run."""
     return _first_with_its_numbers(run["versions"].get("bandits"))
 
 
 def plugin_hashes(run: Mapping[str, Any]) -> set[str]:
-    """Hashes of the plug-ins that a run began with, and of what they import."""
+    """Return the hashes of the plug-ins that a run began with, and of what they import."""
     return {str(file.get("sha256")) for plugin in run["plugins"] for file in (plugin, *plugin.get("imports", ()))}
 
 
-def _setup(run: Mapping[str, Any]) -> str:
+def _make_setup_key(run: Mapping[str, Any]) -> str:
     """Return the settings outside cells.parquet that define a cell: options of the run, and the code that played."""
     experiment = run["experiment"]
     options = sorted(experiment.get("extras", ())), bool(experiment.get("shuffle_arms"))
     return json.dumps([options, release_of(run), sorted(plugin_hashes(run))])
 
 
-def _over_seeds(cells: Sequence[CellInfo], setup: Callable[[CellInfo], str]) -> list[CellInfo]:
+def _pool_seeds(cells: Sequence[CellInfo], setup: Callable[[CellInfo], str]) -> list[CellInfo]:
     """Pool the cells of one environment that differ only in their seed.
 
-    Replications are numbered on from seed to seed, in all cells alike, so equal numbers still mean equal noise.
+    Replications are numbered consecutively across seeds, with the same offsets in all cells. Equal replication numbers
+    therefore still mean common random numbers.
     """
 
     def identity(facts: CellInfo) -> Any:
@@ -125,17 +129,18 @@ def _over_seeds(cells: Sequence[CellInfo], setup: Callable[[CellInfo], str]) -> 
         return agent, facts.checkpoints.tobytes(), facts.block, facts.streams, setup(facts)
 
     groups = [{facts.seed: facts for facts in group} for group in grouped(cells, identity).values()]
-    merged = any("+" in facts.seed for facts in cells)  # it may hold the seed of another run
+    merged = any("+" in facts.seed for facts in cells)  # a merged cell may hold the seed of another run
     if merged or len(groups) == len(cells) or sum(map(len, groups)) < len(cells):
         return list(cells)
+
     by_seed = grouped(sorted(cells, key=lambda facts: int(facts.seed)), lambda facts: facts.seed)
     sizes = [max(facts.replications for facts in group) for group in by_seed.values()]
     offsets = dict(zip(by_seed, accumulate(sizes, initial=0), strict=False))
     shared = next((seed for seed in by_seed if all(seed in group for group in groups)), "")
-    return [_pooled(group, offsets, shared) for group in groups]
+    return [_pool_cells(group, offsets, shared) for group in groups]
 
 
-def _pooled(by_seed: Mapping[str, CellInfo], offsets: Mapping[str, int], shared_seed: str) -> CellInfo:
+def _pool_cells(by_seed: Mapping[str, CellInfo], offsets: Mapping[str, int], shared_seed: str) -> CellInfo:
     """Pool cells that differ only in their seed. The result has a bound if all seeds have the same."""
     first, *others = cells = list(by_seed.values())
     sources = tuple(Source(by_seed[seed].cell, seed, offset) for seed, offset in offsets.items() if seed in by_seed)
@@ -144,6 +149,7 @@ def _pooled(by_seed: Mapping[str, CellInfo], offsets: Mapping[str, int], shared_
         first = replace(first, bound=None, more_bounds=(), fewest_samples=None)
     if any(facts.upper_bound != first.upper_bound for facts in others):
         first = replace(first, upper_bound=None)
+
     return replace(
         first,
         seed="+".join(source.seed for source in sources),
@@ -154,7 +160,7 @@ def _pooled(by_seed: Mapping[str, CellInfo], offsets: Mapping[str, int], shared_
     )
 
 
-def _with_environment_labels(cells: Sequence[CellInfo]) -> list[CellInfo]:
+def _label_environments(cells: Sequence[CellInfo]) -> list[CellInfo]:
     """Give equal environments the first run's label, and append the run's name where different ones share a label."""
     firsts = {key: group[0] for key, group in grouped(cells, lambda facts: facts.environment_identity).items()}
     uses = Counter(facts.environment for facts in firsts.values())
@@ -162,24 +168,24 @@ def _with_environment_labels(cells: Sequence[CellInfo]) -> list[CellInfo]:
     for key, facts in firsts.items():
         labels[key] = facts.environment
         if uses[facts.environment] > 1:
-            labels[key] += f" ({_run_name(facts)})"
+            labels[key] += f" ({_get_run_name(facts)})"
     return [replace(facts, environment=labels[facts.environment_identity]) for facts in cells]
 
 
-def _with_agent_label(facts: CellInfo, alike: Sequence[CellInfo]) -> CellInfo:
-    """Cells with one label on one environment say how they differ: in horizon, seed or run."""
-    if len(alike) == 1:
+def _label_agent(facts: CellInfo, namesakes: Sequence[CellInfo]) -> CellInfo:
+    """Append the horizon, seed or run to an agent's label, if several cells on one environment share the label."""
+    if len(namesakes) == 1:
         return facts
     tags: list[Callable[[CellInfo], str]] = [
         lambda f: f"T = {f.horizon:,}",
         lambda f: f"seed {f.seed}",
-        _run_name,
+        _get_run_name,
         lambda f: f.run,
         lambda f: f.cell,
     ]
-    tag = next(tag for tag in tags if len(set(map(tag, alike))) == len(alike))
+    tag = next(tag for tag in tags if len(set(map(tag, namesakes))) == len(namesakes))
     return replace(facts, agent=f"{facts.agent} ({tag(facts)})")
 
 
-def _run_name(facts: CellInfo) -> str:
+def _get_run_name(facts: CellInfo) -> str:
     return facts.run.rstrip("/").rpartition("/")[2]

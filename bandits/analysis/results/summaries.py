@@ -32,12 +32,12 @@ NAN = float("nan")
 SENT = ("messages", "bits")  # log columns that count only what goes through the network
 
 
-def _named(facts: CellInfo) -> dict[str, Any]:
+def _get_label_columns(facts: CellInfo) -> dict[str, Any]:
     return {"cell": facts.cell, "environment": facts.environment, "agent": facts.agent}
 
 
 def frame(rows: Sequence[dict[str, Any]], columns: str | Sequence[str]) -> pd.DataFrame:
-    """Rows as a table that has its columns even where there is no row; a string has names without spaces."""
+    """Build a data frame that has these columns even without rows. A string lists names separated by spaces."""
     import pandas as pd
 
     if isinstance(columns, str):
@@ -45,8 +45,8 @@ def frame(rows: Sequence[dict[str, Any]], columns: str | Sequence[str]) -> pd.Da
     return pd.DataFrame(list(rows), columns=list(columns))
 
 
-def _over_bound(interval: Interval, bound: float, name: str = "ratio") -> dict[str, float]:
-    """Mean and interval in units of a number that is known exactly, such as the bound; NaN where there is none."""
+def _normalise_interval(interval: Interval, bound: float, name: str = "ratio") -> dict[str, float]:
+    """Divide a mean and its interval by an exact number, such as the bound; NaN unless the number is positive."""
     unit = bound if bound > 0 else NAN
     ends = {name: interval.mean, f"{name}_low": interval.low, f"{name}_high": interval.high}
     return {key: float(value) / unit for key, value in ends.items()}
@@ -58,7 +58,7 @@ def summary(
     """Return mean regret with its interval, the median, the bound, and regret divided by the bound: one row per cell.
 
     Args:
-        log: What was logged.
+        log: The log of the run.
         at: Round to summarise; by default the horizon. It must be a checkpoint.
         level: Confidence level of the interval for the mean.
         method: "t", "normal" or "bootstrap"; see `bandits.analysis.statistics.intervals.mean_interval`.
@@ -71,14 +71,14 @@ def summary(
         is unknown, or if the agent stops early. ``ratio_low`` and ``ratio_high`` are the interval for regret, divided
         by the bound. Over several instances, ``bound`` is their mean, and the ratio of the two means has the interval
         of the delta method. After `Log.over`, the column ``unit`` says where ``replications`` counts instances.
-        If cells failed, the column ``failure`` gives
-        the reason. For another log column, its name replaces ``regret``, and there is no bound. If an agent shares
-        rewards outside the network, its number of messages is NaN, and so is a column that other agents log alone.
-        Without ``column``, an environment's own metric, such as ``error``, is added with ``error_low`` and
-        ``error_high``. Where the expected regret of uniform play is known, as in `classification`, `scored` and
-        `wheel`, ``share_of_uniform``, ``share_of_uniform_low`` and ``share_of_uniform_high`` are regret and its
-        interval divided by that: the normalised regret, 1 for uniform play. In `collaborative`, ``worst_regret``,
-        ``worst_regret_low`` and ``worst_regret_high`` are the mean regret of the worst learner, and its interval.
+        If cells failed, the column ``failure`` gives the reason. For another log column, its name replaces ``regret``,
+        and there is no bound. If an agent shares rewards outside the network, its number of messages is NaN, and so is
+        a column that other agents log alone. Without ``column``, an environment's own metric, such as ``error``, is
+        added with ``error_low`` and ``error_high``. Where the expected regret of uniform play is known, as in
+        `classification`, `scored` and `wheel`, ``share_of_uniform``, ``share_of_uniform_low`` and
+        ``share_of_uniform_high`` are regret and its interval divided by that: the normalised regret, 1 for uniform
+        play. In `collaborative`, ``worst_regret``, ``worst_regret_low`` and ``worst_regret_high`` are the mean regret
+        of the worst learner, and its interval.
 
     Raises:
         NotLogged: No agent logged the column.
@@ -93,7 +93,7 @@ def summary(
 def summary_rows(
     log: Records, at: int | None = None, level: float = 0.95, method: Method = "t", *, column: str | None
 ) -> list[dict[str, Any]]:
-    """The rows of `summary`, without pandas."""
+    """Return the rows of `summary`, without pandas."""
     rows = []
     failures = log.failures
     metrics = []
@@ -103,35 +103,38 @@ def summary_rows(
     normalised = column == "regret" and any(facts.uniform_regret for facts in log.cells)
     has_learners = column == "regret" and any(facts.assignment for facts in log.cells)
     averaged = any(facts.instances for facts in log.cells)
+
     for facts in log.cells:
         t = facts.checkpoint(at)
         values, interval = estimate_column(log, facts, column, t, level, method)
-        known = facts.bound if column == "regret" else None
-        bound = NAN if known is None else facts.bound_at(t)
-        row = _named(facts) | {
+        lower_bound = facts.bound if column == "regret" else None
+        bound = NAN if lower_bound is None else facts.bound_at(t)
+        row = _get_label_columns(facts) | {
             "t": t,
             "replications": facts.block * len(values),
             column: float(interval.mean),
             "low": float(interval.low),
             "high": float(interval.high),
-            "sd": _sd(log, facts, column, t, values),
+            "sd": _compute_sd(log, facts, column, t, values),
             "median": float(np.median(values)) if len(values) else NAN,
         }
+
         for metric in metrics:
             if metric == column:
                 continue
             row |= dict.fromkeys((metric, f"{metric}_low", f"{metric}_high"), NAN)
             if metric == facts.metric:
-                row |= _over_bound(estimate_column(log, facts, metric, t, level, method)[1], 1.0, metric)
+                row |= _normalise_interval(estimate_column(log, facts, metric, t, level, method)[1], 1.0, metric)
         if has_learners:
-            row |= _worst_learner(log, facts, t, level, method, len(values))
+            row |= _summarise_worst_learner(log, facts, t, level, method, len(values))
         if normalised:
-            row |= _over_bound(interval, t * (facts.uniform_regret or NAN), "share_of_uniform")
+            row |= _normalise_interval(interval, t * (facts.uniform_regret or NAN), "share_of_uniform")
+
         row["bound"] = bound
-        row["bound_name"] = None if known is None else known.name
-        row |= _over_bound(interval, bound)
-        if known is not None and facts.bound_varies:
-            row |= _over_bound(log.ratio_margins(facts, at=t).estimate_mean(level, method), 1.0)
+        row["bound_name"] = None if lower_bound is None else lower_bound.name
+        row |= _normalise_interval(interval, bound)
+        if lower_bound is not None and facts.bound_varies:
+            row |= _normalise_interval(log.ratio_margins(facts, at=t).estimate_mean(level, method), 1.0)
         row["run_steps_per_s"] = facts.horizon / facts.seconds
         if averaged:
             row["unit"] = facts.unit
@@ -141,21 +144,23 @@ def summary_rows(
     return rows
 
 
-def _worst_learner(log: Records, facts: CellInfo, t: int, level: float, method: Method, rows: int) -> dict[str, float]:
-    """Mean and interval of the largest regret of any learner; NaN unless all ``rows`` of replications have it."""
+def _summarise_worst_learner(
+    log: Records, facts: CellInfo, t: int, level: float, method: Method, rows: int
+) -> dict[str, float]:
+    """Return the mean and interval of the worst learner's regret; NaN unless all ``rows`` replications logged it."""
     if rows and log.logs(facts, "worst_regret"):
         values, interval = estimate_column(log, facts, "worst_regret", t, level, method)
         if len(values) == rows:  # replications of an earlier release lack it
-            return _over_bound(interval, 1.0, "worst_regret")
+            return _normalise_interval(interval, 1.0, "worst_regret")
     return dict.fromkeys(("worst_regret", "worst_regret_low", "worst_regret_high"), NAN)
 
 
 def estimate_column(
     log: Records, facts: CellInfo, column: str, t: int, level: float, method: Method = "t"
 ) -> tuple[FloatArray, Interval]:
-    """Values of a column at a round, and their mean with its interval; NaN where an agent's values mean nothing."""
+    """Return a column's values at round t, and the mean with its interval; NaN if the column does not apply."""
     values = log.values(facts, column, t)[1]
-    if not (len(values) or log.logs(facts, column)):  # others do
+    if not (len(values) or log.logs(facts, column)):  # only other cells log the column
         values = np.full(len(log.values(facts, "reward", t)[0]), NAN)
     elif column in SENT and why_uncounted(facts, values) is not None:
         values = np.full_like(values, NAN)
@@ -164,8 +169,8 @@ def estimate_column(
     return values, mean_interval(values, level, method)
 
 
-def _sd(log: Records, facts: CellInfo, column: str, t: int, values: FloatArray) -> float:
-    """Standard deviation of single replications at one round."""
+def _compute_sd(log: Records, facts: CellInfo, column: str, t: int, values: FloatArray) -> float:
+    """Return the standard deviation of single replications at one round."""
     if facts.block > 1 and np.isfinite(values).all():
         return float(log.curve(facts, column).sd[facts.position(t)])
     return float(values.std(ddof=1)) if len(values) > 1 and np.isfinite(values).all() else NAN
@@ -176,7 +181,7 @@ def bound(log: Records) -> pd.DataFrame:
     import pandas as pd
 
     frames = [
-        pd.DataFrame(_named(facts) | {"t": facts.checkpoints, "bound": facts.bound.at(facts.checkpoints)})
+        pd.DataFrame(_get_label_columns(facts) | {"t": facts.checkpoints, "bound": facts.bound.at(facts.checkpoints)})
         for facts in log.cells
         if facts.bound is not None
     ]
@@ -189,7 +194,7 @@ def allocation(log: Records, at: int | None = None) -> pd.DataFrame:
     """Return how often each arm was played on average, next to the optimal number: one row per cell and arm.
 
     Args:
-        log: What was logged.
+        log: The log of the run.
         at: Round to count up to; by default the horizon. It must be a checkpoint.
 
     Returns:
@@ -208,20 +213,22 @@ def allocation(log: Records, at: int | None = None) -> pd.DataFrame:
         pulls = log.pulls(facts, t)
         if not len(pulls):
             continue
+
         plays = mean_interval(pulls.astype(np.float64))
-        known = None if facts.bound is None else facts.bound.allocation
-        facts_of_arms = {
+        optimal = None if facts.bound is None else facts.bound.allocation
+        arm_columns = {
             "arm": np.arange(pulls.shape[1]),
             "t": t,
             "replications": facts.block * len(pulls),
             "plays": plays.mean,
             "low": plays.low,
             "high": plays.high,
-            "bound": np.nan if known is None else known * np.log(t),
+            "bound": np.nan if optimal is None else optimal * np.log(t),
         }
         if names := facts.environment_parameters.get("arm_names"):
-            facts_of_arms["arm_name"] = names
-        frames.append(pd.DataFrame(_named(facts) | facts_of_arms))
+            arm_columns["arm_name"] = names
+        frames.append(pd.DataFrame(_get_label_columns(facts) | arm_columns))
+
     columns = "cell environment agent arm t replications plays low high bound"
     if not frames:
         return frame([], columns)
@@ -236,7 +243,7 @@ def slope(log: Records, decades: float = 1.0, level: float = 0.95) -> pd.DataFra
     are not independent.
 
     Args:
-        log: What was logged.
+        log: The log of the run.
         decades: Length of the fitted part: by default from round T/10 to T; with 2, from T/100.
         level: Confidence level.
 
@@ -247,19 +254,21 @@ def slope(log: Records, decades: float = 1.0, level: float = 0.95) -> pd.DataFra
     check_level(level)
     if not decades > 0:
         raise BadParameter(f"decades must be positive, got {decades}")
+
     rows = []
     for facts in log.cells:
         late = last_decades(facts.checkpoints, decades)
         t = facts.checkpoints[late]
         interval = log.growth(facts, decades, level)
-        known = None if facts.bound is None else facts.bound.at(t)[None, :]
-        bound = NAN if known is None else float(log_slopes(t, known)[0])
-        ratio = _over_bound(interval, bound)
+        bound_values = None if facts.bound is None else facts.bound.at(t)[None, :]
+        bound = NAN if bound_values is None else float(log_slopes(t, bound_values)[0])
+        ratio = _normalise_interval(interval, bound)
         if facts.bound_varies:
             ratios = log.ratio_margins(facts, partial(fit_slopes, facts, decades))
-            ratio = _over_bound(ratios.estimate_mean(level), 1.0)
+            ratio = _normalise_interval(ratios.estimate_mean(level), 1.0)
+
         rows.append(
-            _named(facts)
+            _get_label_columns(facts)
             | {
                 "first_t": int(t[0]),
                 "last_t": int(t[-1]),
@@ -287,7 +296,7 @@ def pareto(
     A cell is efficient if no other agent is better in one cost and at least as good in the other.
 
     Args:
-        log: What was logged.
+        log: The log of the run.
         x: First cost: a log column, or "seconds" (of one core, per replication). More is better for "reward".
         y: Second cost; by default that of `Log.column`.
         at: Round; by default the horizon. It must be a checkpoint. Seconds are always for the whole run.
@@ -300,10 +309,11 @@ def pareto(
     """
     check_level(level)
     y = log.column(y)
+
     rows: list[dict[str, Any]] = []
     for facts in log.cells:
         t = facts.checkpoint(at)
-        row = _named(facts) | {"t": t, "replications": 0}
+        row = _get_label_columns(facts) | {"t": t, "replications": 0}
         for cost in (x, y):
             if cost == "seconds":
                 row |= {cost: facts.seconds, f"{cost}_low": NAN, f"{cost}_high": NAN}
@@ -316,11 +326,12 @@ def pareto(
             }
             row["replications"] = facts.block * len(values)
         rows.append(row)
+
     signs = np.array([cost_sign(x), cost_sign(y)])
     for environment in by_environment(log.cells):
-        here = [row for row in rows if row["environment"] == environment]
-        for row, wins in zip(here, pareto_mask(signs * np.array([[r[x], r[y]] for r in here])), strict=True):
-            row["efficient"] = bool(wins)
+        group = [row for row in rows if row["environment"] == environment]
+        for row, efficient in zip(group, pareto_mask(signs * np.array([[r[x], r[y]] for r in group])), strict=True):
+            row["efficient"] = bool(efficient)
     costs = [name for cost in (x, y) for name in (cost, f"{cost}_low", f"{cost}_high")]
     return frame(rows, ["cell", "environment", "agent", "t", "replications", *costs, "efficient"])
 
@@ -328,12 +339,12 @@ def pareto(
 def why_uncounted(facts: CellInfo, messages: FloatArray) -> str | None:
     """Return the reason why an agent's messages do not measure its sharing, for a label; None if they do.
 
-    A run says whether its agents share outside the network. Of an older run the agent itself is asked, which is not
-    registered where it came from a plug-in that is not loaded: if it logged no message, nothing is known.
+    A run records whether its agents share data outside the network. For an older run, the registered agent is
+    consulted. If the agent's plug-in is not loaded and no message was logged, the answer is unknown.
 
     Args:
         facts: The cell.
-        messages: What was logged, of any shape.
+        messages: The logged message counts, of any shape.
     """
     declared = facts.shares_outside_network
     if declared is None:

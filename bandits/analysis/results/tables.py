@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 from ...errors import UnknownName
 from ...registry import lookup
 from ...text.html import Html, html, joined
-from ...text.labels import prefixed, round_labels
+from ...text.labels import add_prefix, round_labels
 from ...text.numbers import interval, number
 from ...text.tables import TextTable
 from ...text.wording import count
 from ..statistics.comparison import cost_sign
-from .cells import CellInfo, unfolded, units_of
+from .cells import CellInfo, expand_instances, name_units
 from .grouping import grouped
 from .identification import answer_tables, answering, answers
 from .records import Records
@@ -28,7 +28,7 @@ Summary: TypeAlias = "pd.DataFrame | Sequence[Mapping[str, Any]]"
 """`Log.summary`, or its rows: to import pandas takes as long as to read a million replications."""
 
 
-def _rows(summary: Summary) -> Sequence[Mapping[Any, Any]]:
+def _to_rows(summary: Summary) -> Sequence[Mapping[Any, Any]]:
     return summary if isinstance(summary, Sequence) else summary.to_dict("records")
 
 
@@ -37,32 +37,32 @@ def tables_and_notes(log: Records, summary: Summary, column: str) -> tuple[list[
     stopped = set()
     if column == "regret":
         stopped = {facts.cell for facts in answering(log)}
-    rows = [row for row in _rows(summary) if row["cell"] not in stopped]
+    rows = [row for row in _to_rows(summary) if row["cell"] not in stopped]
     best_arm = answer_tables(answers(log)) if stopped else []
     return [*best_arm, *summary_tables(rows, column)], summary_notes(rows, log.cells)
 
 
 def leading_tables(log: Records, at: int | None = None, *, speed: bool = True) -> tuple[list[TextTable], list[str]]:
-    """`tables_and_notes`, with each environment by the metric that it names."""
+    """Return `tables_and_notes`, summarising each environment by its declared metric."""
     tables = []
     notes = []
     for part in log.by_metric():
         rows = summary_rows(part, at, column=part.column())
         if not speed:
             rows = [row | {"run_steps_per_s": nan} for row in rows]
-        own_tables, own_notes = tables_and_notes(part, rows, part.column())
-        tables += own_tables
-        notes += own_notes
+        part_tables, part_notes = tables_and_notes(part, rows, part.column())
+        tables += part_tables
+        notes += part_notes
     return tables, list(dict.fromkeys(notes))
 
 
 def summary_tables(summary: Summary, column: str = "regret") -> list[TextTable]:
-    """The summary of a log column as one table for each environment and number of rounds, the best agent first."""
-    groups = grouped(_rows(summary), lambda row: (row["environment"], row["t"]))
-    return [_environment_table(rows, column) for rows in groups.values()]
+    """Format a summary as one table for each environment and round, with the best agent first."""
+    groups = grouped(_to_rows(summary), lambda row: (row["environment"], row["t"]))
+    return [_build_environment_table(rows, column) for rows in groups.values()]
 
 
-def _environment_table(rows: Sequence[Mapping[str, Any]], column: str) -> TextTable:
+def _build_environment_table(rows: Sequence[Mapping[str, Any]], column: str) -> TextTable:
     rows = sorted(rows, key=lambda row: (isnan(row[column]), cost_sign(column) * row[column]))
     best = rows[0]
     n = max(row["replications"] for row in rows)
@@ -73,6 +73,7 @@ def _environment_table(rows: Sequence[Mapping[str, Any]], column: str) -> TextTa
         if row["replications"] < n:
             name += f" ({row['replications']} of {units})"
         names.append(name)
+
     if column == "optimal":
         heading, unit = "% optimal action", 100
     else:
@@ -82,30 +83,31 @@ def _environment_table(rows: Sequence[Mapping[str, Any]], column: str) -> TextTa
         heading: [number(unit * row[column]) for row in rows],
         "95 % interval": [interval(unit * row["low"], unit * row["high"]) for row in rows],
     }
+
     title = f"{best['environment']}   T = {best['t']:,}, {units}"
-    columns |= worst_learner(rows)
+    columns |= format_worst_learner(rows)
     if bounded := [row for row in rows if not isnan(row["bound"])]:
         title += f"; {bounded[0]['bound_name']}: {number(bounded[0]['bound'])}"
         columns["ratio to bound"] = [number(row["ratio"], 3) for row in rows]
-    columns |= share_of_uniform(rows)
+    columns |= format_share_of_uniform(rows)
     if not all(isnan(row["run_steps_per_s"]) for row in rows):
         columns["M rounds/s"] = [number(row["run_steps_per_s"] / 1e6, 3) for row in rows]
     return TextTable.of(title, columns)
 
 
-def worst_learner(summary: Summary) -> dict[str, list[str]]:
-    """The column with the regret of the worst learner, and its interval; none where that is not logged."""
-    return _further_column(summary, "worst_regret", "worst learner")
+def format_worst_learner(summary: Summary) -> dict[str, list[str]]:
+    """Return the column with the regret of the worst learner, and its interval; none where that is not logged."""
+    return _format_extra_column(summary, "worst_regret", "worst learner")
 
 
-def share_of_uniform(summary: Summary) -> dict[str, list[str]]:
-    """The column with regret in per cent of uniform play's, and its interval; none where that is unknown."""
-    return _further_column(summary, "share_of_uniform", "% of uniform", factor=100)
+def format_share_of_uniform(summary: Summary) -> dict[str, list[str]]:
+    """Return a column of regret, with its interval, as a percentage of uniform play's; empty if unknown."""
+    return _format_extra_column(summary, "share_of_uniform", "% of uniform", factor=100)
 
 
-def _further_column(summary: Summary, name: str, heading: str, factor: float = 1) -> dict[str, list[str]]:
-    """Means and intervals of a quantity that stands beside the summarised one; none if no row has it."""
-    rows = _rows(summary)
+def _format_extra_column(summary: Summary, name: str, heading: str, factor: float = 1) -> dict[str, list[str]]:
+    """Format the means and intervals of an additional quantity as a column; empty if no row has the quantity."""
+    rows = _to_rows(summary)
     if all(f"{name}_low" not in row or isnan(row[name]) for row in rows):
         return {}
     values = [[factor * row.get(f"{name}{end}", nan) for end in ("", "_low", "_high")] for row in rows]
@@ -126,10 +128,10 @@ def pivot_tables(pivot: pd.DataFrame, what: str) -> list[TextTable]:
 
 def summary_notes(summary: Summary, cells: Sequence[CellInfo]) -> list[str]:
     """Return the notes below a summary: on its intervals, its environments, and agents without any regret."""
-    line = f"Intervals are for the mean over {units_of(cells)} (Student's t)."
+    line = f"Intervals are for the mean over {name_units(cells)} (Student's t)."
     if any(facts.instances for facts in cells):
         line += " An instance counts once, with the mean of its replications. Shared noise is included."
-    if not all(isnan(row["bound"]) for row in _rows(summary)):
+    if not all(isnan(row["bound"]) for row in _to_rows(summary)):
         line += " The bound is asymptotic: at finite T, regret can be lower."
         if any(facts.bound_varies for facts in cells):
             line += " Its mean can rest on a few instances with tiny gaps: the figure 'constant' shows each."
@@ -138,15 +140,15 @@ def summary_notes(summary: Summary, cells: Sequence[CellInfo]) -> list[str]:
 
 def quantity_notes(log: Records) -> list[str]:
     """Return a line that names the quantities which agents have logged; none if there are none."""
-    one_each = {facts.agent_name: facts for facts in log.cells}.values()
-    names = dict.fromkeys(name for facts in one_each for name in log.quantities(facts))
+    representatives = {facts.agent_name: facts for facts in log.cells}.values()
+    names = dict.fromkeys(name for facts in representatives for name in log.quantities(facts))
     return [f"Agents also logged: {', '.join(names)}. --column NAME shows or plots one."] if names else []
 
 
 def environment_notes(cells: Sequence[CellInfo]) -> list[str]:
     """Return the notes that environments give on their results, each once.
 
-    A note that does not hold for all environments begins with the labels of those for which it does.
+    A note that applies to only some environments begins with the labels of these environments.
     """
     notes = {facts.environment: facts.note for facts in cells}
     lines = []
@@ -154,13 +156,13 @@ def environment_notes(cells: Sequence[CellInfo]) -> list[str]:
         if not note:
             continue
         owners = "" if len(environments) == len(notes) else ", ".join(environments)
-        lines.append(prefixed(owners, note))
+        lines.append(add_prefix(owners, note))
     return lines + explain_missing_intervals(cells)
 
 
 def explain_missing_intervals(cells: Sequence[CellInfo]) -> list[str]:
     """Return a line if a mean over instances has no interval, because nothing measures the noise that they share."""
-    for facts in unfolded(facts for facts in cells if facts.instances and facts.shares_noise):
+    for facts in expand_instances(facts for facts in cells if facts.instances and facts.shares_noise):
         if facts.replications < 2 * facts.block:
             unit = "block" if facts.block > 1 else "replication"
             remedy = f"Run with --replications {5 * facts.block} or more."
@@ -169,8 +171,8 @@ def explain_missing_intervals(cells: Sequence[CellInfo]) -> list[str]:
 
 
 def too_good(summary: Summary, cells: Sequence[CellInfo]) -> list[str]:
-    """A line about agents that only ever played the best arm, oracles aside, where there was a worse one."""
-    perfect = {row["cell"] for row in _rows(summary) if row.get("regret") == 0 and row["bound"] != 0}
+    """Return a warning about agents, other than oracles, that had no regret although a suboptimal arm existed."""
+    perfect = {row["cell"] for row in _to_rows(summary) if row.get("regret") == 0 and row["bound"] != 0}
     agents = dict.fromkeys(facts.agent for facts in cells if facts.cell in perfect and not _is_oracle(facts))
     line = (
         f"No regret at all: {', '.join(agents)}. This also happens if an agent always plays the same arm, and "

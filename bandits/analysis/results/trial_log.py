@@ -55,32 +55,35 @@ class NeuralLog(TrialRecords):
     def short_labels(self) -> tuple[dict[str, str], list[str]]:
         """Return a short label for each cell, and lines with the parameters that all trials of a name share.
 
-        Titles stay; and so do all labels where there is one trial only, or short ones would not be unique.
+        Titles are kept. The full labels are returned if there is only one trial, or if short labels would not be
+        unique.
         """
         named = grouped(self.trials, lambda facts: facts.trial_name)
         short = {}
         shared = []
-        for name, alike in named.items():
-            first = alike[0].parameters
-            same = {key for key in first if all(facts.parameters.get(key) == first[key] for facts in alike)}
-            if len(alike) > 1 and (common := inside({key: first[key] for key in first if key in same})):
+        for name, namesakes in named.items():
+            first = namesakes[0].parameters
+            constant = {key for key in first if all(facts.parameters.get(key) == first[key] for facts in namesakes)}
+            if len(namesakes) > 1 and (common := inside({key: first[key] for key in first if key in constant})):
                 shared.append(f"{name}: {common}")
-            for facts in alike:
-                own = inside({key: value for key, value in facts.parameters.items() if key not in same})
-                if not own:
-                    alone = name
+
+            for facts in namesakes:
+                differing = inside({key: value for key, value in facts.parameters.items() if key not in constant})
+                if not differing:
+                    short_label = name
                 elif len(named) == 1:
-                    alone = own
+                    short_label = differing
                 else:
-                    alone = f"{name}({own})"
-                short[facts.cell] = facts.trial if facts.titled else alone
+                    short_label = f"{name}({differing})"
+                short[facts.cell] = facts.trial if facts.titled else short_label
+
         if len(self.trials) < 2 or len(set(short.values())) < len(self.trials):
             return {facts.cell: facts.trial for facts in self.trials}, []
         rounded = round_labels(short.values())
         return {cell: rounded[label] for cell, label in short.items()}, shared
 
     def to_pandas(self, metric: str | None = None) -> pd.DataFrame:
-        """Log rows of all trials, of one metric or of all: columns cell, trial, replication, step, metric, value."""
+        """Return the rows of one metric or of all: columns cell, trial, replication, step, metric, value."""
         import pandas as pd
 
         frames = []
@@ -144,7 +147,7 @@ class NeuralLog(TrialRecords):
 
     def plot(self, **choices: Any) -> Figure:
         """Draw learning curves, or final values ``against`` a parameter. `bandits.draw` describes the options."""
-        from bandits import draw  # by the front door: figures are drawn above, from logs
+        from bandits import draw  # through the top-level package, since plots are a higher layer
 
         return draw(self, **choices)
 
@@ -166,7 +169,7 @@ class NeuralLog(TrialRecords):
         return saved[name]
 
     def kept(self, facts: TrialFacts) -> dict[str, dict[int, NDArray[np.float64]]]:
-        """Return all tensors that a trial saved, but for texts: by name, then by replication."""
+        """Return all tensors that a trial saved, except texts: by name, then by replication."""
         tensors: dict[str, dict[int, NDArray[np.float64]]] = {}
         for row in self._saved(facts):
             if row.get("words") is None and row.get("file") is None:
@@ -188,7 +191,7 @@ class NeuralLog(TrialRecords):
 
         Args:
             trial: Label of the trial, its name, or its key.
-            replication: Its number.
+            replication: Number of the replication.
         """
         saved = self._saved(self._trial_named(trial))
         return {r["name"]: r["file"] for r in saved if r.get("file") is not None and r["replication"] == replication}

@@ -15,7 +15,7 @@ _LISTS = ("environments", "agents")
 
 
 def list_releases(run: Mapping[str, Any]) -> list[str]:
-    """Return the releases whose versions a run.json has played: one, unless it was merged. A neural run has none."""
+    """Return the releases that a run used: one, or several for a merged run, or none for a neural run."""
     specs = [spec for name in _LISTS for spec in run["experiment"].get(name, ())]
     played = [spec.get("release") or get_release(run) for spec in specs]
     return [release for release in RELEASES if release in played]
@@ -51,13 +51,17 @@ def infer_versions(cells: Sequence[CellInfo], runs: Mapping[str, Mapping[str, An
 
     def complete(cell: CellInfo) -> CellInfo:
         release = releases.get(cell.run)
-        agent = _infer(cell, "agent", release, recorded)
-        return replace(cell, agent_versions=agent, environment_versions=_infer(cell, "environment", release, recorded))
+        agent = _infer_cell_versions(cell, "agent", release, recorded)
+        return replace(
+            cell,
+            agent_versions=agent,
+            environment_versions=_infer_cell_versions(cell, "environment", release, recorded),
+        )
 
     return [cell if cell.agent_versions else complete(cell) for cell in cells]
 
 
-def _infer(
+def _infer_cell_versions(
     cell: CellInfo, kind: Literal["agent", "environment"], release: str | None, recorded: Sequence[CellInfo]
 ) -> dict[str, int]:
     """Return the versions of a release for the classes that play a cell's agent or environment.

@@ -11,15 +11,15 @@ from typing import Self
 from ...errors import BadParameter, NotLogged
 from ...text.labels import names_in
 from ..statistics.comparison import Comparison
-from .cells import CellInfo, choose, unfolded
-from .instances import averaged
+from .cells import CellInfo, choose, expand_instances
+from .instances import average_instances
 from .pairs import comparisons
 from .records import Records
-from .relabel import relabelled, round_cell_labels
+from .relabel import relabel_cells, round_cell_labels
 
 
 class LogView(Records):
-    """The records that paper tables and curves are made of: those of agents, or those of trials."""
+    """Records of agents or trials, from which paper tables and curves are made."""
 
     def select(self, agents: Sequence[str] | None = None, environments: Sequence[str] | None = None) -> Self:
         """Return the part of the log for some agents or environments, given by label or name.
@@ -36,11 +36,11 @@ class LogView(Records):
         return part
 
     def _averaged(self, parameters: Sequence[str]) -> Self:
-        """`Log.over`, for callers that show its warning themselves; this very log if there is nothing to average."""
-        cells = averaged(self.cells, parameters)
+        """Average as `Log.over` does, but without the warning. Return ``self`` if there is nothing to average."""
+        cells = average_instances(self.cells, parameters)
         if cells is None:
             return self
-        family = {instance.environment: facts.environment for facts in cells for instance in unfolded([facts])}
+        family = {instance.environment: facts.environment for facts in cells for instance in expand_instances([facts])}
         whole = [replace(facts, environment=family.get(facts.environment, facts.environment)) for facts in self._whole]
         return self._with_cells(cells, whole)
 
@@ -58,18 +58,18 @@ class LogView(Records):
         """
         parameters = names_in([over] if isinstance(over, str) else over)
 
-        def relabelled_part(log: Self) -> Self:
+        def relabel_and_select(log: Self) -> Self:
             log = log if exact else log._round_labels()
             named = log if labels is None else log.relabel(labels)
             return named if environments is None else named.select(None, environments)
 
         families = self._averaged(parameters)
         try:
-            return relabelled_part(families)
+            return relabel_and_select(families)
         except BadParameter:
             if families is self:
                 raise
-            return relabelled_part(self)._averaged(parameters)
+            return relabel_and_select(self)._averaged(parameters)
 
     def relabel(self, labels: Mapping[str, str]) -> Self:
         """Return the log with other labels in its tables and figures, such as ``{"ucb1": "UCB1"}``.
@@ -80,10 +80,10 @@ class LogView(Records):
         Raises:
             BadParameter: Nothing has such a name, or two labels would be the same.
         """
-        return self._rename(lambda cells: relabelled(cells, labels))
+        return self._rename(lambda cells: relabel_cells(cells, labels))
 
     def _round_labels(self) -> Self:
-        """Return the log with labels for people, in which computed values have few digits."""
+        """Return the log with computed values in its labels rounded to a few digits."""
         return self._rename(round_cell_labels)
 
     def _rename(self, rename: Callable[[list[CellInfo]], list[CellInfo]]) -> Self:

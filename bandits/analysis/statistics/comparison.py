@@ -1,8 +1,8 @@
 """Paired comparisons of agents under common random numbers: statistics, and a sentence for each pair.
 
-Agents of one seed share the noise of a replication, so they are compared on the same replications: the spread that
-counts is that of the difference, often a fraction of either agent's own. Agents of different seeds are compared
-without pairs.
+Agents with the same seed share the noise of each replication, so their replications are paired. The test then depends
+on the spread of the difference, which is often a fraction of either agent's spread. Agents with different seeds are
+compared by an unpaired test.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ SMALLER_IS_BETTER = frozenset(
     {"regret", "simple_regret", "worst_regret", "error", "lowest", "messages", "bits", "samples", "wrong", "unsolved"}
     | {"bad_episodes", "episodes_to_solve"}
 )
-TOGETHER = 10_000  # replications: with more, one test at a time is as fast, and needs less memory
+TOGETHER = 10_000  # with more replications, one test at a time is as fast, and needs less memory
 
 
 @dataclass(frozen=True)
@@ -62,14 +62,14 @@ class Sample:
 
     Attributes:
         agent: Label.
-        noise: Samples of one noise share it, replication by replication.
+        noise: Key of the random numbers. Samples with equal keys are paired by replication.
         replications: Numbers of the finished replications, increasing, (R,).
-        values: What is compared, (R,).
-        crossed: Of values that items and networks share: which item each is of, (R,), and which network, (R,), or None
-            where there is no network. A replication counts once for each network.
-        pairs: What is paired, in words, where values are not those of replications.
-        unit: What ``replications`` numbers: "replication" or "instance".
-        margins: Of instances, which share noise: returns the margins of the instances with the given numbers.
+        values: The values to compare, (R,).
+        crossed: For values that share items and networks: the item indices, (R,), and the network indices, (R,) or None
+            without networks. A replication appears once for each network.
+        pairs: Description of the paired units, if the values are not single replications.
+        unit: The unit of ``replications``: "replication" or "instance".
+        margins: For instances that share noise, a function from instance numbers to their `Margins`.
     """
 
     agent: str
@@ -87,7 +87,7 @@ class Sample:
         return None if self.crossed is None else self.crossed[1]
 
     def for_each(self, networks: IntArray | None) -> Sample:
-        """Return the sample with its values repeated for each of another's networks, unless it has networks itself."""
+        """Repeat the values for each of the given networks, unless the sample has its own networks."""
         if self.networks is not None:
             return self
         items = self.replications if self.crossed is None else self.crossed[0]
@@ -111,8 +111,8 @@ class _Test:
     pairs: str | None
     result: TestResult
 
-    def needed(self, alpha: float, power: float) -> float:
-        """Replications of each agent that would separate them; without pairs the difference varies by both spreads."""
+    def estimate_sample_size(self, alpha: float, power: float) -> float:
+        """Return the replications per agent needed for this power. An unpaired difference has both variances."""
         effect = self.result.effect_size
         if not self.paired:
             effect /= math.sqrt(2)
@@ -129,7 +129,7 @@ class Comparison:
         environment: Label.
         t: Round; ``at_horizon`` says whether it is the last one.
         at_horizon: See ``t``.
-        column: What is compared.
+        column: The compared log column or metric.
         agent, other: Labels; the first has the better mean.
         gain: Difference of the means, at least 0.
         low, high: Confidence interval for the gain, for this pair alone, at ``level``.
@@ -140,12 +140,13 @@ class Comparison:
         family: Number of pairs compared on this environment: the family over which p_holm is corrected.
         alpha: Bound on the probability of separating any equal pair of the family.
         separated: Whether p_holm is at most alpha.
-        replications: Pairs of replications; the smaller sample if not paired. Of replays of one log, its halves.
+        replications: Pairs of replications; the smaller sample if not paired. For replays of one log, the number of
+            halves.
         paired: Whether the agents share their noise.
         when: The step in words, such as "step 100", if ``t`` is not a round.
         judged: Whether it is known if less or more is better. If not, the first agent is the one with the lower mean.
         pairs: What was paired, in words, if replications are not independent: "600 pairs (200 items, 3 networks)".
-        task: Of trials, the parameters that those compared have in common; empty if there are none.
+        task: The task parameters that the compared trials have in common; empty if there are none.
         enough: Replications from which the skewness of the differences does no harm to a single test at 5 % (Cochran's
             rule). With fewer, p can be too small.
         replications_80, replications_90: Replications that would separate the two with power 80 % and 90 %, at level
@@ -217,10 +218,9 @@ def compare_samples(
 ) -> list[Comparison]:
     """Compare every pair of agents of one environment, the best first: the family of Holm's correction.
 
-    Whether larger is better is known by the name of the column, unless it is given; of other names nobody knows it, and
-    the first agent is the one with the lower mean. With ``against``, the label of one agent, the family is that agent's
-    comparisons with each other one. With ``only`` instead, the family is whole, and that agent's comparisons are
-    returned.
+    By default, the column's name determines whether larger is better. For an unknown name, the agent with the lower
+    mean comes first. ``against`` and ``only`` each take an agent's label, and return only that agent's comparisons.
+    With ``against``, these comparisons form the family. With ``only``, the family is still all pairs.
     """
     if judged is None:
         judged = column in LARGER_IS_BETTER | SMALLER_IS_BETTER
@@ -228,14 +228,16 @@ def compare_samples(
     check_level(level)
     if larger_is_better is None:
         larger_is_better = column in LARGER_IS_BETTER
+
     sign = -1.0 if larger_is_better else 1.0
     ordered = sorted(samples, key=lambda sample: sign * float(sample.values.mean()))
     reference = only if against is None else against
-    tests = [_test(a, b, level, sign) for a, b in _pairs_with(ordered, reference)]
+    tests = [_test_pair(a, b, level, sign) for a, b in _list_pairs(ordered, reference)]
     others = [sample for sample in ordered if only is not None and sample.agent != only]
-    rest = _p_values(others, sign)
-    p_holm = holm(np.concatenate([[test.result.p for test in tests], rest]))
+    other_p = _compute_p_values(others, sign)
+    p_holm = holm(np.concatenate([[test.result.p for test in tests], other_p]))
     family = len(p_holm)
+
     return [
         Comparison(
             environment=environment,
@@ -256,8 +258,8 @@ def compare_samples(
             separated=bool(corrected <= alpha),
             replications=test.result.replications,
             paired=test.paired,
-            replications_80=test.needed(alpha / family, 0.8),
-            replications_90=test.needed(alpha / family, 0.9),
+            replications_80=test.estimate_sample_size(alpha / family, 0.8),
+            replications_90=test.estimate_sample_size(alpha / family, 0.9),
             when=when,
             judged=judged,
             pairs=test.pairs,
@@ -273,8 +275,8 @@ class Gain:
     """Improvement of an agent over the reference; negative where it is worse.
 
     Attributes:
-        mean, low, high: With the interval of this pair alone.
-        p: Corrected by Holm.
+        mean, low, high: The improvement, with the confidence interval for this pair alone.
+        p: The p-value with Holm's correction.
         separated: Whether p is at most alpha.
     """
 
@@ -286,7 +288,7 @@ class Gain:
 
 
 def reference_of(pairs: Sequence[Comparison]) -> str | None:
-    """The agent that all of several pairs have in common."""
+    """Return the agent that all of several pairs have in common."""
     if len(pairs) < 2:
         return None
     common = set.intersection(*({pair.agent, pair.other} for pair in pairs))
@@ -307,38 +309,38 @@ def gains_over(pairs: Sequence[Comparison], reference: str) -> dict[str, Gain]:
     return gains
 
 
-def _pairs_with(samples: Sequence[Sample], agent: str | None) -> list[tuple[Sample, Sample]]:
-    """The pairs of one agent, or all pairs, in the order of the samples."""
+def _list_pairs(samples: Sequence[Sample], agent: str | None) -> list[tuple[Sample, Sample]]:
+    """Return the pairs of one agent, or all pairs, in the order of the samples."""
     if agent is None:
         return list(combinations(samples, 2))
-    mine = [i for i, sample in enumerate(samples) if sample.agent == agent]
-    return [(samples[min(i, j)], samples[max(i, j)]) for i in mine for j in range(len(samples)) if j != i]
+    positions = [i for i, sample in enumerate(samples) if sample.agent == agent]
+    return [(samples[min(i, j)], samples[max(i, j)]) for i in positions for j in range(len(samples)) if j != i]
 
 
-def _p_values(samples: Sequence[Sample], sign: float) -> FloatArray:
-    """The p-values of all pairs."""
+def _compute_p_values(samples: Sequence[Sample], sign: float) -> FloatArray:
+    """Return the p-values of all pairs."""
     if (
         samples
         and len(samples[0].values) <= TOGETHER
-        and all(_directly_paired(sample, samples[0]) for sample in samples)
+        and all(_are_directly_paired(sample, samples[0]) for sample in samples)
     ):
         values = sign * np.stack([sample.values for sample in samples])
         return np.concatenate([paired_p_values(row, values[i + 1 :]) for i, row in enumerate(values)])
-    return np.array([_test(a, b, 0.95, sign).result.p for a, b in combinations(samples, 2)])
+    return np.array([_test_pair(a, b, 0.95, sign).result.p for a, b in combinations(samples, 2)])
 
 
-def _directly_paired(a: Sample, b: Sample) -> bool:
-    """Whether the values of two agents are paired as they stand."""
-    together = a.crossed is None and b.crossed is None and a.margins is None and a.noise == b.noise
-    return together and np.array_equal(a.replications, b.replications)
+def _are_directly_paired(a: Sample, b: Sample) -> bool:
+    """Return whether the values of two agents are paired as they stand."""
+    pairable = a.crossed is None and b.crossed is None and a.margins is None and a.noise == b.noise
+    return pairable and np.array_equal(a.replications, b.replications)
 
 
-def _test(a: Sample, b: Sample, level: float, sign: float) -> _Test:
-    """The test that fits the two."""
+def _test_pair(a: Sample, b: Sample, level: float, sign: float) -> _Test:
+    """Run the crossed, paired or unpaired test, whichever suits the two samples."""
     crossed = a.crossed is not None or b.crossed is not None
     pairs = a.pairs
     if crossed:
-        result, pairs = _crossed_test(a, b, level, sign)
+        result, pairs = _test_crossed_pair(a, b, level, sign)
     elif a.noise == b.noise:
         in_a, in_b = shared(a.replications, b.replications)
         result = paired_test(sign * a.values[in_a], sign * b.values[in_b], level)
@@ -347,8 +349,9 @@ def _test(a: Sample, b: Sample, level: float, sign: float) -> _Test:
             result, pairs = _add_shared_noise(result, Margins.stack([a.margins(common), b.margins(common)]), level)
     else:
         result = independent_test(sign * a.values, sign * b.values, level)
+
     if result.difference < 0:
-        a, b, result = b, a, _swapped(result)
+        a, b, result = b, a, _swap_agents(result)
     return _Test(a.agent, b.agent, crossed or a.noise == b.noise, pairs, result)
 
 
@@ -367,26 +370,27 @@ def _add_shared_noise(result: TestResult, both: Margins, level: float) -> tuple[
     return result, count(len(gap), "paired instance")
 
 
-def _crossed_test(a: Sample, b: Sample, level: float, sign: float) -> tuple[TestResult, str]:
-    """Paired by replication, and so by item, and by network; agents of different noise still share the last two.
+def _test_crossed_pair(a: Sample, b: Sample, level: float, sign: float) -> tuple[TestResult, str]:
+    """Test two samples paired by item and network, which even agents with different seeds share.
 
     An agent without networks is paired with every network of the other.
     """
-    tells = a.crossed is not None  # which items there are; one of the two does
+    a_has_items = a.crossed is not None  # at least one of the two samples has items
     a, b = a.for_each(b.networks), b.for_each(a.networks)
     assert a.crossed is not None and b.crossed is not None and a.networks is not None and b.networks is not None
     keys = (a.networks << 32) + a.replications, (b.networks << 32) + b.replications
     _, in_a, in_b = np.intersect1d(*keys, assume_unique=True, return_indices=True)
+
     gap = gaps(sign * a.values[in_a], sign * b.values[in_b])
-    items = a.crossed[0][in_a] if tells else b.crossed[0][in_b]
+    items = a.crossed[0][in_a] if a_has_items else b.crossed[0][in_b]
     estimate = crossed_mean(gap, items, a.networks[in_a], level)
     effect = effect_size(estimate.mean, estimate.sd)
     result = TestResult(estimate.mean, estimate.low, estimate.high, effect, estimate.p, estimate.sd, estimate.values)
-    of = f"{count(estimate.items, 'item')}, {count(estimate.networks, 'network')}"
-    return result, f"{count(estimate.values, 'pair')} ({of})"
+    sizes = f"{count(estimate.items, 'item')}, {count(estimate.networks, 'network')}"
+    return result, f"{count(estimate.values, 'pair')} ({sizes})"
 
 
-def _swapped(result: TestResult) -> TestResult:
+def _swap_agents(result: TestResult) -> TestResult:
     """Swap the two agents of a comparison."""
     low, high = -result.high, -result.low
     return replace(result, difference=-result.difference, low=low, high=high, effect_size=-result.effect_size)

@@ -8,9 +8,10 @@ from ...numerics.arrays import FloatArray
 
 
 def holm(p: FloatArray) -> FloatArray:
-    """Holm's (1979) adjusted p-values: rejecting those at most alpha errs anywhere with probability at most alpha.
+    """Return Holm's (1979) adjusted p-values, which control the family-wise error rate.
 
-    Whatever the dependence of the tests. NaN stays NaN and is no member of the family.
+    Rejecting where the adjusted p-value is at most alpha makes any false rejection with probability at most alpha,
+    however the tests depend on each other. NaN stays NaN and does not count towards the family.
     """
     adjusted = np.full(p.shape, np.nan)
     known = np.flatnonzero(~np.isnan(p))

@@ -1,6 +1,6 @@
 """Confidence intervals for a mean over crossed random effects: instances by replications, or items by networks.
 
-The variance of such a mean is that between the means of the rows plus that between the means of the columns.
+The variance of such a mean has two terms: one from the row means and one from the column means.
 
 **Instances by replications** (`Margins`). Replication r has the same random numbers on every instance, so a lucky
 replication moves the means of all instances together. The intervals of the two margins are added in squares, each with
@@ -9,9 +9,10 @@ benchmarks/calibration/instances.py measures it.
 
 **Items by networks** (`crossed_mean`), such as images by seeds of a training.
 Two results for one image are alike, and so are two results of one network: the replications of such a study are not
-independent, and an interval that takes them for it is too short. Items and networks are crossed here, every network on
-every item, and both are samples of more. The *pigeonhole bootstrap* (Owen 2007) draws items and networks, each with
-replacement and independently of each other; a cell counts as often as its item was drawn times its network was.
+independent, and an interval that assumes independence is too short. Items and networks are crossed here, every network
+on every item, and both are samples from larger populations. The *pigeonhole bootstrap* (Owen 2007) draws items and
+networks, each with replacement and independently of each other; a cell counts as often as its item was drawn times its
+network was.
 
 With few networks, three as a rule, quantiles of that bootstrap are too close: three draws out of three hardly show how
 networks spread. So the bootstrap gives the interval its shape, how much longer it is on one side, and Student's t its
@@ -25,7 +26,7 @@ sd 1. Two networks cover 89 % there.
 
 Small p-values err more, for a spread that happens to look small makes both the error too small and the degrees of
 freedom too large: with sd 0.5, p <= 0.05 comes in 7 % of studies without any effect, and p <= 0.005 in 2 %. So Holm's
-correction of many pairs does not keep its promise with three networks.
+correction of many pairs does not control the error rate with three networks.
 
     [1] Owen, "The pigeonhole bootstrap", Annals of Applied Statistics 1 (2007), Section 3.
     [2] Satterthwaite, "An approximate distribution of estimates of variance components", Biometrics Bulletin 2 (1946).
@@ -51,11 +52,11 @@ class Margins:
     """The values of N units, and the noise that the units share. Further axes, such as rounds, are pointwise.
 
     Attributes:
-        values: Of each replication, or the mean of each instance, (N, ...).
+        values: The value of each replication, or the mean of each instance, (N, ...).
         noise: Each replication's part of the error of the mean over instances, (R, ...), with the sum 0. None if the
             values are independent.
         replications: Numbers of these replications, increasing, (R,).
-        fewest: Replications of the instance that has the fewest. With one, there is no interval.
+        fewest: Smallest number of replications of any instance. If that is 1, there is no interval.
     """
 
     values: FloatArray
@@ -69,23 +70,23 @@ class Margins:
     @classmethod
     def stack(cls, several: Sequence[Margins]) -> Margins:
         """Join the margins of several agents on the same units, along a new last axis."""
-        values = np.stack([one.values for one in several], axis=-1)
-        crossed = {k: one for k, one in enumerate(several) if one.noise is not None}
+        values = np.stack([margins.values for margins in several], axis=-1)
+        crossed = {k: margins for k, margins in enumerate(several) if margins.noise is not None}
         if not crossed:
             return cls(values)
 
-        replications = reduce(np.union1d, (one.replications for one in crossed.values()))
+        replications = reduce(np.union1d, (margins.replications for margins in crossed.values()))
         noise = np.zeros((len(replications), *values.shape[1:]))
-        for k, one in crossed.items():
-            noise[np.searchsorted(replications, one.replications), ..., k] = one.noise
-        return cls(values, noise, replications, min(one.fewest for one in crossed.values()))
+        for k, margins in crossed.items():
+            noise[np.searchsorted(replications, margins.replications), ..., k] = margins.noise
+        return cls(values, noise, replications, min(margins.fewest for margins in crossed.values()))
 
     def apply(self, linear: Callable[[FloatArray], FloatArray]) -> Margins:
         """Return the margins of a linear function of each unit's values, such as a slope or a difference."""
         return replace(self, values=linear(self.values), noise=None if self.noise is None else linear(self.noise))
 
     def fold_noise(self) -> FloatArray | None:
-        """Return the centred means of the replications, (fewest, ...): those that only some instances have join in."""
+        """Return the centred replication means, (fewest, ...). Further replications are added in, modulo fewest."""
         if self.noise is None:
             return None
         folded = np.zeros((self.fewest, *self.noise.shape[1:]))
@@ -125,7 +126,7 @@ class CrossedMean:
     """A mean over items and networks.
 
     Attributes:
-        mean: Over all values.
+        mean: Mean of all values.
         low, high: Interval; NaN where there are fewer than two items.
         p: Two-sided p-value of mean 0, by Student's t; with three networks, small ones are up to four times too small.
         sd: Standard deviation of the items' means.
@@ -151,48 +152,51 @@ def crossed_mean(
     seed: int = 0,
     resamples: int = RESAMPLES,
 ) -> CrossedMean:
-    """Mean of values, each of an item and a network, with its interval.
+    """Estimate the mean, with a confidence interval, of values indexed by item and network.
 
-    An item's values of one network, such as several draws of noise, enter as their sum, so an item that has more of
-    them counts more.
+    Several values for one item and network, such as repeated draws of noise, are summed. An item with more values
+    therefore has more weight.
 
     Args:
-        values: (N,).
-        items: Which item each is of, (N,).
-        networks: Which network each is of, (N,).
+        values: The observations, (N,).
+        items: Item index of each value, (N,).
+        networks: Network index of each value, (N,).
         level: Two-sided confidence level.
         seed: Seed of the resampling.
         resamples: Number of bootstrap samples.
     """
     check_level(level)
-    sums, counts = _table(values, items, networks)
+    sums, counts = _tabulate_values(values, items, networks)
     n_items, n_networks = counts.shape
     n = len(values)
     mean = float(values.mean()) if n else math.nan
     if n_items < 2 or math.isnan(mean):
         return CrossedMean(mean, math.nan, math.nan, math.nan, math.nan, n_items, n_networks, n)
-    off = sums - mean * counts  # (items, networks); sums to 0
-    of_items = _variance(off.sum(axis=1) / n)
-    of_networks = _variance(off.sum(axis=0) / n)
-    sd = float((off.sum(axis=1) / counts.sum(axis=1)).std(ddof=1))
+
+    residuals = sums - mean * counts  # (items, networks); sums to 0
+    item_variance = _estimate_variance(residuals.sum(axis=1) / n)
+    network_variance = _estimate_variance(residuals.sum(axis=0) / n)
+    sd = float((residuals.sum(axis=1) / counts.sum(axis=1)).std(ddof=1))
     rounding = (1e-9 * np.abs(values).max()) ** 2 / n
-    if np.ptp(values) ** 2 / n <= rounding:  # all equal: as likely as so many signs that agree
+    if np.ptp(values) ** 2 / n <= rounding:  # all equal: use the sign test
         signs = n_items if n_networks == 1 else min(n_items, n_networks)
-        same = 1.0 if mean == 0 else 2.0 ** (1 - signs)
-        return CrossedMean(mean, mean, mean, same, 0.0, n_items, n_networks, n)
-    if of_items + of_networks <= rounding:  # what varies cancels in every item and network
-        of_items = _variance(off.ravel() / n)
-    variance = of_items + of_networks
+        sign_p = 1.0 if mean == 0 else 2.0 ** (1 - signs)
+        return CrossedMean(mean, mean, mean, sign_p, 0.0, n_items, n_networks, n)
+
+    if item_variance + network_variance <= rounding:  # what varies cancels in every item and network
+        item_variance = _estimate_variance(residuals.ravel() / n)
+    variance = item_variance + network_variance
     from scipy.special import stdtr, stdtrit
 
     # Welch-Satterthwaite degrees of freedom
-    spread = of_items**2 / (n_items - 1)
+    spread = item_variance**2 / (n_items - 1)
     if n_networks > 1:
-        spread += of_networks**2 / (n_networks - 1)
+        spread += network_variance**2 / (n_networks - 1)
     freedom = variance**2 / spread
     error = math.sqrt(variance)
     half = float(stdtrit(freedom, (1 + level) / 2)) * error
-    below, above = _ends(off, counts, level, seed, resamples)
+
+    below, above = _bootstrap_quantiles(residuals, counts, level, seed, resamples)
     if above == below:  # nothing but equal means in the middle of the bootstrap samples
         below, above = -half, half
     stretch = 2 * half / (above - below)
@@ -200,8 +204,8 @@ def crossed_mean(
     return CrossedMean(mean, mean + stretch * below, mean + stretch * above, p, sd, n_items, n_networks, n)
 
 
-def _table(values: FloatArray, items: IntArray, networks: IntArray) -> tuple[FloatArray, FloatArray]:
-    """Sum and number of the values of each item (rows) and network (columns)."""
+def _tabulate_values(values: FloatArray, items: IntArray, networks: IntArray) -> tuple[FloatArray, FloatArray]:
+    """Return the sum and number of the values of each item (rows) and network (columns)."""
     rows, row = np.unique(items, return_inverse=True)
     columns, column = np.unique(networks, return_inverse=True)
     shape = (len(rows), len(columns))
@@ -212,27 +216,29 @@ def _table(values: FloatArray, items: IntArray, networks: IntArray) -> tuple[Flo
     return sums.reshape(shape), counts.reshape(shape)
 
 
-def _variance(parts: FloatArray) -> float:
-    """Variance of a sum of n independent parts that add up to 0; that of a single part is not known, and left out."""
+def _estimate_variance(parts: FloatArray) -> float:
+    """Estimate the variance of a sum of n independent, centred parts. Return 0 for a single part."""
     n = len(parts)
     if n < 2:
         return 0.0
     return float(n / (n - 1) * (parts @ parts))
 
 
-def _ends(off: FloatArray, counts: FloatArray, level: float, seed: int, resamples: int) -> tuple[float, float]:
-    """Quantiles of the bootstrapped mean, less the mean."""
+def _bootstrap_quantiles(
+    residuals: FloatArray, counts: FloatArray, level: float, seed: int, resamples: int
+) -> tuple[float, float]:
+    """Return the lower and upper quantile of the bootstrap mean minus the sample mean."""
     n_items, n_networks = counts.shape
-    of_items = _draws(n_items, resamples, seed)
-    of_networks = _draws(n_networks, resamples, seed + 1)
-    total = ((of_items @ counts) * of_networks).sum(axis=1)
-    shift = ((of_items @ off) * of_networks).sum(axis=1)
+    item_draws = _draw_counts(n_items, resamples, seed)
+    network_draws = _draw_counts(n_networks, resamples, seed + 1)
+    total = ((item_draws @ counts) * network_draws).sum(axis=1)
+    shift = ((item_draws @ residuals) * network_draws).sum(axis=1)
     drawn = total > 0  # with cells that are missing a draw may hit none
     below, above = np.quantile(shift[drawn] / total[drawn], [(1 - level) / 2, (1 + level) / 2], method="weibull")
     return float(below), float(above)
 
 
 @lru_cache(maxsize=4)
-def _draws(n: int, resamples: int, seed: int) -> FloatArray:
+def _draw_counts(n: int, resamples: int, seed: int) -> FloatArray:
     """Return bootstrap counts, (resamples, n): the number of times that each of n values is drawn."""
     return np.concatenate(list(bootstrap_counts(n, resamples, seed)))

@@ -30,7 +30,7 @@ from ...errors import BadParameter
 from ...numerics.arrays import FloatArray
 from .intervals import check_level, half_width
 
-LEAST_EXPECTED = 1  # of yes and of no in each group, for the score to be about normal
+LEAST_EXPECTED = 1  # expected successes and failures per group for the score to be about normal
 
 
 @dataclass(frozen=True)
@@ -39,7 +39,7 @@ class Group:
 
     Attributes:
         n: Number of visitors.
-        mean: Mean of their values; of yes and no, the share of yes.
+        mean: Mean of the visitors' values, or the success rate for binary values.
         sd: Standard deviation of the values (ddof = 1). None: each value is yes or no, 1 or 0.
     """
 
@@ -60,13 +60,13 @@ class Group:
 
     @classmethod
     def of(cls, values: FloatArray) -> Group:
-        """The group with these amounts, (n,)."""
+        """Summarise a group from its values, (n,)."""
         sd = float(values.std(ddof=1)) if len(values) > 1 else math.nan
         return cls(len(values), float(values.mean()), sd)
 
     @classmethod
     def of_sums(cls, n: int, total: float, squares: float) -> Group:
-        """The group whose amounts have this sum and this sum of squares."""
+        """Summarise a group from its size, sum and sum of squares."""
         variance = (squares - total**2 / n) / (n - 1) if n > 1 else math.nan
         return cls(n, total / n, math.sqrt(max(variance, 0.0)))
 
@@ -94,13 +94,14 @@ class Difference:
 
 
 def interval(group: Group, level: float = 0.95) -> tuple[float, float]:
-    """Confidence interval for the mean of a group: Wilson's for a rate, Student's for amounts."""
+    """Return the confidence interval for the mean of a group: Wilson's for a rate, Student's for amounts."""
     from scipy.special import ndtri
 
     check_level(level)
     if group.sd is not None:
         half = float(half_width(np.asarray(group.sd), group.n, level))
         return group.mean - half, group.mean + half
+
     z2 = float(ndtri((1 + level) / 2)) ** 2 / group.n
     middle = group.mean + z2 / 2
     half = math.sqrt(z2 * (group.mean * (1 - group.mean) + z2 / 4))
@@ -108,26 +109,29 @@ def interval(group: Group, level: float = 0.95) -> tuple[float, float]:
 
 
 def difference(first: Group, second: Group, level: float = 0.95, groups: int = 2) -> Difference:
-    """Second minus first: the score test for rates, Fisher's exact one for rare ones, Welch's t test for amounts.
+    """Test the second group's mean minus the first group's.
+
+    Rates use the score test, or Fisher's exact test for rare events. Amounts use Welch's t test.
 
     Args:
         first: A group. Amounts need two visitors at least; with fewer, interval and p-value are NaN.
-        second: Another one.
+        second: The other group.
         level: Confidence level of the interval.
         groups: How many groups are compared with each other. The p-value and the interval are corrected for all their
-            pairs: no pair of equal groups is told apart with probability ``level``.
+            pairs: with probability ``level``, no pair of equal groups differs significantly.
     """
     from scipy.special import comb, ndtr, ndtri, stdtr, stdtrit
 
     check_level(level)
     gap = float(second.mean - first.mean)
     tail = tail_of_each(level, groups)
+
     if first.sd is None and second.sd is None:
-        p = max(2 * float(ndtr(-abs(_score(first, second, 0.0)))), _exact(first, second))
-        low, high = _score_ends(first, second, -float(ndtri(tail)))
+        p = max(2 * float(ndtr(-abs(_compute_score(first, second, 0.0)))), _compute_exact_p(first, second))
+        low, high = _find_score_interval(first, second, -float(ndtri(tail)))
     else:
-        parts = [group.spread**2 / group.n for group in (first, second)]
-        error = math.sqrt(sum(parts))
+        variances = [group.spread**2 / group.n for group in (first, second)]
+        error = math.sqrt(sum(variances))
         if min(first.n, second.n) < 2 or math.isnan(error):
             return Difference(gap, math.nan, math.nan, math.nan)
         if error <= 1e-12 * max(abs(first.mean), abs(second.mean)):  # each has one value: a permutation test
@@ -135,11 +139,14 @@ def difference(first: Group, second: Group, level: float = 0.95, groups: int = 2
             if gap:
                 p = min(2 / float(comb(first.n + second.n, first.n)), 1.0)
             return Difference(gap, gap, gap, p)
-        freedom = error**4 / sum(part**2 / (group.n - 1) for part, group in zip(parts, (first, second), strict=True))
+        freedom = error**4 / sum(
+            part**2 / (group.n - 1) for part, group in zip(variances, (first, second), strict=True)
+        )
         half = -float(stdtrit(freedom, tail)) * error
         p = 2 * float(stdtr(freedom, -abs(gap) / error))
         low = gap - half
         high = gap + half
+
     if groups > 2:
         from scipy.stats import studentized_range  # takes a second to import
 
@@ -149,8 +156,8 @@ def difference(first: Group, second: Group, level: float = 0.95, groups: int = 2
     return Difference(gap, low, high, p)
 
 
-def _exact(first: Group, second: Group) -> float:
-    """P-value of Fisher's exact test if a group is expected to have less than one yes or no, else 0."""
+def _compute_exact_p(first: Group, second: Group) -> float:
+    """Return Fisher's exact p-value if a group expects less than one success or failure, else 0."""
     yes = [round(group.n * group.mean) for group in (first, second)]
     no = [first.n - yes[0], second.n - yes[1]]
     if min(first.n, second.n) * min(sum(yes), sum(no)) >= LEAST_EXPECTED * (first.n + second.n):
@@ -162,7 +169,7 @@ def _exact(first: Group, second: Group) -> float:
 
 @cache
 def tail_of_each(level: float, groups: int) -> float:
-    """Probability left on either side of the interval of a pair, if those of all pairs hold together."""
+    """Return the tail probability on each side of a pair's interval, for simultaneous coverage of all pairs."""
     if groups == 2:
         return (1 - level) / 2
     from scipy.special import ndtr
@@ -171,8 +178,8 @@ def tail_of_each(level: float, groups: int) -> float:
     return float(ndtr(-studentized_range.isf(1 - level, groups, np.inf) / math.sqrt(2)))
 
 
-def _score(first: Group, second: Group, gap: float) -> float:
-    """Z of the observed difference if the true one is gap, with the most likely rates for it."""
+def _compute_score(first: Group, second: Group, gap: float) -> float:
+    """Return the score statistic for a true difference ``gap``, at the constrained maximum-likelihood rates."""
     n = first.n + second.n
     yes = first.n * first.mean + second.n * second.mean
     a = ((second.n + 2 * first.n) * gap - n - yes) / (3 * n)
@@ -184,6 +191,7 @@ def _score(first: Group, second: Group, gap: float) -> float:
     if root:
         angle = (math.pi + math.acos(min(max(q / root**3, -1.0), 1.0))) / 3
     rate = min(max(2 * root * math.cos(angle) - a, 0.0, -gap), 1.0, 1.0 - gap)
+
     variance = rate * (1 - rate) / first.n + (rate + gap) * (1 - rate - gap) / second.n
     distance = second.mean - first.mean - gap
     if variance <= 0:
@@ -191,49 +199,50 @@ def _score(first: Group, second: Group, gap: float) -> float:
     return distance / math.sqrt(variance * n / (n - 1))
 
 
-def _score_ends(first: Group, second: Group, z: float) -> tuple[float, float]:
-    """The differences whose score is z and -z."""
+def _find_score_interval(first: Group, second: Group, z: float) -> tuple[float, float]:
+    """Return the differences whose score is z and -z."""
     from scipy.optimize import brentq
 
-    def end(bound: float, target: float) -> float:
-        """Between the observed difference and the least or largest possible one."""
+    def find_end(bound: float, target: float) -> float:
+        """Find where the score equals ``target``, between the observed difference and ``bound``."""
 
         def excess(gap: float) -> float:
-            return float(np.clip(_score(first, second, gap), -1e9, 1e9)) - target
+            return float(np.clip(_compute_score(first, second, gap), -1e9, 1e9)) - target
 
         if excess(bound) * excess(gap) >= 0:  # no root between them
             return gap
         return float(brentq(excess, bound, gap, xtol=1e-14))
 
     gap = second.mean - first.mean
-    return end(-1.0, z), end(1.0, -z)
+    return find_end(-1.0, z), find_end(1.0, -z)
 
 
 def best_of(groups: Sequence[Group]) -> tuple[FloatArray, FloatArray]:
-    """Probability that each group has the highest mean, and the expected loss of choosing it: (K,) each.
+    """Return the probability that each group has the highest mean, and the expected loss of choosing it: (K,) each.
 
-    Every mean is as likely as any other beforehand: afterwards a rate follows a Beta distribution, and the mean of
-    amounts Student's. Both numbers are integrals over it, within 1e-3 of the spread. NaN where amounts have fewer than
-    three values.
+    With a flat prior, the posterior is a Beta distribution for a rate, and Student's t for the mean of amounts. Both
+    results are integrals over the posterior, accurate to 1e-3 of the spread. The results are NaN if a group has fewer
+    than three amounts.
     """
     from scipy.special import betainc, betaincinv, ndtr, stdtr, stdtrit
 
     if any(group.sd is not None and (group.n < 3 or math.isnan(group.sd)) for group in groups):
         unknown = np.full(len(groups), np.nan)
         return unknown, unknown
-    at = ndtr(np.linspace(-7, 7, min(401, max(25, 4000 // len(groups)))))
-    least = 1e-12 * max(abs(group.mean) for group in groups) or 1e-300
+
+    levels = ndtr(np.linspace(-7, 7, min(401, max(25, 4000 // len(groups)))))
+    min_error = 1e-12 * max(abs(group.mean) for group in groups) or 1e-300
 
     def error(group: Group) -> float:
-        return max(group.spread / math.sqrt(group.n), least)
+        return max(group.spread / math.sqrt(group.n), min_error)
 
     def counts(group: Group) -> tuple[float, float]:
         return 1 + group.n * group.mean, 1 + group.n * (1 - group.mean)
 
     def quantiles(group: Group) -> FloatArray:
         if group.sd is None:
-            return np.asarray(betaincinv(*counts(group), at))
-        return np.asarray(group.mean + error(group) * stdtrit(group.n - 1, at))
+            return np.asarray(betaincinv(*counts(group), levels))
+        return np.asarray(group.mean + error(group) * stdtrit(group.n - 1, levels))
 
     def cdf(group: Group, x: FloatArray) -> FloatArray:
         if group.sd is None:
@@ -245,15 +254,15 @@ def best_of(groups: Sequence[Group]) -> tuple[FloatArray, FloatArray]:
     all_below = below.prod(axis=0)
     others = np.divide(all_below, below, out=np.zeros_like(below), where=below > 0)
     chance = (np.diff(below) * (others[:, 1:] + others[:, :-1]) / 2).sum(axis=1)
-    lost = np.trapezoid(below - all_below, x, axis=1)
-    return chance / chance.sum(), lost
+    expected_loss = np.trapezoid(below - all_below, x, axis=1)
+    return chance / chance.sum(), expected_loss
 
 
 def split_p(visitors: Sequence[int], shares: Sequence[float]) -> float:
-    """P-value of the chi-squared test for sample ratio mismatch; the planned shares need not sum to 1."""
+    """Return the p-value of the chi-squared test for sample ratio mismatch; the planned shares need not sum to 1."""
     from scipy.special import chdtrc
 
-    seen = np.asarray(visitors, dtype=np.float64)
+    observed = np.asarray(visitors, dtype=np.float64)
     planned = np.asarray(shares, dtype=np.float64)
-    expected = planned * seen.sum() / planned.sum()
-    return float(chdtrc(len(seen) - 1, ((seen - expected) ** 2 / expected).sum()))
+    expected = planned * observed.sum() / planned.sum()
+    return float(chdtrc(len(observed) - 1, ((observed - expected) ** 2 / expected).sum()))

@@ -6,12 +6,13 @@ that of the training data, as long as the test set agrees:
     |training - test| < T + N(0, s):  the value on the training data
     else:                             the value on the test data + N(0, s)
 
-with T = 4 / sqrt(n) and s = 1 / sqrt(n) for a test set of n rows. What is only true of the training data is found out,
-and little is learnt about the test set by asking.
+with T = 4 / sqrt(n) and s = 1 / sqrt(n) for a test set of n rows. Queries thus detect overfitting to the training data,
+but reveal little about the test set.
 
 References:
     Dwork, Feldman, Hardt, Pitassi, Reingold and Roth, "The reusable holdout: Preserving validity in adaptive data
-        analysis", Science 349 (2015). The rule is that of its experiments, as in https://github.com/andyljones/thresholdout.
+        analysis", Science 349 (2015). The rule is that of its experiments, as in
+        https://github.com/andyljones/thresholdout.
 """
 
 from __future__ import annotations
@@ -44,9 +45,11 @@ class Holdout:
         self._draw = np.random.default_rng(seed)
 
     def ask(self, training: ArrayLike, test: ArrayLike) -> FloatArray:
-        """Return the test values as far as they may be revealed, given those on the training data; of any shape."""
+        """Return the training values where the test values agree, and noisy test values elsewhere. Any shape works."""
         known = np.asarray(training, dtype=np.float64)
         hidden = np.asarray(test, dtype=np.float64)
-        first, second = self._noise * self._draw.standard_normal((2, *np.broadcast(known, hidden).shape))
-        reply: FloatArray = np.where(np.abs(known - hidden) < self._threshold + first, known, hidden + second)
+        threshold_noise, reply_noise = self._noise * self._draw.standard_normal((2, *np.broadcast(known, hidden).shape))
+        reply: FloatArray = np.where(
+            np.abs(known - hidden) < self._threshold + threshold_noise, known, hidden + reply_noise
+        )
         return reply

@@ -40,7 +40,7 @@ __all__ = [
 Method = Literal["t", "normal", "bootstrap"]
 
 RESAMPLES = 1999  # (resamples + 1) * 2.5 % is whole, so both ends of a 95 % interval are order statistics
-DRAWS = 10_000  # of means, to see whose is the least
+DRAWS = 10_000  # Monte Carlo draws in `chance_of_least_mean`
 _CHUNK = 4_000_000  # resampled indices in memory at a time
 
 
@@ -66,7 +66,7 @@ class Interval:
 def mean_interval(
     values: FloatArray, level: float = 0.95, method: Method = "t", *, seed: int = 0, resamples: int = RESAMPLES
 ) -> Interval:
-    """Confidence interval for the mean over replications.
+    """Return the confidence interval for the mean over replications.
 
     "t" and "normal" take the mean as normal; "bootstrap" is the studentised bootstrap (bootstrap-t; Efron and
     Tibshirani 1993, Sect. 12.5), which follows the skewness of the data: regret is often skewed to the right.
@@ -74,7 +74,7 @@ def mean_interval(
     Args:
         values: One number per replication, (R,), or several, (R, C): the interval is pointwise.
         level: Two-sided confidence level.
-        method: How; see above.
+        method: "t", "normal" or "bootstrap".
         seed: Seed of the resampling.
         resamples: Number of bootstrap samples.
 
@@ -84,20 +84,23 @@ def mean_interval(
     check_level(level)
     if method not in ("t", "normal", "bootstrap"):
         raise BadParameter(f"method must be t, normal or bootstrap, got '{method}'")
+
     n = len(values)
     if n < 2:
-        nothing = np.full(values.shape[1:], np.nan)
-        mean = values.mean(axis=0) if n else nothing
-        return Interval(mean, nothing, nothing, level, method, n)
+        unknown = np.full(values.shape[1:], np.nan)
+        mean = values.mean(axis=0) if n else unknown
+        return Interval(mean, unknown, unknown, level, method, n)
+
     mean = values.mean(axis=0)
     with np.errstate(invalid="ignore"):  # infinite values have no spread
         sd = values.std(axis=0, ddof=1)
     if method == "bootstrap":
-        if (most := 1 - 2 / (resamples + 1)) < level - 1e-9:
+        max_level = 1 - 2 / (resamples + 1)
+        if max_level < level - 1e-9:
             raise BadParameter(
-                f"level must be at most {most:g} for a bootstrap interval from {resamples} samples, got {level}"
+                f"level must be at most {max_level:g} for a bootstrap interval from {resamples} samples, got {level}"
             )
-        below, above = _studentised(values, mean, level, seed, resamples)
+        below, above = _bootstrap_t_quantiles(values, mean, level, seed, resamples)
         error = sd / math.sqrt(n)
         return Interval(mean, mean - above * error, mean - below * error, level, method, n)
     half = half_width(sd, n, level, method)
@@ -105,7 +108,7 @@ def mean_interval(
 
 
 def half_width(sd: FloatArray, n: int, level: float = 0.95, method: Literal["t", "normal"] = "t") -> FloatArray:
-    """Half-width of the confidence interval for the mean of n numbers with this standard deviation; NaN below two."""
+    """Return the half-width of the confidence interval for a mean of n values with this sd; NaN if n < 2."""
     from scipy.special import ndtri, stdtrit  # a quarter of the time to import scipy.stats
 
     if n < 2:
@@ -119,7 +122,7 @@ def half_width(sd: FloatArray, n: int, level: float = 0.95, method: Literal["t",
 def linearised_ratio(above: FloatArray, below: FloatArray) -> FloatArray:
     """Linearise the ratio of the means of paired values, (R,) or (R, C) each, by the delta method.
 
-    The mean of the result is that ratio, and its standard error is the ratio's. NaN where the mean below is not
+    The mean of the result is that ratio, and its standard error is the ratio's. NaN where the mean of ``below`` is not
     positive.
     """
     if not len(above):
@@ -131,17 +134,19 @@ def linearised_ratio(above: FloatArray, below: FloatArray) -> FloatArray:
     return linearised
 
 
-def _studentised(
+def _bootstrap_t_quantiles(
     values: FloatArray, mean: FloatArray, level: float, seed: int, resamples: int
 ) -> tuple[FloatArray, FloatArray]:
-    """Lower and upper quantile of (mean* - mean) / error* over bootstrap samples.
+    """Return the lower and upper quantile of (mean* - mean) / error* over bootstrap samples.
 
-    A sample that repeats one value has no error, and its ratio is infinite; so is the quantile if there are many.
+    A resample of one repeated value has standard error 0 and an infinite ratio. Many such resamples make the quantile
+    infinite.
     """
     n = len(values)
     centred = (values - mean).reshape(n, -1)
     centred[:, np.ptp(values.reshape(n, -1), axis=0) == 0] = 0.0  # the mean of equal values is rounded
     size = np.abs(centred).max(axis=0)
+
     chunks = []
     for counts in bootstrap_counts(n, resamples, seed):
         shift = counts @ centred / n
@@ -149,6 +154,7 @@ def _studentised(
         unbounded = np.where(np.abs(shift) > 1e-9 * size, np.copysign(np.inf, shift), 0.0)
         with np.errstate(invalid="ignore", divide="ignore"):
             chunks.append(np.where(variance <= 1e-18 * size**2, unbounded, shift / np.sqrt(variance)))
+
     ratios = np.sort(np.concatenate(chunks), axis=0)
     rank = int((resamples + 1) * (1 - level) / 2 + 1e-9)
     low, high = np.stack([ratios[rank - 1], ratios[-rank]]).reshape(2, *values.shape[1:])
@@ -166,7 +172,7 @@ def bootstrap_counts(n: int, resamples: int, seed: int) -> Iterator[FloatArray]:
 
 
 def quantiles(values: FloatArray, at: tuple[float, ...] = (0.05, 0.5, 0.95)) -> FloatArray:
-    """Quantiles over replications, (Q, ...): how single replications spread, not how well the mean is known."""
+    """Return quantiles over replications, (Q, ...), which describe the spread of single replications."""
     if len(values) == 0:
         return np.full((len(at), *values.shape[1:]), np.nan)
     ends: FloatArray = np.quantile(values, at, axis=0)
@@ -174,7 +180,7 @@ def quantiles(values: FloatArray, at: tuple[float, ...] = (0.05, 0.5, 0.95)) -> 
 
 
 def quantile_interval(values: FloatArray, at: float = 0.5, level: float = 0.95) -> tuple[FloatArray, FloatArray]:
-    """Distribution-free confidence interval for a quantile, by default the median.
+    """Return the distribution-free confidence interval for a quantile, by default the median.
 
     The ends are order statistics whose ranks are quantiles of the binomial law of how many values fall below; the
     level is at least the one asked for. An end that no sample of this size can give is infinite.
@@ -189,21 +195,22 @@ def quantile_interval(values: FloatArray, at: float = 0.5, level: float = 0.95) 
     check_level(level)
     n = len(values)
     tail = (1 - level) / 2
-    rank = np.sort(values, axis=0)
+    ordered = np.sort(values, axis=0)
     end = np.full(values.shape[1:], np.inf)
     if n == 0:
         return -end, end
+
     below = int(stats.binom.ppf(tail, n, at)) - 1  # P(fewer than below + 1 values lie below) <= tail
     above = int(stats.binom.isf(tail, n, at))
-    low = rank[below] if below >= 0 else -end
-    high = rank[above] if above < n else end
+    low = ordered[below] if below >= 0 else -end
+    high = ordered[above] if above < n else end
     return low, high
 
 
 def share_best(values: FloatArray) -> FloatArray:
-    """Share of replications in which each agent has the least value, ties shared out evenly: (A,) from (R, A).
+    """Return the share of replications in which each agent has the least value: (A,) from (R, A).
 
-    It says who wins a single play, not whose mean is least: see `chance_of_least_mean`. NaN where one is not finite.
+    Ties are split evenly. The result is NaN if any value is not finite. To compare means, use `chance_of_least_mean`.
     """
     if len(values) == 0 or not np.isfinite(values).all():
         return np.full(values.shape[1], np.nan)
@@ -214,11 +221,11 @@ def share_best(values: FloatArray) -> FloatArray:
 
 
 def chance_of_least_mean(values: FloatArray, noise: FloatArray | None = None) -> FloatArray:
-    """Probability that each agent's mean is the least, ties shared out: (A,) from (R, A).
+    """Return the probability that each agent's mean is the least, ties shared out: (A,) from (R, A).
 
-    Means are drawn from the t distribution around those that were seen, with the covariance of the agents. So the
+    Means are drawn from the t distribution around the sample means, with the covariance of the agents. So the
     chance that one of two agents is better is 1 - p / 2, with p of the paired t test, for any number of replications.
-    NaN where a value is not finite. Of instances, ``noise`` has the means of the replications that they share.
+    NaN where a value is not finite. For instances, ``noise`` has the means of the replications that they share.
     """
     margins = [values] if noise is None else [values, noise]
     if min(map(len, margins)) < 2 or not np.isfinite(values).all():
@@ -238,25 +245,26 @@ def chance_of_least_mean(values: FloatArray, noise: FloatArray | None = None) ->
 
 
 def cap_by_p_values(chances: FloatArray, p: FloatArray) -> FloatArray:
-    """Chances of the best mean, (A,), where the likeliest agent has no larger one than tests allow.
+    """Cap the leading agent's probability of having the best mean, so that it agrees with the tests: (A,).
 
-    With p of the agent that it is least separated from, that is 1 - p / 2, and at most 90 % where p is above 5 %. The
-    rest goes to that other agent.
+    Let p be the leader's largest p-value against any rival. The cap is 1 - p / 2, and at most 90 % if p is above 5 %.
+    The excess probability goes to that rival.
 
     Args:
-        chances: As `chance_of_least_mean` returns them.
-        p: Corrected p-values of the likeliest agent against each one, (A,); its own is not read.
+        chances: The result of `chance_of_least_mean`.
+        p: Corrected p-values of the leader against each agent, (A,). The leader's own entry is ignored.
     """
-    first = int(chances.argmax())
-    others = np.where(np.arange(len(p)) == first, -1.0, p)
+    leader = int(chances.argmax())
+    others = np.where(np.arange(len(p)) == leader, -1.0, p)
     rival = int(others.argmax())
-    most = 1.0 - min(others[rival], 1.0) / 2
+    cap = 1.0 - min(others[rival], 1.0) / 2
     if not others[rival] <= 0.05:  # more than 90 % is reserved for an agent that is separated from all others
-        most = min(most, 0.9)
-    over = chances[first] - most
+        cap = min(cap, 0.9)
+
+    excess = chances[leader] - cap
     moved = np.zeros(len(p))
-    moved[[first, rival]] = -over, over
-    return chances + moved if over > 0 else chances
+    moved[[leader, rival]] = -excess, excess
+    return chances + moved if excess > 0 else chances
 
 
 def pareto_mask(points: FloatArray) -> BoolArray:

@@ -18,16 +18,20 @@ def ridge_regression(
 def logistic_regression(
     x: FloatArray, reward: FloatArray, weight: FloatArray, centre: FloatArray, pull: float | FloatArray
 ) -> FloatArray:
-    """Newton's method on the weighted log-likelihood minus ``pull / 2 |theta - centre|^2``; x ends with a 1."""
+    """Maximise the weighted log-likelihood minus ``pull / 2 |theta - centre|^2`` by Newton's method.
+
+    The last column of x must be 1, for the intercept.
+    """
     theta = centre.copy()
     if not centre.any():  # begin where the mean is right: from 0 a step can be far too long
         mean = float(np.clip(np.average(reward, weights=weight), 1e-6, 1 - 1e-6))
         theta[-1] = np.log(mean / (1 - mean))
+
     for _ in range(50):
         rate = logistic(x @ theta)
-        slope = x.T @ (weight * (reward - rate)) - pull * (theta - centre)
+        gradient = x.T @ (weight * (reward - rate)) - pull * (theta - centre)
         curvature = (x * (weight * rate * (1 - rate))[:, None]).T @ x + pull * np.eye(len(theta))
-        step = np.linalg.solve(curvature, slope)
+        step = np.linalg.solve(curvature, gradient)
         theta += step / max(1.0, float(np.abs(step).max()))  # at most 1 in any direction
         if np.abs(step).max() < 1e-8:
             break
@@ -35,5 +39,5 @@ def logistic_regression(
 
 
 def logistic(logit: FloatArray) -> FloatArray:
-    """The logistic function, which stays inside (0, 1)."""
+    """Return the logistic function, which stays inside (0, 1)."""
     return np.asarray(1 / (1 + np.exp(-np.clip(logit, -30, 30))))

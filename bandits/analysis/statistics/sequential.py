@@ -57,12 +57,13 @@ class Verdict:
 
     Attributes:
         state: "separated", "equivalent" (within the margin), "same" (equal in every replication so far), or "open".
-        look: Number of the look that settled it, from 1; the last one for an open pair.
+        look: Number of the look that settled the pair, from 1; the last one for an open pair.
         replications: Replications at that look.
         difference: Mean difference at that look.
-        low, high: Its interval there. All intervals of all pairs and looks hold together with probability 1 - alpha.
-        p: P-value there, to be held against ``threshold``, not against alpha.
-        threshold: What p had to reach.
+        low, high: Confidence interval at that look. All intervals of all pairs and looks hold together with probability
+            1 - alpha.
+        p: P-value at that look. Compare it with ``threshold``, not with alpha.
+        threshold: The largest p-value that was significant at that look.
     """
 
     state: State
@@ -76,15 +77,15 @@ class Verdict:
 
 
 def look_share(k: int) -> float:
-    """Share of alpha that look k = 1, 2, ... spends; the shares of all looks sum to 1."""
+    """Return the share of alpha that look k = 1, 2, ... spends; the shares of all looks sum to 1."""
     return 1.0 / (k * (k + 1))
 
 
 def looks_up_to(first: int, most: int) -> list[int]:
-    """Numbers of replications at which to look: first, 2 first, 4 first, ... as far as ``most`` allows.
+    """Return the numbers of replications at which to look: first, 2 first, 4 first, ... as far as ``most`` allows.
 
     Raises:
-        BadParameter: Not even the first one.
+        BadParameter: ``most`` is less than ``first``.
     """
     if most < first:
         raise BadParameter(
@@ -94,45 +95,49 @@ def looks_up_to(first: int, most: int) -> list[int]:
 
 
 def judge(differences: FloatArray, looks: Sequence[int], alpha: float = 0.05, margin: float = 0.0) -> list[Verdict]:
-    """Settle pairs, look by look.
+    """Run the group-sequential test on all pairs, one look after another.
 
     Args:
         differences: Difference of the two agents of each pair in each replication, (R, m), replication 0 first.
-        looks: Increasing numbers of replications at which was looked; the last one is at most R.
+        looks: Increasing numbers of replications at the looks; the last number is at most R.
         alpha: Bound on the probability of any wrong claim over all pairs and looks.
-        margin: Half-width of what counts as equivalent; 0 for no such claim.
+        margin: Half-width of the equivalence region; 0 disables the equivalence test.
 
     Returns:
-        A verdict for each pair; it depends on nothing but the arguments, so it can be read off a log again.
+        A verdict for each pair. Verdicts depend only on the arguments, so they can be recomputed from a log.
     """
     check_level(alpha, "alpha")
     if not margin >= 0:
         raise BadParameter(f"margin must not be negative, got {margin}")
+
     m = differences.shape[1]
     spent = alpha / 2 if margin > 0 else alpha
-    settled, latest = dict[int, Verdict](), dict[int, Verdict]()
+    settled: dict[int, Verdict] = {}
+    latest: dict[int, Verdict] = {}
     separated = 0
     for k, n in enumerate(looks, start=1):
         level = spent * look_share(k)
-        tests = np.column_stack(t_tests(differences[:n], level / m)).tolist()  # of each pair: mean, low, high, p
+        tests = np.column_stack(t_tests(differences[:n], level / m)).tolist()  # for each pair: mean, low, high, p
         p = [row[-1] for row in tests]
+
         still_open = [j for j in sorted(range(m), key=p.__getitem__) if j not in settled]
         while still_open and p[still_open[0]] <= level / (m - separated):
             j = still_open.pop(0)
-            settled[j] = _verdict("separated", k, n, tests[j], level / (m - separated))
+            settled[j] = _make_verdict("separated", k, n, tests[j], level / (m - separated))
             separated += 1
+
         threshold = level / max(m - separated, 1)
         for j in still_open:
             _, low, high, _ = tests[j]
             if margin > 0 and -margin <= low and high <= margin:
-                settled[j] = _verdict("equivalent", k, n, tests[j], threshold)
+                settled[j] = _make_verdict("equivalent", k, n, tests[j], threshold)
             elif n == looks[-1]:
-                latest[j] = _verdict("open" if differences[:n, j].any() else "same", k, n, tests[j], threshold)
+                latest[j] = _make_verdict("open" if differences[:n, j].any() else "same", k, n, tests[j], threshold)
         if len(settled) == m:
             break
     return [settled[j] if j in settled else latest[j] for j in range(m)]
 
 
-def _verdict(state: State, look: int, replications: int, test: list[float], threshold: float) -> Verdict:
+def _make_verdict(state: State, look: int, replications: int, test: list[float], threshold: float) -> Verdict:
     difference, low, high, p = test
     return Verdict(state, look, replications, difference, low, high, p, threshold)

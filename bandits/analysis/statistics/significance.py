@@ -21,9 +21,9 @@ class TestResult:
         difference, low, high: Second mean minus first, with its interval.
         effect_size: The difference in standard deviations: of the paired differences (Cohen's d_z), or pooled.
         p: Two-sided p-value of equal means.
-        sd: Standard deviation of a paired difference; of one side against the other, pooled as sqrt(s1^2 + s2^2).
-        replications: Pairs; the smaller sample if there are none.
-        enough: So many pairs make up for the skewness of the differences: see `cochran`. 0 where there are no pairs.
+        sd: Standard deviation of a paired difference; for unpaired samples, sqrt(s1^2 + s2^2).
+        replications: Number of pairs, or the smaller sample size if unpaired.
+        enough: Number of pairs needed for the skewness of the differences, by `cochran`; 0 if unpaired.
     """
 
     __test__ = False  # not a class of tests
@@ -39,7 +39,7 @@ class TestResult:
 
 
 def gaps(first: FloatArray, second: FloatArray) -> FloatArray:
-    """Second minus first; 0 where they differ by no more than the rounding of their sums."""
+    """Return second minus first; 0 where they differ by no more than the rounding of their sums."""
     gap = second - first
     gap[np.abs(gap) <= ROUNDING * np.maximum(np.abs(first), np.abs(second))] = 0.0
     return gap
@@ -54,16 +54,16 @@ def shared(first: IntArray, second: IntArray) -> tuple[IntArray | slice, IntArra
 
 
 def paired_test(first: FloatArray, second: FloatArray, level: float = 0.95) -> TestResult:
-    """Paired t test of two agents on the same replications, (R,) each.
+    """Run the paired t test of two agents on the same replications, (R,) each.
 
     Fewer than two replications, and values that are not finite, give NaN.
     """
     n = len(first)
     if not (np.isfinite(first).all() and np.isfinite(second).all()):
-        return _unknown(math.nan, n)
+        return _make_untested_result(math.nan, n)
     gap = gaps(first, second)
     if n < 2:
-        return _unknown(float(gap.mean()) if n else math.nan, n)
+        return _make_untested_result(float(gap.mean()) if n else math.nan, n)
     difference, low, high, p = (float(column[0]) for column in t_tests(gap[:, None], 1 - level))
     sd = float(gap.std(ddof=1)) if low < high else 0.0
     return TestResult(difference, low, high, effect_size(difference, sd), p, sd, n, cochran(gap) if sd else 0.0)
@@ -77,7 +77,7 @@ def effect_size(difference: float, sd: float) -> float:
 
 
 def paired_p_values(first: FloatArray, others: FloatArray) -> FloatArray:
-    """The p-values of `paired_test` for one agent, (R,), and each of others, (m, R); together they take less time."""
+    """Return the p-values of `paired_test` for one agent, (R,), against m others, (m, R), in one vectorised call."""
     if len(first) < 2 or not len(others):
         return np.full(len(others), np.nan)
     p: FloatArray = t_tests(gaps(first, others).T, 0.05)[3]
@@ -85,7 +85,7 @@ def paired_p_values(first: FloatArray, others: FloatArray) -> FloatArray:
 
 
 def cochran(values: FloatArray) -> float:
-    """Cochran's rule, ``25 * skewness ** 2``: with at least so many values, a t test at 5 % errs in at most about 6 %.
+    """Return ``25 * skewness ** 2``, the sample size from which a t test at 5 % errs in at most about 6 %.
 
     A rule of thumb of Cochran (Sampling Techniques, 1977), quoted from memory. A few values that are far from all
     others make a distribution skewed, such as those of an agent that rarely finds the best arm.
@@ -96,7 +96,9 @@ def cochran(values: FloatArray) -> float:
 
 
 def t_tests(differences: FloatArray, alpha: float) -> tuple[FloatArray, FloatArray, FloatArray, FloatArray]:
-    """T tests of mean 0 for the columns of differences (R, m) with R >= 2: mean, its 1 - alpha interval, p, each (m,).
+    """Run a t test of mean 0 on each column of differences, (R, m) with R >= 2.
+
+    Return the means, the lower and upper ends of the 1 - alpha intervals, and the p-values, each (m,).
 
     Differences that are all equal leave nothing to estimate a spread from: where they are 0 the p-value is 1, else it
     is that of the sign test, 2^(1 - R). Differences with a NaN among them give NaN throughout.
@@ -106,19 +108,19 @@ def t_tests(differences: FloatArray, alpha: float) -> tuple[FloatArray, FloatArr
     n = len(differences)
     mean = differences.mean(axis=0)
     sd = differences.std(axis=0, ddof=1, mean=mean[None])
-    spread = sd > 1e-9 * np.abs(differences).max(axis=0)
-    error = np.where(spread, sd, 1.0) / math.sqrt(n)
+    varies = sd > 1e-9 * np.abs(differences).max(axis=0)
+    error = np.where(varies, sd, 1.0) / math.sqrt(n)
     half = stdtrit(n - 1, 1 - alpha / 2) * error
     p = 2 * stdtr(n - 1, -np.abs(mean / error))
-    if not spread.all():
-        half[~spread] = 0.0
-        p[~spread] = np.where(mean == 0, 1.0, 2.0 ** (1 - n))[~spread]
+    if not varies.all():
+        half[~varies] = 0.0
+        p[~varies] = np.where(mean == 0, 1.0, 2.0 ** (1 - n))[~varies]
         p[np.isnan(mean)] = np.nan
     return mean, mean - half, mean + half, p
 
 
 def independent_test(first: FloatArray, second: FloatArray, level: float = 0.95) -> TestResult:
-    """Welch's t test of two agents whose replications share nothing, such as runs with different seeds.
+    """Run Welch's t test of two agents whose replications share nothing, such as runs with different seeds.
 
     Where neither varies, the p-value is that of the permutation test. Values that are not finite give NaN.
     """
@@ -126,10 +128,11 @@ def independent_test(first: FloatArray, second: FloatArray, level: float = 0.95)
 
     n = min(len(first), len(second))
     if not (np.isfinite(first).all() and np.isfinite(second).all()):
-        return _unknown(math.nan, n)
+        return _make_untested_result(math.nan, n)
     difference = float(second.mean() - first.mean()) if n else math.nan
     if n < 2:
-        return _unknown(difference, n)
+        return _make_untested_result(difference, n)
+
     spread = math.sqrt(float(first.var(ddof=1) + second.var(ddof=1)))
     if spread <= 1e-9 * max(np.abs(first).max(), np.abs(second).max()):  # rounding, as in `t_tests`
         effect = effect_size(difference, 0.0)
@@ -137,23 +140,24 @@ def independent_test(first: FloatArray, second: FloatArray, level: float = 0.95)
         if difference:
             p = min(1.0, 2 / math.comb(len(first) + len(second), len(first)))
         return TestResult(difference, difference, difference, effect, p, 0.0, n)
+
     welch = stats.ttest_ind(second, first, equal_var=False)
     low, high = welch.confidence_interval(level)
     effect = difference / (spread / math.sqrt(2))
     return TestResult(difference, float(low), float(high), effect, float(welch.pvalue), spread, n)
 
 
-def _unknown(difference: float, n: int) -> TestResult:
-    """Too few replications, or not all finite, for anything but a difference."""
+def _make_untested_result(difference: float, n: int) -> TestResult:
+    """Return a result with only the difference, for samples that are too small or not finite."""
     nan = math.nan
     return TestResult(difference, nan, nan, nan, nan, nan, n)
 
 
 def replications_needed(effect_size: float, alpha: float, power: float) -> float:
-    """Pairs that a two-sided t test at level alpha needs to be significant with this power; inf for no effect.
+    """Return the number of pairs that a two-sided t test at level alpha needs for this power; inf for no effect.
 
-    Normal quantiles with Guenther's (1981) correction for Student's t, ``((z_a + z_b) / d)^2 + z_a^2 / 2``. For an
-    infinite effect, where all differences are equal, the sign test of `t_tests` decides.
+    The formula uses normal quantiles with Guenther's (1981) correction for Student's t, ``((z_a + z_b) / d)^2 + z_a^2 /
+    2``. For an infinite effect, where all differences are equal, the sign test of `t_tests` decides.
     """
     from scipy.special import ndtri
 

@@ -21,9 +21,10 @@ from ..bands import at_round, check_band, draw_level, explained, ratios, sample
 from ..heights import limit_height
 from ..panels import Grid, log_axes, moment, need_replications, not_shown, plain_logarithms
 from ..style import current, line_style, marker, plain_text
-from ..theory import ONE, all_bounds, bound_line, bound_name, no_ratio, upper_line, upper_name
+from ..theory import ONE, all_bounds, bound_line, bound_name, label_upper_bound, no_ratio, style_upper_bound
 
 if TYPE_CHECKING:
+    from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
 
@@ -45,11 +46,11 @@ def draw_against(
 ) -> Figure:
     """Draw mean regret at one round, or its ratio to the bound, against a parameter that a sweep varied.
 
-    Another ``column`` than regret has no bound.
+    Bounds are drawn only if ``column`` is regret.
 
-    Against a parameter of environments there is a panel for each combination of their other parameters; against one of
-    agents, a panel for each environment, a curve for each combination of the agent's other parameters, and a level line
-    for an agent for which it does not vary. "auto" takes logarithmic axes for positive numbers that span 1.5 decades.
+    For a parameter of environments, each combination of the other environment parameters has a panel. For a parameter
+    of agents, each environment has a panel, and each combination of the other agent parameters has a curve. An agent
+    that was not swept is a horizontal line. "auto" chooses logarithmic axes for positive values that span 1.5 decades.
 
     The parameter is ``environment.gap`` or ``agent.c``, or ``gaussian.gap`` or ``ucb1.c`` for a single name. `draw`
     explains the other choices.
@@ -62,6 +63,7 @@ def draw_against(
     """
     log_axes(log, "")
     check_band(band)
+
     chosen = opened.select(agents, environments)
     column = "regret" if ratio else chosen.column(column)
     sweep = families(chosen.cells, parameter)
@@ -74,42 +76,48 @@ def draw_against(
         points = [point for point in points if point.facts.environment not in refused]
         if not points:
             raise NotLogged(f"there is no ratio to draw without a positive lower bound: {not_shown(missing)}")
+
     values = {point.facts.cell: sample(chosen, point.facts, band, column, at) for point in points}
     need_replications(any(map(len, values.values())))
     if ratio:
         values = {point.facts.cell: ratios(chosen, point.facts, band, point.facts.checkpoint(at)) for point in points}
+
     panels = list(dict.fromkeys(p.panel for p in points))
     if len(panels) > MOST_PANELS:
         raise BadParameter(
             f"other parameters vary beside {parameter} and would make {len(panels)} panels, more than {MOST_PANELS}: "
             "choose environments with --environment, or average over instances with --over"
         )
+
     order = chosen.colour_order
     curves: dict[str, int] = {}
-    for point in points:  # a curve over several agents has the colour of its first
+    for point in points:  # a curve over several agents has the colour of the first agent
         curves.setdefault(point.curve, order.index(point.facts.agent))
     bounds = [bound_name(b, k, "T") for p in points for k, b in enumerate(all_bounds(p.facts, column))]
-    bounds += [upper_name(p.curve) for p in points if column == "regret" and p.facts.upper_bound is not None]
+    bounds += [label_upper_bound(p.curve) for p in points if column == "regret" and p.facts.upper_bound is not None]
+
     cells = [point.facts for point in points if len(values[point.facts.cell])]
-    of_trials = cells[0].is_trial
-    when = moment(cells, at) or (" at the last step" if of_trials else " at the horizon")
-    what = name_quantities(cells, column)
+    is_neural = cells[0].is_trial
+    when = moment(cells, at) or (" at the last step" if is_neural else " at the horizon")
+    subject = name_quantities(cells, column)
     if ratio:
         bounds = [ONE]
-        what += " over the asymptotic lower bound"
+        subject += " over the asymptotic lower bound"
     x_label = sweep.parameter.rpartition(".")[2]
-    if not of_trials and x_label == sweep.parameter:
+    if not is_neural and x_label == sweep.parameter:
         x_label += f" of {sweep.owner or f'the {sweep.kind}'}"
+
     grid = Grid.of(panels, [*curves, *bounds])
     drawn = {}
     for name, panel in grid.panels.items():
-        here = [point for point in points if point.panel == name and len(values[point.facts.cell])]
-        drawn[name] = _Panel(panel, sweep, here, values, ratio, at, column)
+        panel_points = [point for point in points if point.panel == name and len(values[point.facts.cell])]
+        drawn[name] = _Panel(panel, sweep, panel_points, values, ratio, at, column)
         drawn[name].draw(curves, band)
+
     auto = ""
-    if sweep.numeric and _spans(np.array(sweep.values, dtype=np.float64)):
+    if sweep.numeric and _needs_log_scale(np.array(sweep.values, dtype=np.float64)):
         auto += "x"
-    if any(_spans(panel.heights()) for panel in drawn.values()):
+    if any(_needs_log_scale(panel.heights()) for panel in drawn.values()):
         auto += "y"
     log_x, log_y = log_axes(log, auto)
     for name, panel in grid.panels.items():
@@ -119,7 +127,8 @@ def draw_against(
         panel.set_xlabel(x_label)
         if name != quantity and (len(panels) > 1 or sweep.kind == "agent" or name != sweep.owner):
             grid.head(name)
-    title = f"{what}{when} against {sweep.parameter}"
+
+    title = f"{subject}{when} against {sweep.parameter}"
     sizes = [len(values[facts.cell]) * facts.block for facts in cells]
     title = explained(title, band, max(sizes), "bars", cells, min(sizes))
     return grid.finish(title, environment_notes(cells), missing)
@@ -130,18 +139,18 @@ class _Panel:
     """The panel of one environment, with the points of a sweep that it shows.
 
     Attributes:
-        panel: Its axes.
-        sweep: What varies.
-        points: Its cells that have replications.
-        values: What is drawn of each cell, by key: (R,).
+        panel: The matplotlib axes.
+        sweep: The swept parameter and its values.
+        points: The panel's cells that have finished replications.
+        values: The values of each cell, (R,), by cell key.
         ratio, at, column: As for `draw_against`.
-        curves: Heights of each curve that was drawn.
-        theory: Where each bound is highest.
-        levels: All heights of the bounds.
-        upper: Where each agent's upper bound is highest.
+        curves: The y values of each curve drawn so far.
+        theory: Maximum of each lower bound.
+        levels: All y values of the lower bounds.
+        upper: Maximum of each agent's upper bound.
     """
 
-    panel: Any
+    panel: Axes
     sweep: Families
     points: list[Point]
     values: dict[str, Margins]
@@ -162,78 +171,80 @@ class _Panel:
     def draw(self, curves: dict[str, int], band: str) -> None:
         """Draw curves, level lines and bounds."""
         for name, i in curves.items():
-            if own := [p for p in self.points if p.curve == name]:
-                self.curves[name] = np.sort(self._curve(i, name, own, band))
-                self._upper_bound(i, name, own)
+            if curve_points := [p for p in self.points if p.curve == name]:
+                self.curves[name] = np.sort(self._draw_curve(i, name, curve_points, band))
+                self._draw_upper_bound(i, name, curve_points)
         if self.ratio:
             self.panel.axhline(1.0, **bound_line(ONE))
-        self.theory = {ONE: 1.0} if self.ratio else self._bounds()
+        self.theory = {ONE: 1.0} if self.ratio else self._draw_lower_bounds()
 
     def heights(self) -> FloatArray:
-        """Return all y values that are drawn; of the bounds, only positive ones."""
+        """Return the y values of all curves, and the positive y values of the bounds."""
         theory = [value for value in [*self.theory.values(), *self.levels] if value > 0]
         return np.concatenate([*self.curves.values(), np.array(theory, dtype=np.float64)])
 
     def scale(self, log_x: bool, log_y: bool) -> None:
-        """Set the axes."""
+        """Set the scales and limits of both axes."""
         if log_y and self.curves and self.heights().max() > 0:
             self.panel.set_yscale("log", nonpositive="mask")
             plain_logarithms(self.panel.yaxis, *self.panel.get_ylim())
         elif self.curves and self.column == "regret":
             least = 1.2 if self.ratio else 0.0
             limit_height(self.panel, self.curves, self.theory, least=least, upper=self.upper)
-        self._x_axis(log_x)
+        self._set_x_axis(log_x)
 
-    def _curve(self, i: int, name: str, own: list[Point], band: str) -> FloatArray:
-        """Draw the i-th curve with its bars, or a level line for an agent without the parameter; its middle values."""
-        if own[0].value is None:
-            return np.array([draw_level(self.panel, self.values[own[0].facts.cell], band, i, name)])
-        own = sorted(own, key=self.x)
-        bars = np.array([at_round(self.values[point.facts.cell], band) for point in own], dtype=np.float64)
-        inner: FloatArray = bars[:, 0]
-        error = None if np.isnan(bars[:, 1:]).all() else np.abs(bars[:, 1:].T - inner)
-        look = {"capsize": 2, "elinewidth": 1.0, "markersize": 4, "linewidth": current().line}
-        look |= marker(i) | line_style(i)
-        self.panel.errorbar([self.x(p) for p in own], inner, yerr=error, label=plain_text(name), **look)
-        return inner
+    def _draw_curve(self, i: int, name: str, curve_points: list[Point], band: str) -> FloatArray:
+        """Draw the i-th curve with error bars, and return its y values. An unswept agent is a horizontal line."""
+        if curve_points[0].value is None:
+            return np.array([draw_level(self.panel, self.values[curve_points[0].facts.cell], band, i, name)])
 
-    def _upper_bound(self, i: int, name: str, own: list[Point]) -> None:
-        """Draw the guarantee of the i-th curve, at those of its points that have one."""
-        if self.ratio or self.column != "regret" or own[0].value is None:
+        curve_points = sorted(curve_points, key=self.x)
+        bars = np.array([at_round(self.values[point.facts.cell], band) for point in curve_points], dtype=np.float64)
+        centres: FloatArray = bars[:, 0]
+        error = None if np.isnan(bars[:, 1:]).all() else np.abs(bars[:, 1:].T - centres)
+        options: dict[str, Any] = {"capsize": 2, "elinewidth": 1.0, "markersize": 4, "linewidth": current().line}
+        options |= marker(i) | line_style(i)
+        self.panel.errorbar([self.x(p) for p in curve_points], centres, yerr=error, label=plain_text(name), **options)
+        return centres
+
+    def _draw_upper_bound(self, i: int, name: str, curve_points: list[Point]) -> None:
+        """Draw the upper bound of the i-th curve at the points where a bound is known."""
+        if self.ratio or self.column != "regret" or curve_points[0].value is None:
             return
-        own = sorted(own, key=self.x)
-        constants = np.array([p.facts.upper_bound for p in own], dtype=np.float64)  # None becomes NaN
+        curve_points = sorted(curve_points, key=self.x)
+        constants = np.array([p.facts.upper_bound for p in curve_points], dtype=np.float64)  # None becomes NaN
         if not np.isnan(constants).all():
-            heights = constants * np.log([p.facts.checkpoint(self.at) for p in own])
-            self.panel.plot([self.x(p) for p in own], heights, marker="_", **upper_line(name, i))
+            heights = constants * np.log([p.facts.checkpoint(self.at) for p in curve_points])
+            self.panel.plot([self.x(p) for p in curve_points], heights, marker="_", **style_upper_bound(name, i))
             self.upper[f"upper bound of {name}"] = float(np.nanmax(heights))
 
-    def _bounds(self) -> dict[str, float]:
-        """Draw every bound, and return where it is highest."""
+    def _draw_lower_bounds(self) -> dict[str, float]:
+        """Draw every lower bound, and return the maximum of each by name."""
         theory: dict[str, float] = {}
         for k in count():
             known = [(p, bounds[k]) for p in self.points if len(bounds := all_bounds(p.facts, self.column)) > k]
             if not known:
                 break
             level = {(None if p.value is None else self.x(p)): p.facts.bound_at(self.at, bound) for p, bound in known}
-            look = bound_line(bound_name(known[0][1], k, "T"), k)
+            options = bound_line(bound_name(known[0][1], k, "T"), k)
             if self.sweep.kind == "agent":
-                self.panel.axhline(max(level.values()), **look)
+                self.panel.axhline(max(level.values()), **options)
             else:
                 at = sorted(x for x in level if x is not None)
-                self.panel.plot(at, [level[x] for x in at], **look)
+                self.panel.plot(at, [level[x] for x in at], **options)
             theory[known[0][1].name] = max(level.values())
             self.levels += level.values()
         return theory
 
-    def _x_axis(self, log_x: bool) -> None:
-        """Ticks at the values where they have room."""
+    def _set_x_axis(self, log_x: bool) -> None:
+        """Scale the x axis, and put ticks at the parameter's values if there is room."""
         panel = self.panel
         values = self.sweep.values
         if not self.sweep.numeric:
             panel.set_xlim(-0.4, len(values) - 0.6)
             panel.set_xticks(range(len(values)), [plain_text(text) for text in format_values(values)])
             return
+
         at = np.array(values, dtype=np.float64)
         if log_x and (at <= 0).any():
             raise BadParameter(f"log x needs positive values, but {self.sweep.parameter} has one that is 0 or less")
@@ -245,6 +256,6 @@ class _Panel:
             panel.set_xticks([], minor=True)
 
 
-def _spans(values: FloatArray) -> bool:
-    """Whether numbers are positive and span so much that small ones would be lost on a linear axis."""
+def _needs_log_scale(values: FloatArray) -> bool:
+    """Return whether numbers are positive and span so much that small ones would be lost on a linear axis."""
     return bool(values.size and values.min() > 0 and values.max() >= 10**DECADES * values.min())

@@ -5,7 +5,7 @@ from __future__ import annotations
 import textwrap
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import numpy as np
 
@@ -19,6 +19,7 @@ from ..panels import Grid, moment, need_replications, not_shown
 from ..style import bar_style, current, plain_text
 
 if TYPE_CHECKING:
+    from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
 
@@ -34,7 +35,7 @@ class _Group:
 
     name: str
     arms: IntArray
-    asked: float
+    optimal_plays: float
 
 
 def draw_allocation(
@@ -47,9 +48,9 @@ def draw_allocation(
 ) -> Figure:
     """Draw how often each suboptimal arm was played, next to the optimal number of plays.
 
-    If there are many arms, those with the largest optimal number are shown one by one, and the others together.
+    If there are many arms, the arms with the largest allocation have their own bars, and the rest are pooled.
 
-    `draw` explains the choices.
+    See `draw` for the options.
 
     Raises:
         BadParameter: The round was not recorded, ``band`` is wrong, or there is no such agent or environment.
@@ -61,48 +62,54 @@ def draw_allocation(
     cells = chosen.cells
     if band in OF_SINGLES and any(facts.block > 1 for facts in cells):
         raise BadParameter("a summarised log has no plays of single replications: choose band t")
+
     pulls = {facts.cell: opened.pulls(facts, at) for facts in cells}
     need_replications(any(map(len, pulls.values())))
-    groups = {facts.environment: _groups(facts, at) for facts in cells}
-    missing = {facts.environment: why_no_allocation(facts) for facts in cells if not groups[facts.environment]}
+    groups = {facts.environment: _group_arms(facts, at) for facts in cells}
+    missing = {facts.environment: explain_missing_allocation(facts) for facts in cells if not groups[facts.environment]}
     shown = [name for name, arms in groups.items() if arms]
     if not shown:
         raise NotLogged(f"there is no allocation to compare with: {not_shown(missing)}")
+
     labels = chosen.agent_labels
     bars = len(labels) + 1
-    needed = max(3.6, 0.8 + max(len(groups[name]) for name in shown) * max((bars + 2) * _BAR, 0.5))
-    columns = max(1, min(int(_WIDTH / needed), len(shown), 4))
-    wide = max(needed, min(5.6, _WIDTH / columns))
-    grid = Grid.of(shown, [BOUND, *labels], columns, (wide, _HEIGHT))
+    min_width = max(3.6, 0.8 + max(len(groups[name]) for name in shown) * max((bars + 2) * _BAR, 0.5))
+    columns = max(1, min(int(_WIDTH / min_width), len(shown), 4))
+    panel_width = max(min_width, min(5.6, _WIDTH / columns))
+    grid = Grid.of(shown, [BOUND, *labels], columns, (panel_width, _HEIGHT))
+
     for environment, panel in grid.panels.items():
-        here = [facts for facts in cells if facts.environment == environment and len(pulls[facts.cell])]
-        played = {facts.agent: pulls[facts.cell] for facts in here}
+        panel_cells = [facts for facts in cells if facts.environment == environment and len(pulls[facts.cell])]
+        played = {facts.agent: pulls[facts.cell] for facts in panel_cells}
         _draw_panel(panel, groups[environment], played, labels, chosen.colour_order, band)
         grid.head(environment)
+
     what = f"plays of suboptimal arms{moment(cells, at, 'by')}"
     title = explained(what, band, max(len(pulls[facts.cell]) * facts.block for facts in cells), "whiskers")
     return grid.finish(title, missing=missing)
 
 
-def _groups(facts: CellInfo, at: int | None) -> list[_Group]:
-    """Suboptimal arms in order; where there are many, the minor ones together at the end."""
+def _group_arms(facts: CellInfo, at: int | None) -> list[_Group]:
+    """Return a group for each suboptimal arm, in order. If there are many, pool the minor arms in a last group."""
     if facts.bound is None or facts.bound.allocation is None:
         return []
-    asked = facts.bound.allocation * np.log(facts.checkpoint(at))
-    arms = np.flatnonzero(~np.isnan(asked))
-    alone = arms
+
+    optimal = facts.bound.allocation * np.log(facts.checkpoint(at))
+    arms = np.flatnonzero(~np.isnan(optimal))
+    separate = arms
     if arms.size > MOST_ARMS:
-        major = arms[np.argsort(-asked[arms], kind="stable")][: MOST_ARMS - 1]
-        alone = np.sort(major[asked[major] > 0])
-    groups = [_Group(_arm_name(facts, arm), np.array([arm]), float(asked[arm])) for arm in alone.tolist()]
-    rest = np.setdiff1d(arms, alone)
+        major = arms[np.argsort(-optimal[arms], kind="stable")][: MOST_ARMS - 1]
+        separate = np.sort(major[optimal[major] > 0])
+
+    groups = [_Group(_label_arm(facts, arm), np.array([arm]), float(optimal[arm])) for arm in separate.tolist()]
+    rest = np.setdiff1d(arms, separate)
     if rest.size:
-        groups.append(_Group(f"{rest.size} others,\ntogether", rest, float(asked[rest].sum())))
+        groups.append(_Group(f"{rest.size} others,\ntogether", rest, float(optimal[rest].sum())))
     return groups
 
 
-def _arm_name(facts: CellInfo, arm: int) -> str:
-    """The name of an arm's node in the user's graph, or else the arm's number."""
+def _label_arm(facts: CellInfo, arm: int) -> str:
+    """Return the name of an arm's node in the user's graph, or else the arm's number."""
     names = facts.environment_parameters.get("arm_names")
     if not names:
         return f"arm {arm}"
@@ -111,8 +118,8 @@ def _arm_name(facts: CellInfo, arm: int) -> str:
     return plain_text(textwrap.fill(names[arm], _NAME_WIDTH, max_lines=3, placeholder="..."))
 
 
-def why_no_allocation(facts: CellInfo) -> str:
-    """The reason why an environment has no allocation to compare with."""
+def explain_missing_allocation(facts: CellInfo) -> str:
+    """Return the reason why an environment has no allocation to compare with."""
     if facts.bound is None:
         return "no bound is known"
     if facts.bound.allocation is None:
@@ -121,39 +128,53 @@ def why_no_allocation(facts: CellInfo) -> str:
 
 
 def _draw_panel(
-    panel: Any, groups: list[_Group], pulls: dict[str, IntArray], labels: list[str], colours: list[str], band: str
+    panel: Axes, groups: list[_Group], pulls: dict[str, IntArray], labels: list[str], colours: list[str], band: str
 ) -> None:
     """Draw the bars of one environment: for each group of arms, the bound's and then each agent's."""
     centres = np.arange(len(groups), dtype=np.float64)
     width = 1.0 / (len(labels) + 3)
     left = centres - 0.5 + 1.5 * width
-    asked = np.array([group.asked for group in groups])
-    panel.bar(left, asked, width, color="black", label=plain_text(BOUND))
-    panel.hlines(asked, left + 0.5 * width, centres + 0.5 - width, color="black", linewidth=0.8, linestyle=(0, (2, 2)))
-    at: list[FloatArray] = []
-    mean: list[FloatArray] = []
-    ends: list[FloatArray] = []
+    optimal = np.array([group.optimal_plays for group in groups])
+    panel.bar(left, optimal, width, color="black", label=plain_text(BOUND))
+    panel.hlines(
+        optimal, left + 0.5 * width, centres + 0.5 - width, color="black", linewidth=0.8, linestyle=(0, (2, 2))
+    )
+
+    agent_positions: list[FloatArray] = []
+    agent_means: list[FloatArray] = []
+    agent_errors: list[FloatArray] = []
     for agent, played in pulls.items():
         i = colours.index(agent)
-        at.append(left + width * (1 + labels.index(agent)))
+        agent_positions.append(left + width * (1 + labels.index(agent)))
         middle, low, high = at_round(_group_plays(played, groups).astype(np.float64), band)
-        mean.append(middle)
-        ends.append(np.stack([middle - low, high - middle]))
-        panel.bar(at[-1], mean[-1], width, label=plain_text(agent), edgecolor="white", linewidth=0.0, **bar_style(i))
-    positions = np.concatenate(at)
-    means = np.concatenate(mean)
-    arms = np.concatenate(ends, axis=1)
-    top = _top(asked, means, arms[1])
+        agent_means.append(middle)
+        agent_errors.append(np.stack([middle - low, high - middle]))
+        panel.bar(
+            agent_positions[-1],
+            agent_means[-1],
+            width,
+            label=plain_text(agent),
+            edgecolor="white",
+            linewidth=0.0,
+            **bar_style(i),
+        )
+
+    positions = np.concatenate(agent_positions)
+    means = np.concatenate(agent_means)
+    errors = np.concatenate(agent_errors, axis=1)
+    top = _choose_axis_top(optimal, means, errors[1])
     if not current().cuts:
-        top = max(top, 1.04 * float((means + np.nan_to_num(arms[1])).max()))
+        top = max(top, 1.04 * float((means + np.nan_to_num(errors[1])).max()))
     panel.set_ylim(0, top)
-    whole = means <= top
+
+    uncut = means <= top
     cap = min(2.0, 30 * width)
-    whiskers = np.nan_to_num(arms[:, whole])
-    panel.errorbar(positions[whole], means[whole], whiskers, fmt="none", ecolor="black", elinewidth=0.8, capsize=cap)
-    _label_cut_bars(panel, np.append(positions, left), np.append(means, asked), top)
-    for x in left[asked == 0]:
+    whiskers = np.nan_to_num(errors[:, uncut])
+    panel.errorbar(positions[uncut], means[uncut], whiskers, fmt="none", ecolor="black", elinewidth=0.8, capsize=cap)
+    _label_cut_bars(panel, np.append(positions, left), np.append(means, optimal), top)
+    for x in left[optimal == 0]:
         panel.text(x, 0, "0", ha="center", va="bottom", fontsize=current().sizes["small"])
+
     panel.set_xlim(-0.5, len(groups) - 0.5)
     panel.set_xticks(centres, [group.name for group in groups])
     panel.tick_params(axis="x", length=0)
@@ -166,17 +187,17 @@ def _group_plays(pulls: IntArray, groups: list[_Group]) -> IntArray:
     return np.stack([pulls[:, group.arms].sum(axis=1) for group in groups], axis=1)
 
 
-def _top(asked: FloatArray, mean: FloatArray, half: FloatArray) -> float:
-    """Upper end of the axis: above all bars but those that dwarf the others, the bound's among them."""
-    near = max(4.0 * float(np.median(mean)), min(3.0 * float(asked.max()), float(mean.max())))
-    inside = float(mean[mean <= near].max(initial=0.0))
-    whiskers = float((mean + np.nan_to_num(half))[mean <= near].max(initial=0.0))
-    height = max(inside, min(whiskers, 1.3 * inside), float(asked[asked <= 2.0 * inside].max(initial=0.0)))
-    return 1.08 * height or 1.08 * float(asked.max()) or 1.0
+def _choose_axis_top(optimal: FloatArray, mean: FloatArray, half: FloatArray) -> float:
+    """Choose a y limit above all bars except outliers. The bars of the bound can be outliers, too."""
+    threshold = max(4.0 * float(np.median(mean)), min(3.0 * float(optimal.max()), float(mean.max())))
+    inside = float(mean[mean <= threshold].max(initial=0.0))
+    whiskers = float((mean + np.nan_to_num(half))[mean <= threshold].max(initial=0.0))
+    height = max(inside, min(whiskers, 1.3 * inside), float(optimal[optimal <= 2.0 * inside].max(initial=0.0)))
+    return 1.08 * height or 1.08 * float(optimal.max()) or 1.0
 
 
-def _label_cut_bars(panel: Any, positions: FloatArray, heights: FloatArray, top: float) -> None:
-    """Write its height on each bar that the top of the axis cuts off."""
+def _label_cut_bars(panel: Axes, positions: FloatArray, heights: FloatArray, top: float) -> None:
+    """Label each bar that the y limit cuts off with the bar's height."""
     box = {"facecolor": "white", "edgecolor": "none", "alpha": 0.85, "pad": 0.4}
     for x, height in zip(positions, heights, strict=True):
         if height > top:

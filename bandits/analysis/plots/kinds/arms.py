@@ -17,7 +17,7 @@ MOST_ARMS = 32  # more curves in a panel cannot be told apart
 
 
 def arms_of(opened: LogView, column: str) -> dict[str, int]:
-    """The number of arms of each cell whose agent logs a column for each arm, by its key."""
+    """Return the number of arms, by cell key, for the cells whose agent logs this column per arm."""
     if column in ("regret", "reward"):
         return {}
     return {facts.cell: n_arms for facts in opened.cells if (n_arms := opened.quantities(facts).get(column))}
@@ -30,16 +30,22 @@ def draw_arms(opened: LogView, column: str, log: str, band: str) -> Figure:
     cells = [facts for facts in opened.cells if facts.cell in n_arms]
     if any(facts.instances for facts in cells):
         raise NotLogged("the arms of different instances have no common mean: choose one with --environment")
+
     noun, plural = ("arm", "arms")
     if any(n_arms[facts.cell] != facts.n_arms for facts in cells):  # a vector of another length, such as an estimate
         noun, plural = ("entry", "entries")
-    if (most := max(n_arms.values())) > MOST_ARMS:
-        raise BadParameter(f"{column} has {most} {plural}, too many for a figure: choose one, such as '{column}[0]'")
-    names = [f"{noun} {arm}" for arm in range(most)]
+    max_arms = max(n_arms.values())
+    if max_arms > MOST_ARMS:
+        raise BadParameter(
+            f"{column} has {max_arms} {plural}, too many for a figure: choose one, such as '{column}[0]'"
+        )
+
+    names = [f"{noun} {arm}" for arm in range(max_arms)]
     environments = list(by_environment(cells))
     several = len(environments) > 1
     titles = [f"{facts.agent} on {facts.environment}" if several else facts.agent for facts in cells]
     grid = Grid.of(titles, names)
+
     replications = 0
     for facts, title in zip(cells, titles, strict=True):
         panel = grid.panels[title]
@@ -49,6 +55,7 @@ def draw_arms(opened: LogView, column: str, log: str, band: str) -> Figure:
         time_axis(panel, facts.checkpoints, log_t)
         panel.set(ylabel=axis_name(column, facts, by_agent=True), yscale="log" if log_y else "linear")
         grid.head(title)
+
     need_replications(replications)
     what = f"{column.replace('_', ' ')} of each {noun}"
     return grid.finish(explained(what, band, replications), [] if several else environments)

@@ -11,20 +11,21 @@ import numpy as np
 from ....errors import BadParameter, NotLogged
 from ....numerics.arrays import FloatArray
 from ....text.wording import count
-from ...results.cells import CellInfo, unfolded
+from ...results.cells import CellInfo, expand_instances
 from ...results.grouping import grouped
 from ...results.instances import MANY_DRAWS
 from ...results.log import Log
-from ..panels import Grid, log_axes, logarithms_with_zero, moment, need_replications, plain_logarithms
+from ..panels import Grid, log_axes, moment, need_replications, plain_logarithms, set_symlog_scale
 from ..style import current, line_style, marker, plain_text
 from ..theory import bound_line, stationary
 
 if TYPE_CHECKING:
+    from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
 DIAGONAL = "lower bound (asymptotic)"
-WIDE = 10.0  # largest over smallest value from which on the axes are logarithmic
-MOST_VECTOR_POINTS = 5_000  # more are a picture in SVG and PDF
+WIDE = 10.0  # the axes are logarithmic if max / min reaches this ratio
+MOST_VECTOR_POINTS = 5_000  # more points are rasterised in SVG and PDF
 
 
 def draw_constant(
@@ -39,8 +40,8 @@ def draw_constant(
 
     As T grows, the points of an asymptotically optimal agent approach the diagonal. At finite T they lie below it where
     gaps are too small to matter yet. An instance is an environment, with the mean of its replications, or a replication
-    that has drawn its own. With ``log="auto"`` the axes are logarithmic if the values span a factor of ten; an axis
-    that has a 0 is linear near it. `draw` explains the choices.
+    that has drawn its own problem. With ``log="auto"`` the axes are logarithmic if the values span a factor of ten; an
+    axis that has a 0 is linear near it. See `draw` for the options.
 
     Raises:
         BadParameter: The round was not recorded or is the first, or ``log`` is wrong.
@@ -49,46 +50,54 @@ def draw_constant(
     """
     log_axes(log, "")
     chosen = opened.select(agents, environments)
-    panel_of = {instance.cell: _family(facts) for facts in chosen.cells for instance in unfolded([facts])}
-    single = unfolded(chosen.cells)
-    cells = [facts for facts in single if facts.own_bounds or stationary(facts.bound)]
+    panel_names = {
+        instance.cell: _name_panel(facts) for facts in chosen.cells for instance in expand_instances([facts])
+    }
+    instances = expand_instances(chosen.cells)
+    cells = [facts for facts in instances if facts.own_bounds or stationary(facts.bound)]
     if not cells:
         raise NotLogged("there is no constant to draw against: no environment of this run has a lower bound C ln T")
-    points = {facts.cell: _points(chosen, facts, at) for facts in cells}
-    need_replications(any(own.size for own in points.values()))
-    groups = grouped((facts for facts in cells if points[facts.cell].size), lambda facts: panel_of[facts.cell])
-    everything = np.concatenate(list(points.values()), axis=1)
-    log_x, log_y = log_axes(log, "xy" if _is_wide(everything) else "")
+
+    points = {facts.cell: _compute_points(chosen, facts, at) for facts in cells}
+    need_replications(any(cloud.size for cloud in points.values()))
+    groups = grouped((facts for facts in cells if points[facts.cell].size), lambda facts: panel_names[facts.cell])
+    all_points = np.concatenate(list(points.values()), axis=1)
+    log_x, log_y = log_axes(log, "xy" if _needs_log_scale(all_points) else "")
+
     grid = Grid.of(list(groups), [*chosen.agent_labels, DIAGONAL])
     for name, panel in grid.panels.items():
         by_agent = grouped(groups[name], lambda facts: facts.agent)
-        clouds = {agent: np.hstack([points[facts.cell] for facts in own]) for agent, own in by_agent.items()}
+        clouds = {
+            agent: np.hstack([points[facts.cell] for facts in agent_cells]) for agent, agent_cells in by_agent.items()
+        }
         _draw_panel(panel, clouds, chosen.colour_order, log_x, log_y)
         grid.head(name)
-    unknown = {facts.environment for facts in single} - {facts.environment for facts in cells}
+
+    unknown = {facts.environment for facts in instances} - {facts.environment for facts in cells}
     notes = [f"Not shown: {count(len(unknown), 'environment')} without such a bound"] if unknown else []
     title = f"Regret / ln T{moment(cells, at)} against the constant of the lower bound; a point for each instance"
     return grid.finish(title, notes)
 
 
 def has_many_bounds(opened: Log) -> bool:
-    """Whether a log has so many instances with a bound C ln T that their points show a trend."""
-    cells = unfolded(opened.cells)
+    """Return whether a log has so many instances with a bound C ln T that their points show a trend."""
+    cells = expand_instances(opened.cells)
     if any(facts.own_bounds and facts.block == 1 for facts in cells):
         return True
     return len({facts.environment for facts in cells if stationary(facts.bound)}) >= MANY_DRAWS
 
 
-def _family(facts: CellInfo) -> str:
-    """The panel of a cell: its family of instances, or else all environments of its registered name."""
+def _name_panel(facts: CellInfo) -> str:
+    """Return the name of a cell's panel: the family of instances, or else the environment's registered name."""
     return facts.environment if facts.instances or facts.own_bounds else facts.environment_name
 
 
-def _points(opened: Log, facts: CellInfo, at: int | None) -> FloatArray:
-    """The constant, and regret / ln T, of each finished instance of a cell whose constant is known: (2, I)."""
+def _compute_points(opened: Log, facts: CellInfo, at: int | None) -> FloatArray:
+    """Return the constant, and regret / ln T, of each finished instance of a cell whose constant is known: (2, I)."""
     t = facts.checkpoint(at)
     if t < 2:
         raise BadParameter("regret / ln T needs a round after the first: choose a later one")
+
     numbers, total = opened.evidence(facts, "regret", t)
     regret = total / math.log(t)
     if not facts.own_bounds:
@@ -100,29 +109,35 @@ def _points(opened: Log, facts: CellInfo, at: int | None) -> FloatArray:
     return np.stack([constants, regret])[:, np.isfinite(constants)]
 
 
-def _is_wide(points: FloatArray) -> bool:
+def _needs_log_scale(points: FloatArray) -> bool:
     positive = points[points > 0]
     return bool(positive.size and positive.max() >= WIDE * positive.min())
 
 
-def _draw_panel(panel: Any, clouds: dict[str, FloatArray], labels: list[str], log_x: bool, log_y: bool) -> None:
+def _draw_panel(panel: Axes, clouds: dict[str, FloatArray], labels: list[str], log_x: bool, log_y: bool) -> None:
     x, y = np.hstack(list(clouds.values()))
-    look = {"linestyle": "none", "markeredgewidth": 0, "alpha": 0.75, "rasterized": x.size > MOST_VECTOR_POINTS}
-    look["markersize"] = current().line * (3.2 if x.size <= 400 else 2.2)
+    options: dict[str, Any] = {
+        "linestyle": "none",
+        "markeredgewidth": 0,
+        "alpha": 0.75,
+        "rasterized": x.size > MOST_VECTOR_POINTS,
+    }
+    options["markersize"] = current().line * (3.2 if x.size <= 400 else 2.2)
     for agent, cloud in clouds.items():
         i = labels.index(agent)
         shape = marker(i)["marker"]
-        panel.plot(*cloud, color=line_style(i)["color"], marker=shape, label=plain_text(agent), **look)
-    _scale(panel, "x", x, log_x)
-    _scale(panel, "y", y, log_y)
+        panel.plot(*cloud, color=line_style(i)["color"], marker=shape, label=plain_text(agent), **options)
+
+    _scale_axis(panel, "x", x, log_x)
+    _scale_axis(panel, "y", y, log_y)
     right = panel.get_xlim()[1]
     diagonal = np.append(0.0, np.geomspace(1e-9 * right, right, 400))  # a curve, unless both axes have one scale
     panel.plot(diagonal, diagonal, **bound_line(DIAGONAL))
     panel.set(xlabel="constant C of the lower bound", ylabel="regret / ln T")
 
 
-def _scale(panel: Any, name: str, values: FloatArray, logarithmic: bool) -> None:
-    """Scale and limit an axis so that it shows all values, also a 0 among others that need logarithms."""
+def _scale_axis(panel: Axes, name: str, values: FloatArray, logarithmic: bool) -> None:
+    """Scale and limit an axis to show all values. A logarithmic axis that must show 0 is linear near 0."""
     positive = values[values > 0]
     if not (logarithmic and positive.size):
         top = float(values.max()) or 1.0
@@ -133,4 +148,4 @@ def _scale(panel: Any, name: str, values: FloatArray, logarithmic: bool) -> None
         panel.set(**{f"{name}scale": "log", f"{name}lim": (low, high)})
         plain_logarithms(getattr(panel, f"{name}axis"), low, high)
     else:
-        logarithms_with_zero(panel, name, low, high)
+        set_symlog_scale(panel, name, low, high)

@@ -1,4 +1,4 @@
-"""Mean cost against time, where a reward is minus a cost: agents that tune a solver, beside their comparators."""
+"""Mean cost per round of agents that tune a solver, beside reference methods. The cost is the negative reward."""
 
 from __future__ import annotations
 
@@ -16,10 +16,11 @@ from ..panels import Grid, label_2_and_5, log_axes, need_replications
 from ..style import plain_text
 
 if TYPE_CHECKING:
+    from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
 
-# Log columns in which an environment totals the cost of a comparator, what the legend calls it, and its dashes.
+# The legend label and line style for each log column that holds the cumulative cost of a reference method.
 COMPARATORS = {
     "optimal_iterations": ("omega of least spectral radius", ":"),
     "golden_iterations": ("golden-section search", ":"),
@@ -37,7 +38,7 @@ def draw_cost(
 ) -> Figure:
     """Draw the mean cost of the first t rounds, with 95 % intervals. Reference methods are black.
 
-    `draw` explains the choices; "auto" makes both axes logarithmic.
+    See `draw` for the options; "auto" makes both axes logarithmic.
 
     Raises:
         BadParameter: ``log`` or ``band`` is wrong, or there is no such agent or environment.
@@ -46,6 +47,7 @@ def draw_cost(
     """
     log_t, log_y = log_axes(log, "xy")
     check_band(band)
+
     chosen = opened.select(agents, environments)
     bands = {facts.cell: over_time(opened, facts, band, "reward") for facts in chosen.cells}
     cells = [facts for facts in chosen.cells if bands[facts.cell].replications]
@@ -53,34 +55,36 @@ def draw_cost(
     cells = [facts for facts in cells if any(opened.logs(facts, column) for column in COMPARATORS)]
     if not cells:
         raise NotLogged("this run has no costs to draw: kind 'cost' needs an environment that tunes a solver")
+
     labels = chosen.colour_order
     names = [*chosen.agent_labels, *(name for name, _ in COMPARATORS.values())]
     groups = by_environment(cells)
     grid = Grid.of(list(groups), names)
-    for environment, here in groups.items():
+    for environment, panel_cells in groups.items():
         panel = grid.panels[environment]
-        costs = {facts.agent: _per_round(bands[facts.cell], -1.0) for facts in here}
+        costs = {facts.agent: _average_over_rounds(bands[facts.cell], -1.0) for facts in panel_cells}
         middles = list(draw_bands(panel, costs, labels).values())
         for column, (name, dashes) in COMPARATORS.items():
-            if opened.logs(here[0], column):
-                cost = _per_round(over_time(opened, here[0], band, column), 1.0)
+            if opened.logs(panel_cells[0], column):
+                cost = _average_over_rounds(over_time(opened, panel_cells[0], band, column), 1.0)
                 middles.append(cost.middle)
-                look = {"color": "black", "linestyle": dashes, "linewidth": 1.6}
-                panel.plot(cost.t, cost.middle, label=plain_text(name), **look)
+                options: dict[str, Any] = {"color": "black", "linestyle": dashes, "linewidth": 1.6}
+                panel.plot(cost.t, cost.middle, label=plain_text(name), **options)
         panel.set(xlabel="round t", ylabel=f"{BANDS[band][0].lower()} cost of the first t rounds")
-        _scale(panel, np.concatenate(middles), log_t, log_y)
+        _scale_axes(panel, np.concatenate(middles), log_t, log_y)
         grid.head(environment)
-    most = max(bands[facts.cell].replications for facts in cells)
-    return grid.finish(explained("cost of the first t rounds", band, most, cells=cells))
+
+    replications = max(bands[facts.cell].replications for facts in cells)
+    return grid.finish(explained("cost of the first t rounds", band, replications, cells=cells))
 
 
-def _per_round(band: Band, sign: float) -> Band:
-    """A total over the rounds as a cost per round."""
+def _average_over_rounds(band: Band, sign: float) -> Band:
+    """Convert a cumulative band to the mean cost per round."""
     return scaled(band, sign / band.t)
 
 
-def _scale(panel: Any, middles: FloatArray, log_t: bool, log_y: bool) -> None:
-    """Axes with plain numbers, cut at the curves: bands of few replications reach below 0."""
+def _scale_axes(panel: Axes, middles: FloatArray, log_t: bool, log_y: bool) -> None:
+    """Scale the axes and label them with plain numbers. Limits follow the curves, since bands can reach below 0."""
     panel.set_xscale("log" if log_t else "linear")
     if log_y:
         panel.set_yscale("log")

@@ -9,7 +9,7 @@ import numpy as np
 
 from ....errors import BadParameter
 from ....numerics.arrays import FloatArray
-from ...results.cells import CellInfo, by_environment, units_of
+from ...results.cells import CellInfo, by_environment, name_units
 from ...results.log import Log
 from ...results.tables import environment_notes
 from ...statistics.comparison import cost_sign
@@ -19,11 +19,12 @@ from ..style import current, line_style, wrapped
 from ..theory import all_bounds, bound_line, bound_name, constants
 
 if TYPE_CHECKING:
+    from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
 
-BINS = {1: 120, 2: 120, 3: 60}  # of a cloud, over the whole axis, by panels beside each other
-WIDE = 10.0  # largest over smallest median of a panel from which on the axes are logarithmic
+BINS = {1: 120, 2: 120, 3: 60}  # histogram bins along the axis, by the number of panel columns
+WIDE = 10.0  # the axis is logarithmic if a panel's medians differ by this factor
 _BAND = {
     "t": "mean with 95 % interval",
     "normal": "mean with normal 95 % interval",
@@ -46,11 +47,11 @@ def draw_distribution(
 ) -> Figure:
     """Draw the regret of every replication at one round, with quantiles, the median and the mean with its interval.
 
-    The height of a cloud shows how many replications lie there. With ``log="auto"`` the axis is logarithmic if all
+    Each agent's row has a histogram of the replications. With ``log="auto"`` the axis is logarithmic if all
     regrets are positive and medians differ by a factor of ten.
 
-    `draw` explains the choices; ``log`` is "auto", "x" or "none", ``band`` an interval of the mean or "none".
-    Another ``column`` than regret has no bound.
+    See `draw` for the options; ``log`` is "auto", "x" or "none", ``band`` an interval of the mean or "none".
+    Bounds are drawn only if ``column`` is regret.
 
     Raises:
         BadParameter: The round was not recorded, or ``log`` or ``band`` is wrong or has no meaning here.
@@ -63,6 +64,7 @@ def draw_distribution(
             f"band {band} does not apply, as this figure always shows the median and quantiles: choose from "
             f"{', '.join(_BAND)}"
         )
+
     chosen = opened.select(agents, environments)
     cells = chosen.cells
     column = chosen.column(column)
@@ -70,6 +72,7 @@ def draw_distribution(
     cells = [facts for facts in cells if len(values[facts.cell])]
     need_replications(cells)
     means = {f.cell: at_round(opened.margins(f, column, f.checkpoint(at)), band) for f in cells}
+
     labels = chosen.colour_order
     groups = by_environment(cells)
     rows = max(map(len, groups.values()))
@@ -78,33 +81,39 @@ def draw_distribution(
     size = ({1: 7.2, 2: 6.2, 3: 5.2}[columns], 0.9 + 0.36 * rows)
     grid = Grid.of(list(groups), [*_MARKS, _BAND[band], *bounds], columns, size)
     log_x, _ = log_axes(log, "x" if _wide(cells, values) else "")
-    if log_x and (poor := [facts.agent for facts in cells if values[facts.cell].min() <= 0]):
-        raise BadParameter(f"log x: {poor[0]} has replications without positive {column}; choose others with --agents")
+    if log_x and (nonpositive := [facts.agent for facts in cells if values[facts.cell].min() <= 0]):
+        raise BadParameter(
+            f"log x: {nonpositive[0]} has replications without positive {column}; choose others with --agents"
+        )
+
     sign = cost_sign(column)
     by_agent = chosen.logged_by_agent(column)
     for environment, panel in grid.panels.items():
-        here = sorted(groups[environment], key=lambda facts: sign * float(values[facts.cell].mean()))
-        _draw_panel(panel, here, values, means, labels, log_x, band, at, BINS[columns], column)
-        panel.set_xlabel(axis_name(column, here[0], by_agent=by_agent))
-        grid.head(environment, constants(all_bounds(here[0], column)[:1]), 0.65)
-    most = max(len(values[facts.cell]) * facts.block for facts in cells)
+        panel_cells = sorted(groups[environment], key=lambda facts: sign * float(values[facts.cell].mean()))
+        _draw_panel(panel, panel_cells, values, means, labels, log_x, band, at, BINS[columns], column)
+        panel.set_xlabel(axis_name(column, panel_cells[0], by_agent=by_agent))
+        grid.head(environment, constants(all_bounds(panel_cells[0], column)[:1]), 0.65)
+
+    sample_size = max(len(values[facts.cell]) * facts.block for facts in cells)
     what = column.replace("_", " ").capitalize() + moment(cells, at)
-    replications = units_of(cells, most)
-    if most > 1:
+    replications = name_units(cells, sample_size)
+    if sample_size > 1:
         replications = f"each of {replications}"
     return grid.finish(f"{what} of {replications}", environment_notes(cells))
 
 
 def _wide(cells: list[CellInfo], values: dict[str, FloatArray]) -> bool:
-    """Whether all regrets are positive, and medians on some environment so different that small ones would be lost."""
+    """Return whether all values are positive, and the medians on some environment differ by a factor of `WIDE`."""
     if any(values[facts.cell].min() <= 0 for facts in cells):
         return False
-    medians = ([np.median(values[facts.cell]) for facts in here] for here in by_environment(cells).values())
-    return any(max(of_panel) >= WIDE * min(of_panel) for of_panel in medians)
+    medians = (
+        [np.median(values[facts.cell]) for facts in panel_cells] for panel_cells in by_environment(cells).values()
+    )
+    return any(max(panel_medians) >= WIDE * min(panel_medians) for panel_medians in medians)
 
 
 def _draw_panel(
-    panel: Any,
+    panel: Axes,
     cells: list[CellInfo],
     values: dict[str, FloatArray],
     means: dict[str, tuple[Any, Any, Any]],
@@ -115,19 +124,23 @@ def _draw_panel(
     bins: int,
     column: str,
 ) -> None:
-    everything = np.concatenate([values[facts.cell] for facts in cells])
+    all_values = np.concatenate([values[facts.cell] for facts in cells])
     for row, facts in enumerate(cells):
         colour = line_style(labels.index(facts.agent))["color"]
         _draw_row(panel, row, values[facts.cell], means[facts.cell], colour, band)
+
     ends = np.array([float(end) for facts in cells for end in means[facts.cell][1:]])
-    low, high = _ends(np.append(everything, ends[np.isfinite(ends) & ((ends > 0) | (not log_x))]), log_x)
+    low, high = _choose_limits(np.append(all_values, ends[np.isfinite(ends) & ((ends > 0) | (not log_x))]), log_x)
     spaced: Any = np.geomspace if log_x else np.linspace
     edges = spaced(low, high, bins + 1)
     for row, facts in enumerate(cells):
-        _draw_cloud(panel, row, values[facts.cell], edges, line_style(labels.index(facts.agent))["color"])
+        _draw_histogram(panel, row, values[facts.cell], edges, line_style(labels.index(facts.agent))["color"])
+
     for bound in all_bounds(cells[0], column)[:1]:
-        if low < (level := cells[0].bound_at(at, bound)) < high:
+        level = cells[0].bound_at(at, bound)
+        if low < level < high:
             panel.axvline(level, zorder=1.5, **bound_line(bound_name(bound, t="T")))
+
     if log_x:
         panel.set_xscale("log")
         plain_logarithms(panel.xaxis, low, high)
@@ -139,20 +152,22 @@ def _draw_panel(
     panel.spines["left"].set_visible(False)
 
 
-def _ends(values: FloatArray, log_x: bool) -> tuple[float, float]:
-    """An axis with a little room beyond all replications."""
+def _choose_limits(values: FloatArray, log_x: bool) -> tuple[float, float]:
+    """Return axis limits that contain all values, with a small margin."""
     low, high = float(values.min()), float(values.max())
     if log_x:
-        room = max((high / low) ** 0.02, 1.01)
-        return low / room, high * room
-    room = 0.02 * (high - low) or 0.5
+        margin = max((high / low) ** 0.02, 1.01)
+        return low / margin, high * margin
+    margin = 0.02 * (high - low) or 0.5
     if low < 0.3 * high:  # near enough to show the origin
-        return min(0.0, low - room), high + room
-    return low - room, high + room
+        return min(0.0, low - margin), high + margin
+    return low - margin, high + margin
 
 
-def _draw_row(panel: Any, row: int, values: FloatArray, interval: tuple[Any, Any, Any], colour: str, band: str) -> None:
-    """Quantiles as lines of three widths; median as a tick, mean as a diamond with its interval below."""
+def _draw_row(
+    panel: Axes, row: int, values: FloatArray, interval: tuple[Any, Any, Any], colour: str, band: str
+) -> None:
+    """Draw quantile ranges as lines of three widths, the median as a tick, and the mean with its interval below."""
     ends = np.quantile(values, (0.0, 0.05, 0.25, 0.5, 0.75, 0.95, 1.0))
     thick = current().line / 1.6
     first = row == 0
@@ -162,11 +177,19 @@ def _draw_row(panel: Any, row: int, values: FloatArray, interval: tuple[Any, Any
         )
         if first:
             panel.plot([], [], color=_INK, linewidth=width * thick, label=name)
-    tick = {"linestyle": "none", "marker": "|", "markersize": 9 * thick, "markeredgewidth": 1.6 * thick}
+
+    tick: dict[str, Any] = {"linestyle": "none", "marker": "|", "markersize": 9 * thick, "markeredgewidth": 1.6 * thick}
     panel.plot([ends[3]], [row + 0.1], color="black", label=_MARKS[3] if first else None, **tick)
+
     mean, low, high = map(float, interval)
     error = None if np.isnan(low) else [[mean - low], [high - mean]]
-    look = {"fmt": "D", "color": _INK, "markersize": 3.4 * thick, "markerfacecolor": "white", "capsize": 2 * thick}
+    options: dict[str, Any] = {
+        "fmt": "D",
+        "color": _INK,
+        "markersize": 3.4 * thick,
+        "markerfacecolor": "white",
+        "capsize": 2 * thick,
+    }
     panel.errorbar(
         [mean],
         [row + 0.3],
@@ -174,17 +197,18 @@ def _draw_row(panel: Any, row: int, values: FloatArray, interval: tuple[Any, Any
         elinewidth=1.0,
         markeredgewidth=0.9,
         label=_BAND[band] if first else None,
-        **look,
+        **options,
     )
 
 
-def _draw_cloud(panel: Any, row: int, values: FloatArray, edges: FloatArray, colour: str) -> None:
-    """Share of replications in each bin, upwards from the row; the fullest bin is half a row high."""
+def _draw_histogram(panel: Axes, row: int, values: FloatArray, edges: FloatArray, colour: str) -> None:
+    """Draw a histogram of the replications above a row. The fullest bin is half a row high."""
     counts, _ = np.histogram(values, edges)
     filled = np.flatnonzero(counts)
     first = filled[0]
     last = filled[-1] + 1
     height = np.append(counts[first:last], counts[last - 1]) / counts.max()
+
     panel.fill_between(
         edges[first : last + 1],
         row - 0.06,

@@ -19,12 +19,13 @@ from ...results.cells import CellInfo, by_environment
 from ...results.log import Log
 from ..panels import Grid, moment, need_replications, not_shown
 from ..style import bar_style, current, plain_text
-from .allocation import BOUND, why_no_allocation
+from .allocation import BOUND, explain_missing_allocation
 
 if TYPE_CHECKING:
+    from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
-MOST_NODES = 150  # of a larger graph, the subgraph of those with the most plays is drawn
+MOST_NODES = 150  # a larger graph is reduced to its most played nodes
 _MOST_NAMES = 7  # in a panel, beside the best arm's
 _LARGEST_AREA = 900.0  # square points
 _PANEL = (5.2, 4.4)  # inches
@@ -38,8 +39,8 @@ class _Drawing:
     Attributes:
         arms: The arm of each node, (n,).
         names: The name of each node.
-        best: Whether it is a best arm, (n,).
-        position: Its place in the unit square, (n, 2).
+        best: Whether each node is a best arm, (n,).
+        position: Coordinates of each node in the unit square, (n, 2).
         edges: The two nodes of each edge, (E, 2); a pair of opposite edges is one.
     """
 
@@ -60,7 +61,7 @@ def draw_graph(
     """Draw the feedback graph with the optimal plays of each suboptimal arm, and again with each agent's mean plays.
 
     The area of a node follows its plays, on one scale for all panels of an environment. Directions of edges are not
-    shown; of graphs that take turns, the union is. `draw` explains the choices.
+    shown. If the graph changes over time, the union of the graphs is drawn. See `draw` for the options.
 
     Raises:
         BadParameter: The round was not recorded, or there is no such agent or environment.
@@ -70,6 +71,7 @@ def draw_graph(
     chosen = opened.select(agents, environments)
     pulls = {facts.cell: opened.pulls(facts, at) for facts in chosen.cells}
     need_replications(any(map(len, pulls.values())))
+
     several = len(by_environment(chosen.cells)) > 1
     missing = {}
     notes = []
@@ -77,34 +79,39 @@ def draw_graph(
     for environment, cells in by_environment(chosen.cells).items():
         first = cells[0]
         if first.bound is None or first.bound.allocation is None:
-            missing[environment] = why_no_allocation(first)
+            missing[environment] = explain_missing_allocation(first)
             continue
         if (graph := _feedback_graph(first)) is None:
             missing[environment] = "it has no feedback graph, or is not registered here"
             continue
+
         best = np.isnan(first.bound.allocation)
         plays = {BOUND: first.bound.allocation * np.log(first.checkpoint(at))}
         plays |= {facts.agent: pulls[facts.cell].mean(axis=0) for facts in cells if len(pulls[facts.cell])}
-        plays = {who: np.where(best, 0.0, values) for who, values in plays.items()}
-        drawing = _laid_out(graph, first, best, list(plays.values()))
+        plays = {label: np.where(best, 0.0, values) for label, values in plays.items()}
+        drawing = _lay_out_graph(graph, first, best, list(plays.values()))
         if drawing.arms.size < graph.n_arms:
             notes.append(f"Of the {graph.n_arms:,} arms of {environment}, the {MOST_NODES} most played are drawn")
-        most = max(values.max() for values in plays.values()) or 1.0
-        if most > (rounds := first.checkpoint(at)):  # with near ties; on that scale, no agent's plays would show
-            most = rounds
+        max_plays = max(values.max() for values in plays.values()) or 1.0
+        rounds = first.checkpoint(at)
+        if max_plays > rounds:  # happens with near ties; on that scale, no agent's plays would show
+            max_plays = rounds
             notes.append(f"On {environment} the bound asks for more plays than there are rounds: areas are cut off")
-        for who, values in plays.items():
-            colour = "0.25" if who == BOUND else bar_style(chosen.colour_order.index(who))["facecolor"]
-            title = f"{who}: {number(values.sum(), 3)} plays"
+
+        for label, values in plays.items():
+            colour = "0.25" if label == BOUND else bar_style(chosen.colour_order.index(label))["facecolor"]
+            title = f"{label}: {number(values.sum(), 3)} plays"
             if several:
                 title += f" on {environment}"
-            panels[title] = drawing, values[drawing.arms], most, colour
+            panels[title] = drawing, values[drawing.arms], max_plays, colour
     if not panels:
         raise NotLogged(f"there is no feedback graph with an allocation to draw: {not_shown(missing)}")
+
     grid = Grid.of(list(panels), [_BEST], min(3, len(chosen.agent_labels) + 1), _PANEL)
     for title, panel in grid.panels.items():
         _draw_panel(panel, *panels[title])
         grid.head(title)
+
     replications = max(len(pulls[facts.cell]) * facts.block for facts in chosen.cells)
     where = "the feedback graph" if several else chosen.cells[0].environment
     what = f"plays of suboptimal arms{moment(chosen.cells, at, 'by')}, as areas on {where}"
@@ -114,15 +121,15 @@ def draw_graph(
 def _feedback_graph(facts: CellInfo) -> FeedbackGraph | None:
     """Rebuild the environment of a cell from its stored parameters, and return its feedback graph."""
     try:
-        built = Spec("environment", facts.environment_name, facts.environment_parameters).build(Streams(0, 2))
+        environment = Spec("environment", facts.environment_name, facts.environment_parameters).build(Streams(0, 2))
     except BanditsError:  # a plug-in or a file of data that is not here
         return None
-    graph: FeedbackGraph | None = built.problem.feedback_graph
+    graph: FeedbackGraph | None = environment.problem.feedback_graph
     return graph
 
 
-def _laid_out(graph: FeedbackGraph, facts: CellInfo, best: BoolArray, plays: list[FloatArray]) -> _Drawing:
-    """Choose the nodes to draw, by their largest share of any panel's plays, and place them."""
+def _lay_out_graph(graph: FeedbackGraph, facts: CellInfo, best: BoolArray, plays: list[FloatArray]) -> _Drawing:
+    """Choose the nodes with the largest share of any panel's plays, and compute their positions."""
     import networkx
 
     share = np.max([values / (values.sum() or 1.0) for values in plays], axis=0)
@@ -131,29 +138,36 @@ def _laid_out(graph: FeedbackGraph, facts: CellInfo, best: BoolArray, plays: lis
     inside = np.isin(played, arms) & np.isin(graph.seen, arms) & (played != graph.seen)
     ends = np.searchsorted(arms, np.column_stack([played[inside], graph.seen[inside]]))
     edges = np.unique(np.sort(ends, axis=1), axis=0)
+
     network = networkx.empty_graph(arms.size)
     network.add_edges_from(edges.tolist())
-    near = dict(networkx.shortest_path_length(network))
-    far = 1 + max(max(row.values()) for row in near.values())  # between components, which else fly apart
-    places = networkx.kamada_kawai_layout(network, {node: dict.fromkeys(near, far) | row for node, row in near.items()})
-    position = np.array([places[node] for node in range(arms.size)])
+    distances = dict(networkx.shortest_path_length(network))
+    max_distance = 1 + max(max(row.values()) for row in distances.values())  # keeps disconnected components together
+    layout = networkx.kamada_kawai_layout(
+        network, {node: dict.fromkeys(distances, max_distance) | row for node, row in distances.items()}
+    )
+    position = np.array([layout[node] for node in range(arms.size)])
     position = (position - position.min(axis=0)) / np.maximum(np.ptp(position, axis=0), 1e-9)
+
     names = facts.environment_parameters.get("arm_names")
     labels = [shortened(names[arm], 20) if names else str(arm) for arm in arms]
     return _Drawing(arms, labels, best[arms], position, edges)
 
 
-def _draw_panel(panel: Any, drawing: _Drawing, plays: FloatArray, most: float, colour: Any) -> None:
+def _draw_panel(panel: Axes, drawing: _Drawing, plays: FloatArray, most: float, colour: Any) -> None:
     """Draw the graph with a disc for the plays (n,) of each node; ``most`` plays have the largest area."""
     from matplotlib.collections import LineCollection
 
     position = drawing.position
     panel.add_collection(LineCollection(list(position[drawing.edges]), colors="0.8", linewidths=0.5, zorder=1.6))
-    panel.scatter(*position.T, s=5, color="0.6", linewidths=0, zorder=2)
+    panel.scatter(position[:, 0], position[:, 1], s=5, color="0.6", linewidths=0, zorder=2)
     areas = _LARGEST_AREA * np.minimum(plays / most, 1.0)
-    panel.scatter(*position.T, s=areas, color=colour, alpha=0.75, edgecolors="white", linewidths=0.5, zorder=3)
-    star = {"marker": "*", "s": 130, "color": "gold", "edgecolors": "black", "linewidths": 0.6}
+    panel.scatter(
+        position[:, 0], position[:, 1], s=areas, color=colour, alpha=0.75, edgecolors="white", linewidths=0.5, zorder=3
+    )
+    star: dict[str, Any] = {"marker": "*", "s": 130, "color": "gold", "edgecolors": "black", "linewidths": 0.6}
     panel.scatter(*position[drawing.best].T, **star, zorder=4, label=_BEST)
+
     major = [node for node in np.argsort(-plays, kind="stable")[:_MOST_NAMES] if plays[node] > 0]
     _name_nodes(panel, drawing, [int(drawing.best.argmax()), *major], plays, areas)
     panel.set_xlim(-0.12, 1.12)
@@ -161,20 +175,27 @@ def _draw_panel(panel: Any, drawing: _Drawing, plays: FloatArray, most: float, c
     panel.set_axis_off()
 
 
-def _name_nodes(panel: Any, drawing: _Drawing, nodes: list[int], plays: FloatArray, areas: FloatArray) -> None:
+def _name_nodes(panel: Axes, drawing: _Drawing, nodes: list[int], plays: FloatArray, areas: FloatArray) -> None:
     """Write name and plays above each of these nodes, or below it if an earlier name is in the way."""
     box = {"facecolor": "white", "edgecolor": "none", "alpha": 0.7, "pad": 0.6}
-    points = 72 * np.array(_PANEL) / 1.3  # of the unit square, roughly
+    points = 72 * np.array(_PANEL) / 1.3  # approximate size of the unit square
     size = current().sizes["small"]
-    taken: list[tuple[FloatArray, float]] = []  # centre and half the width of each name, in points
+    placed: list[tuple[FloatArray, float]] = []  # centre and half the width of each name, in points
     for node in nodes:
         text = drawing.names[node] if drawing.best[node] else f"{drawing.names[node]}: {number(plays[node], 3)}"
         half = 0.3 * size * len(text)
         distance = 0.5 * np.sqrt(max(areas[node], 130.0 * drawing.best[node])) + 0.8 * size
         for offset in (distance, -distance):
             centre = drawing.position[node] * points + (0.0, offset)
-            if not any((np.abs(centre - other) < (half + wide, 1.2 * size)).all() for other, wide in taken):
-                taken.append((centre, half))
-                where = {"xytext": (0, offset), "textcoords": "offset points", "ha": "center", "va": "center"}
+            if not any(
+                (np.abs(centre - other) < (half + other_half, 1.2 * size)).all() for other, other_half in placed
+            ):
+                placed.append((centre, half))
+                where: dict[str, Any] = {
+                    "xytext": (0, offset),
+                    "textcoords": "offset points",
+                    "ha": "center",
+                    "va": "center",
+                }
                 panel.annotate(plain_text(text), drawing.position[node], **where, fontsize=size, bbox=box, zorder=5)
                 break

@@ -10,13 +10,14 @@ import numpy as np
 from ....errors import NotLogged
 from ....numerics.arrays import FloatArray
 from ....text.wording import count
-from ...results.cells import CellInfo, by_environment, unfolded
+from ...results.cells import CellInfo, by_environment, expand_instances
 from ...results.log import Log
 from ..bands import at_round, check_band, explained
 from ..panels import Grid, log_axes, moment, need_replications, time_axis
 from ..style import current, line_style, marker, plain_text
 
 if TYPE_CHECKING:
+    from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
 
@@ -34,36 +35,38 @@ def draw_learners(
 ) -> Figure:
     """Draw each learner's mean regret at one round, with its interval. Learners of one bandit stand together.
 
-    It shows who pays for the group: the learners whose sticky arms are nearly best, or who wait long for the best arm.
-    `draw` explains the choices.
+    The figure shows which learners bear the group's regret: learners whose sticky arms are nearly optimal, or who wait
+    long for the best arm. See `draw` for the options.
 
     Raises:
         BadParameter: The round was not recorded, or ``log`` or ``band`` is wrong.
-        NotLogged: The run did not log its learners apart.
+        NotLogged: The run did not log each learner separately.
         RunFolderError: No replication is finished yet.
     """
     _, log_y = log_axes(log, "", {"x": "it lists the learners"})
     check_band(band)
+
     chosen = opened.select(agents, environments)
-    cells = _logged_per_learner(chosen, "learners")
-    values = {facts.cell: _of_learners(chosen, facts, at) for facts in cells}
-    most = max(map(len, values.values()))
-    need_replications(most)
+    cells = _select_per_learner_cells(chosen, "learners")
+    values = {facts.cell: _read_learner_regret(chosen, facts, at) for facts in cells}
+    replications = max(map(len, values.values()))
+    need_replications(replications)
+
     labels = chosen.colour_order
     groups = by_environment(cells)
     grid = Grid.of(list(groups), chosen.agent_labels)
-    for environment, here in groups.items():
+    for environment, group in groups.items():
         panel = grid.panels[environment]
-        x = _learner_axis(panel, here[0])
-        for k, facts in enumerate(here):
+        x = _set_learner_axis(panel, group[0])
+        for k, facts in enumerate(group):
             if len(values[facts.cell]):
-                shift = 0.6 * ((k + 0.5) / len(here) - 0.5)
+                shift = 0.6 * ((k + 0.5) / len(group) - 0.5)
                 _draw_points(panel, x + shift, values[facts.cell], band, labels.index(facts.agent), facts.agent)
         panel.set(ylabel="regret of the learner", yscale="log" if log_y else "linear")
         if not log_y:
             panel.set_ylim(bottom=0)
         grid.head(environment)
-    return grid.finish(explained(f"regret of each learner{moment(cells, at)}", band, most, "bars"))
+    return grid.finish(explained(f"regret of each learner{moment(cells, at)}", band, replications, "bars"))
 
 
 def draw_learner_curves(
@@ -75,19 +78,20 @@ def draw_learner_curves(
 ) -> Figure:
     """Draw each learner's mean regret over the rounds: a panel for each cell, and a colour for each bandit.
 
-    Panels of one environment have the same scale. Malicious learners are left out. `draw` explains the choices.
+    Panels of one environment have the same scale. Malicious learners are left out. See `draw` for the options.
 
     Raises:
         BadParameter: ``log`` is wrong.
-        NotLogged: The run did not log its learners apart.
+        NotLogged: The run did not log each learner separately.
         RunFolderError: No replication is finished yet.
     """
     log_t, log_y = log_axes(log, "")
     chosen = opened.select(agents, environments)
-    cells = _logged_per_learner(chosen, "learner_curves")
-    regret = {facts.cell: _curves_of(chosen, facts) for facts in cells}
+    cells = _select_per_learner_cells(chosen, "learner_curves")
+    regret = {facts.cell: _read_learner_curves(chosen, facts) for facts in cells}
     cells = [facts for facts in cells if len(regret[facts.cell])]
     need_replications(cells)
+
     groups = by_environment(cells)
     if len(groups) == 1:
         titles = {facts.cell: facts.agent for facts in cells}
@@ -99,10 +103,11 @@ def draw_learner_curves(
     names = [f"bandit {m}" for m in range(n_bandits)]
     if not 1 < n_bandits <= len(current().colours):  # a legend would tell nothing apart
         names = []
+
     grid = Grid.of(list(titles.values()), names)
-    for here in groups.values():
-        panels = [grid.panels[titles[facts.cell]] for facts in here]
-        for facts, panel in zip(here, panels, strict=True):
+    for group in groups.values():
+        panels = [grid.panels[titles[facts.cell]] for facts in group]
+        for facts, panel in zip(group, panels, strict=True):
             _draw_curves(panel, facts, regret[facts.cell].mean(axis=0))
             time_axis(panel, facts.checkpoints, log_t)
             panel.set(ylabel="regret of a learner", yscale="log" if log_y else "linear")
@@ -110,14 +115,15 @@ def draw_learner_curves(
         limits = np.array([panel.get_ylim() for panel in panels])
         for panel in panels:
             panel.set_ylim(limits.min() if log_y else 0, limits.max())
-    most = max(map(len, regret.values()))
-    return grid.finish(f"Mean cumulative regret of each learner, over {count(most, 'replication')}", notes)
+
+    replications = max(map(len, regret.values()))
+    return grid.finish(f"Mean cumulative regret of each learner, over {count(replications, 'replication')}", notes)
 
 
-def _logged_per_learner(chosen: Log, kind: str) -> list[CellInfo]:
-    """The cells that have a row for each learner."""
+def _select_per_learner_cells(chosen: Log, kind: str) -> list[CellInfo]:
+    """Return the cells that have a row for each learner."""
     cells = [facts for facts in chosen.cells if facts.learners > 1]
-    if not cells and any(facts.learners > 1 for facts in unfolded(chosen.cells)):
+    if not cells and any(facts.learners > 1 for facts in expand_instances(chosen.cells)):
         raise NotLogged("the learners of different instances have no common mean: choose one with --environment")
     if not cells:
         raise NotLogged(
@@ -127,32 +133,33 @@ def _logged_per_learner(chosen: Log, kind: str) -> list[CellInfo]:
     return cells
 
 
-def _curves_of(chosen: Log, facts: CellInfo) -> FloatArray:
-    """Regret of a cell at all checkpoints, (R, C, N)."""
+def _read_learner_curves(chosen: Log, facts: CellInfo) -> FloatArray:
+    """Return the regret of a cell at all checkpoints, (R, C, N)."""
     rows = chosen.select([facts.agent], [facts.environment]).to_pandas(columns=["regret"])
     regret = np.asarray(rows["regret"][rows["cell"] == facts.cell], dtype=np.float64)
     return regret.reshape(-1, facts.checkpoints.size, facts.learners)
 
 
-def _draw_curves(panel: Any, facts: CellInfo, regret: FloatArray) -> None:
+def _draw_curves(panel: Axes, facts: CellInfo, regret: FloatArray) -> None:
     """Draw the mean regret (C, N) of the honest learners."""
     malicious = facts.environment_parameters.get("malicious", ())
     for learner, bandit in enumerate(facts.assignment or (0,) * facts.learners):
         if learner not in malicious:
-            look = line_style(bandit) | {"linewidth": 0.9, "alpha": 0.8}
-            panel.plot(facts.checkpoints, regret[:, learner], label=f"bandit {bandit}", **look)
+            options = line_style(bandit) | {"linewidth": 0.9, "alpha": 0.8}
+            panel.plot(facts.checkpoints, regret[:, learner], label=f"bandit {bandit}", **options)
 
 
-def _of_learners(chosen: Log, facts: CellInfo, at: int | None) -> FloatArray:
-    """Regret of a cell at the round, (R, N)."""
+def _read_learner_regret(chosen: Log, facts: CellInfo, at: int | None) -> FloatArray:
+    """Return the regret of a cell at the round, (R, N)."""
     rows = chosen.select([facts.agent], [facts.environment]).to_pandas(at=at or facts.horizon, columns=["regret"])
     return np.asarray(rows["regret"][rows["cell"] == facts.cell], dtype=np.float64).reshape(-1, facts.learners)
 
 
-def _learner_axis(panel: Any, facts: CellInfo) -> FloatArray:
-    """Name learners and bandits, and return where each learner stands, (N,)."""
+def _set_learner_axis(panel: Axes, facts: CellInfo) -> FloatArray:
+    """Label the x axis with learners and bandits, and return the x coordinate of each learner, (N,)."""
     bandit = np.array(facts.assignment or (0,) * facts.learners)
     x = np.argsort(np.argsort(bandit, kind="stable")).astype(np.float64)
+
     named = np.argsort(x)[:: -(-x.size // _MOST_TICKS)]
     learner_names = facts.environment_parameters.get("learner_names")
     if learner_names:
@@ -162,25 +169,28 @@ def _learner_axis(panel: Any, facts: CellInfo) -> FloatArray:
         panel.set_xticks(x[named], named.tolist(), fontsize=current().sizes["small"])
     panel.set(xlim=(-0.5, x.size - 0.5), xlabel="learner")
     panel.grid(axis="x", visible=False)
+
     bandits = np.unique(bandit)
     if bandits.size > 1:
         for m in bandits[1::2]:
             panel.axvspan(x[bandit == m].min() - 0.5, x[bandit == m].max() + 0.5, color="black", alpha=0.05, lw=0)
         named = bandits[:: -(-bandits.size // _MOST_TICKS)]
-        above = panel.secondary_xaxis("top")
+        top_axis = panel.secondary_xaxis("top")
         if bandits.size <= 6:
             names = [f"bandit {m}" for m in named]
         else:  # no room for the word at every tick
             names = [str(m) for m in named]
-            above.set_xlabel("bandit")
-        above.set_xticks([x[bandit == m].mean() for m in named], names, fontsize=current().sizes["note"])
-        above.tick_params(length=0)
-        above.spines["top"].set_visible(False)
+            top_axis.set_xlabel("bandit")
+        top_axis.set_xticks([x[bandit == m].mean() for m in named], names, fontsize=current().sizes["note"])
+        top_axis.tick_params(length=0)
+        top_axis.spines["top"].set_visible(False)
     return x
 
 
-def _draw_points(panel: Any, x: FloatArray, regret: FloatArray, band: str, i: int, agent: str) -> None:
+def _draw_points(panel: Axes, x: FloatArray, regret: FloatArray, band: str, i: int, agent: str) -> None:
     middle, low, high = at_round(regret, band)
     error = None if np.isnan(low).all() else np.abs([middle - low, high - middle])
-    look = {"markersize": 4} | marker(i) | {"color": line_style(i)["color"], "linestyle": "none", "elinewidth": 1.0}
-    panel.errorbar(x, middle, yerr=error, label=plain_text(agent), **look)
+    options: dict[str, Any] = (
+        {"markersize": 4} | marker(i) | {"color": line_style(i)["color"], "linestyle": "none", "elinewidth": 1.0}
+    )
+    panel.errorbar(x, middle, yerr=error, label=plain_text(agent), **options)

@@ -17,10 +17,11 @@ from ...results.log import Log
 from ...results.summaries import why_uncounted
 from ...statistics.crossed import Margins
 from ..bands import at_round, check_band, draw_level, explained, sample
-from ..panels import Grid, log_axes, logarithms_with_zero, moment, need_replications
+from ..panels import Grid, log_axes, moment, need_replications, set_symlog_scale
 from ..style import current, line_style, marker, plain_text
 
 if TYPE_CHECKING:
+    from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
 
@@ -39,14 +40,14 @@ def draw_messages(
     if an agent sends none. An agent with ``shares_outside_network = True`` is a horizontal line, because its
     messages are not counted. So is an agent without messages from an old run whose plug-in is not loaded.
 
-    `draw` explains the choices.
+    See `draw` for the options.
 
     Raises:
         BadParameter: The round was not recorded, or ``log`` or ``band`` is wrong.
         NotLogged: The run has no population.
         RunFolderError: No replication is finished yet.
     """
-    return _draw("messages", opened, agents, environments, log, band, at)
+    return _draw_communication("messages", opened, agents, environments, log, band, at)
 
 
 def draw_bits(
@@ -58,14 +59,14 @@ def draw_bits(
     band: str = "t",
     at: int | None = None,
 ) -> Figure:
-    """Draw mean group regret against the mean number of bits sent, which compares arms with arrays as messages.
+    """Draw mean group regret against the mean number of bits sent, to compare messages of different sizes.
 
-    All else is as in `draw_messages`.
+    See `draw_messages` for the rest.
     """
-    return _draw("bits", opened, agents, environments, log, band, at)
+    return _draw_communication("bits", opened, agents, environments, log, band, at)
 
 
-def _draw(
+def _draw_communication(
     cost: str,
     opened: Log,
     agents: Sequence[str] | None,
@@ -82,35 +83,38 @@ def _draw(
     cells = [facts for facts in cells if opened.logs(facts, cost)]
     if not cells:
         raise NotLogged(f"this run has no {cost} to draw: kind '{cost}' needs a multi-agent environment")
+
     messages = {facts.cell: opened.evidence(facts, cost, facts.checkpoint(at))[1] for facts in cells}
     regret = {facts.cell: sample(opened, facts, band, "regret", at) for facts in cells}
     uncounted = {facts.cell: why_uncounted(facts, messages[facts.cell]) for facts in cells}
     cells = [facts for facts in cells if len(regret[facts.cell])]
     need_replications(cells)
     sent = {facts.cell: float(messages[facts.cell].mean()) for facts in cells if not uncounted[facts.cell]}
-    series = {name: _series(own, uncounted) for name, own in by_environment(cells).items()}
-    grid = Grid.of(list(series), [one.label for own in series.values() for one in own])
+
+    series = {name: _group_into_series(group, uncounted) for name, group in by_environment(cells).items()}
+    grid = Grid.of(list(series), [entry.label for group in series.values() for entry in group])
     colours: dict[str, int] = {}  # a sweep has the colour of its first agent
     for environment, panel in grid.panels.items():
-        for one in series[environment]:
-            first = one.cells[0]
-            i = colours.setdefault(one.label, chosen.colour_order.index(first.agent))
+        for entry in series[environment]:
+            first = entry.cells[0]
+            i = colours.setdefault(entry.label, chosen.colour_order.index(first.agent))
             if uncounted[first.cell]:
-                draw_level(panel, regret[first.cell], band, i, one.label)
+                draw_level(panel, regret[first.cell], band, i, entry.label)
             else:
-                _draw_series(panel, i, one, sent, regret, band)
-        _cost_axis(panel, list(sent.values()), log_x)
+                _draw_series(panel, i, entry, sent, regret, band)
+        _scale_cost_axis(panel, list(sent.values()), log_x)
         panel.set_yscale("log" if log_y else "linear")
         if not log_y:
             panel.set_ylim(0, 1.04 * panel.get_ylim()[1])
         panel.set_xlabel(f"{cost} of all learners")
         panel.set_ylabel("regret of all learners")
         grid.head(environment)
-    most = max(len(regret[facts.cell]) * facts.block for facts in cells)
+
+    replications = max(len(regret[facts.cell]) * facts.block for facts in cells)
     notes = []
     if not current().titled:
         notes = list(dict.fromkeys(f"{f.agent} is a line ({uncounted[f.cell]})" for f in cells if uncounted[f.cell]))
-    return grid.finish(explained(f"regret{moment(cells, at)} against {cost}", band, most, "bars", cells), notes)
+    return grid.finish(explained(f"regret{moment(cells, at)} against {cost}", band, replications, "bars", cells), notes)
 
 
 class _Series(NamedTuple):
@@ -121,69 +125,71 @@ class _Series(NamedTuple):
     values: Sequence[float] = ()
 
 
-def _series(cells: Sequence[CellInfo], uncounted: Mapping[str, str | None]) -> list[_Series]:
-    """The legend entries of one environment."""
+def _group_into_series(cells: Sequence[CellInfo], uncounted: Mapping[str, str | None]) -> list[_Series]:
+    """Return the legend entries of one environment."""
     series = []
-    for (title, _), alike in grouped(cells, lambda f: (f.agent.partition("(")[0].strip(), f.agent_name)).items():
-        parameter = _swept_parameter(alike)
-        if parameter is None or any(uncounted[facts.cell] for facts in alike):
-            for facts in alike:
+    for (title, _), agent_cells in grouped(cells, lambda f: (f.agent.partition("(")[0].strip(), f.agent_name)).items():
+        parameter = _find_swept_parameter(agent_cells)
+        if parameter is None or any(uncounted[facts.cell] for facts in agent_cells):
+            for facts in agent_cells:
                 reason = uncounted[facts.cell]
-                explains = reason and current().titled  # in print, the caption does
+                explains = reason and current().titled  # in print, the caption gives the reason
                 series.append(_Series(f"{facts.agent} ({reason})" if explains else facts.agent, [facts]))
             continue
-        others = [name.removeprefix("agent.") for name in varied(alike) if name != f"agent.{parameter}"]
-        curves = grouped(alike, partial(_settings, others))
-        if len(curves) == len(alike):  # a joint sweep: the other parameters change with this one
-            curves = {(): alike}
-        for settings, own in curves.items():
-            own.sort(key=lambda facts: facts.agent_parameters[parameter])
-            values = [facts.agent_parameters[parameter] for facts in own]
-            span = f"{values[0]:g} to {values[-1]:g}" if len(own) > 1 else f"{values[0]:g}"
-            series.append(_Series(f"{as_call(title, settings)}, {parameter} = {span}", own, values))
+
+        others = [name.removeprefix("agent.") for name in varied(agent_cells) if name != f"agent.{parameter}"]
+        curves = grouped(agent_cells, partial(_format_settings, others))
+        if len(curves) == len(agent_cells):  # a joint sweep: the other parameters change with this one
+            curves = {(): agent_cells}
+        for settings, group in curves.items():
+            group.sort(key=lambda facts: facts.agent_parameters[parameter])
+            values = [facts.agent_parameters[parameter] for facts in group]
+            span = f"{values[0]:g} to {values[-1]:g}" if len(group) > 1 else f"{values[0]:g}"
+            series.append(_Series(f"{as_call(title, settings)}, {parameter} = {span}", group, values))
     return series
 
 
-def _settings(names: Sequence[str], facts: CellInfo) -> tuple[str, ...]:
+def _format_settings(names: Sequence[str], facts: CellInfo) -> tuple[str, ...]:
     return tuple(f"{name}={shown_value(facts.agent_parameters.get(name))}" for name in names)
 
 
-def _swept_parameter(alike: Sequence[CellInfo]) -> str | None:
-    """The numeric parameter that takes the most values among the cells of one agent; None if none varies."""
+def _find_swept_parameter(agent_cells: Sequence[CellInfo]) -> str | None:
+    """Return the numeric parameter that takes the most values among the cells of one agent; None if none varies."""
     numeric = {
         name.removeprefix("agent."): len(set(values))
-        for name, values in varied(alike).items()
+        for name, values in varied(agent_cells).items()
         if all(type(value) in (int, float) for value in values)
     }
     return max(numeric, key=lambda name: numeric[name], default=None)
 
 
 def _draw_series(
-    panel: Any, i: int, series: _Series, sent: Mapping[str, float], regret: Mapping[str, Margins], band: str
+    panel: Axes, i: int, series: _Series, sent: Mapping[str, float], regret: Mapping[str, Margins], band: str
 ) -> None:
-    """Draw a point with its bar, or a curve through those of a sweep, with the parameter's value at both ends."""
+    """Draw one agent as a point with an error bar, or a sweep as a curve with the parameter's value at both ends."""
     x = [sent[facts.cell] for facts in series.cells]
     middle, low, high = np.array([at_round(regret[facts.cell], band) for facts in series.cells], dtype=np.float64).T
     error = None if np.isnan(low).all() else np.abs([middle - low, high - middle])
-    look = {"markersize": 6, "capsize": 3} | marker(i) | line_style(i) | {"linestyle": "none"}
+    options: dict[str, Any] = {"markersize": 6, "capsize": 3} | marker(i) | line_style(i) | {"linestyle": "none"}
     if len(x) > 1:
-        look |= line_style(i) | {"linewidth": current().line, "capsize": 2, "elinewidth": 0.6 * current().line}
-        text = {"fontsize": current().sizes["small"], "color": look["color"], "textcoords": "offset points"}
+        options |= line_style(i) | {"linewidth": current().line, "capsize": 2, "elinewidth": 0.6 * current().line}
+        text = {"fontsize": current().sizes["small"], "color": options["color"], "textcoords": "offset points"}
         for end in (0, -1):
             panel.annotate(f"{series.values[end]:g}", (x[end], middle[end]), xytext=(3, 5), **text)
-    panel.errorbar(x, middle, yerr=error, label=plain_text(series.label), **look)
+    panel.errorbar(x, middle, yerr=error, label=plain_text(series.label), **options)
 
 
-def _cost_axis(panel: Any, sent: Sequence[float], logarithmic: bool) -> None:
-    """Scale the axis of costs. If it is logarithmic and has a 0, it is linear up to the decade of the least other."""
-    farthest = max([1.0, *sent])
+def _scale_cost_axis(panel: Axes, sent: Sequence[float], logarithmic: bool) -> None:
+    """Scale the cost axis. A logarithmic axis with a 0 is linear up to the decade of the least positive cost."""
+    largest = max([1.0, *sent])
     if not logarithmic:
-        panel.set_xlim(-0.04 * farthest, 1.06 * farthest)
+        panel.set_xlim(-0.04 * largest, 1.06 * largest)
         return
-    nearest = min((value for value in sent if value > 0), default=1.0)
-    room = 1.3 * (farthest / nearest) ** 0.04
+
+    smallest = min((value for value in sent if value > 0), default=1.0)
+    margin = 1.3 * (largest / smallest) ** 0.04
     if sent and min(sent) > 0:
         panel.set_xscale("log")
-        panel.set_xlim(nearest / room, farthest * room)
+        panel.set_xlim(smallest / margin, largest * margin)
         return
-    logarithms_with_zero(panel, "x", nearest, farthest * room)
+    set_symlog_scale(panel, "x", smallest, largest * margin)

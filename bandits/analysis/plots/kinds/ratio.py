@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import numpy as np
 
@@ -18,6 +18,7 @@ from ..theory import ONE, bound_line, no_ratio
 from .against import draw_against
 
 if TYPE_CHECKING:
+    from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
 
@@ -51,6 +52,7 @@ def draw_ratio(
         raise BadParameter("at needs against: without it, the figure shows the ratio at all rounds")
     log_t, log_y = log_axes(log, "x")
     check_band(band)
+
     chosen = opened.select(agents, environments)
     cells = chosen.cells
     bands: dict[str, Band] = {}
@@ -58,41 +60,44 @@ def draw_ratio(
     for facts in cells:
         if reason := no_ratio(facts):
             missing[facts.environment] = reason
-        elif (curve := _ratio_band(opened, facts, band)).replications:
+        elif (curve := _compute_ratio_band(opened, facts, band)).replications:
             bands[facts.cell] = curve
     if missing and not bands:
         raise NotLogged(f"there is no ratio to draw without a positive lower bound: {not_shown(missing)}")
     need_replications(bands)
+
     drawn = [facts for facts in cells if facts.cell in bands]
     labels = chosen.colour_order
     groups = by_environment(drawn)
     grid = Grid.of(list(groups), [*chosen.agent_labels, ONE])
-    for environment, here in groups.items():
+    for environment, panel_cells in groups.items():
         panel = grid.panels[environment]
-        _draw_panel(panel, {facts.agent: bands[facts.cell] for facts in here}, labels, log_t, log_y)
-        bound = here[0].bound
+        _draw_panel(panel, {facts.agent: bands[facts.cell] for facts in panel_cells}, labels, log_t, log_y)
+        bound = panel_cells[0].bound
         assert bound is not None
-        name = "mean C" if here[0].bound_varies else "C"
+        name = "mean C" if panel_cells[0].bound_varies else "C"
         grid.head(environment, "" if np.isnan(bound.constant) else f"{name} = {bound.constant:.4g}")
+
     replications = max(curve.replications for curve in bands.values())
     title = explained("regret over the asymptotic lower bound", band, replications, cells=drawn)
     return grid.finish(title, missing=missing)
 
 
-def _ratio_band(opened: Log, facts: CellInfo, kind: str) -> Band:
+def _compute_ratio_band(opened: Log, facts: CellInfo, kind: str) -> Band:
     """Divide regret by the bound, from round 10 on: earlier, ln t is so small that the ratio says nothing."""
     late = facts.checkpoints >= min(10, facts.horizon)
     assert facts.bound is not None
     if facts.bound_varies:
         values = ratios(opened, facts, kind).apply(lambda ratio: ratio[:, late])
         return Band(facts.checkpoints[late], *at_round(values, kind), "t", 0.95, len(values) * facts.block)
+
     band = over_time(opened, facts, kind, "regret")
     cut = replace(band, t=band.t[late], middle=band.middle[late], low=band.low[late], high=band.high[late])
     with np.errstate(divide="ignore", invalid="ignore"):
         return scaled(cut, 1.0 / facts.bound.at(cut.t))
 
 
-def _draw_panel(panel: Any, bands: dict[str, Band], labels: list[str], log_t: bool, log_y: bool) -> None:
+def _draw_panel(panel: Axes, bands: dict[str, Band], labels: list[str], log_t: bool, log_y: bool) -> None:
     shown = draw_bands(panel, bands, labels)
     panel.axhline(1.0, **bound_line(ONE))
     time_axis(panel, max((band.t for band in bands.values()), key=lambda rounds: rounds[-1]), log_t)

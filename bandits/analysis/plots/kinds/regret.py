@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import numpy as np
 
@@ -15,12 +15,13 @@ from ...results.views import LogView
 from ..bands import check_band, draw_bands, explained, over_time
 from ..heights import limit_height
 from ..panels import Grid, axis_name, log_axes, need_replications, time_axis
-from ..theory import all_bounds, bound_line, bound_name, constants, stationary, upper_line, upper_name
-from ..trials.axes import keep_within_share
+from ..theory import all_bounds, bound_line, bound_name, constants, label_upper_bound, stationary, style_upper_bound
+from ..trials.axes import clip_to_unit_interval
 from .against import draw_against
 from .arms import arms_of, draw_arms
 
 if TYPE_CHECKING:
+    from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
 
@@ -38,11 +39,11 @@ def draw_regret(
     """Draw mean cumulative regret over the rounds, with a 95 % interval at each round, and the lower bound.
 
     With ``log="auto"`` the time axis is logarithmic if there is a lower bound. The regret of an optimal agent then
-    becomes a straight line with the slope of the bound. An agent that has a guarantee gets a thin line for it.
+    becomes a straight line with the slope of the bound. An agent's upper bound, if known, is a thin line.
 
     With ``against``, regret at one round is drawn against a parameter instead: see `draw_against`. The default column
-    is that of `Log.column`. Another ``column`` than regret has no bound; one that an agent logs for each arm has a
-    curve for each. `draw` explains the choices.
+    comes from `Log.column`. Bounds are drawn only for regret. A column that is logged per arm has a curve for each arm.
+    See `draw` for the options.
 
     Raises:
         BadParameter: ``log`` or ``band`` is wrong, or the run has no such agent, environment or parameter.
@@ -56,51 +57,59 @@ def draw_regret(
         raise BadParameter("at needs against: without it, the figure shows whole curves")
     log_axes(log, "")
     check_band(band)
+
     chosen = opened.select(agents, environments)
     cells = chosen.cells
     column = chosen.column(column)
     if arms_of(chosen, column):
         return draw_arms(chosen, column, log, band)
+
     bands = {facts.cell: over_time(opened, facts, band, column) for facts in cells}
-    need_replications(sizes := [curve.replications for curve in bands.values() if curve.replications])
+    sizes = [curve.replications for curve in bands.values() if curve.replications]
+    need_replications(sizes)
     labels = chosen.colour_order
     bounds = [bound_name(bound, k) for facts in cells for k, bound in enumerate(all_bounds(facts, column))]
-    bounds += [upper_name(facts.agent) for facts in _guaranteed(cells, column)]
+    bounds += [label_upper_bound(facts.agent) for facts in _select_upper_bounded(cells, column)]
     by_agent = chosen.logged_by_agent(column)
+
     groups = by_environment(cells)
     grid = Grid.of(list(groups), [*chosen.agent_labels, *bounds])
-    for environment, here in groups.items():
+    for environment, panel_cells in groups.items():
         panel = grid.panels[environment]
-        panel.set_ylabel(axis_name(column, here[0], by_agent=by_agent))
-        _draw_panel(panel, here, bands, labels, log, column)
-        if not here[0].is_trial or environment != here[0].name_quantity(column):
-            grid.head(environment, constants(all_bounds(here[0], column)))
-    what = name_quantities(cells, column)
+        panel.set_ylabel(axis_name(column, panel_cells[0], by_agent=by_agent))
+        _draw_panel(panel, panel_cells, bands, labels, log, column)
+        if not panel_cells[0].is_trial or environment != panel_cells[0].name_quantity(column):
+            grid.head(environment, constants(all_bounds(panel_cells[0], column)))
+
+    quantity = name_quantities(cells, column)
     if column == "optimal":
-        what = "share of optimal actions"
-    return grid.finish(explained(what, band, max(sizes), cells=cells, fewest=min(sizes)), environment_notes(cells))
+        quantity = "share of optimal actions"
+    return grid.finish(explained(quantity, band, max(sizes), cells=cells, fewest=min(sizes)), environment_notes(cells))
 
 
-def _guaranteed(cells: Sequence[CellInfo], column: str) -> list[CellInfo]:
-    """The cells whose agents have an upper bound on this column."""
+def _select_upper_bounded(cells: Sequence[CellInfo], column: str) -> list[CellInfo]:
+    """Return the cells whose agents have an upper bound on this column."""
     return [facts for facts in cells if column == "regret" and facts.upper_bound is not None]
 
 
 def _draw_panel(
-    panel: Any, cells: Sequence[CellInfo], bands: dict[str, Band], labels: list[str], log: str, column: str
+    panel: Axes, cells: Sequence[CellInfo], bands: dict[str, Band], labels: list[str], log: str, column: str
 ) -> None:
     shown = draw_bands(panel, {facts.agent: bands[facts.cell] for facts in cells}, labels)
+
     t = cells[0].checkpoints
-    theory = {}
+    lower_bounds = {}
     for k, bound in enumerate(all_bounds(cells[0], column)):
-        theory[bound.name] = cells[0].bound_at(None, bound)
+        lower_bounds[bound.name] = cells[0].bound_at(None, bound)
         mark = "_" if t.size == 1 else None  # a line needs two rounds
         panel.plot(t, bound.at(t), marker=mark, **bound_line(bound_name(bound, k), k))
-    upper = {}
-    for facts in _guaranteed(cells, column):
+
+    upper_bounds = {}
+    for facts in _select_upper_bounded(cells, column):
         height = np.multiply(facts.upper_bound or 0.0, np.log(facts.checkpoints))
-        upper[f"upper bound of {facts.agent}"] = float(height[-1])
-        panel.plot(facts.checkpoints, height, **upper_line(facts.agent, labels.index(facts.agent)))
+        upper_bounds[f"upper bound of {facts.agent}"] = float(height[-1])
+        panel.plot(facts.checkpoints, height, **style_upper_bound(facts.agent, labels.index(facts.agent)))
+
     if column == "optimal":
         bottom = None if "y" in log else 0
         panel.set(ylabel="% optimal action", ylim=(bottom, 1.02))
@@ -112,7 +121,7 @@ def _draw_panel(
     if log_y and any((middle > 0).any() for middle in shown.values()):
         panel.set_yscale("log", nonpositive="mask")
     elif shown and column == "regret":
-        limit_height(panel, shown, theory, upper=upper)
+        limit_height(panel, shown, lower_bounds, upper=upper_bounds)
     if cells[0].is_trial:
         panel.set_xlabel("step")
-        keep_within_share(panel, (value for middle in shown.values() for value in middle))
+        clip_to_unit_interval(panel, (value for middle in shown.values() for value in middle))

@@ -25,15 +25,16 @@ def draw_spreading(
 ) -> Figure:
     """Draw the share of learners that hold the best arm of their bandit, over the rounds.
 
-    `draw` explains the choices; the time axis is logarithmic unless ``log`` is "none".
+    See `draw` for the options; the time axis is logarithmic unless ``log`` is "none".
 
     Raises:
         BadParameter: ``log`` or ``band`` is wrong, or there is no such agent or environment.
-        NotLogged: No population was played by an agent that says which arms its learners hold.
+        NotLogged: No agent in a multi-agent environment logged which arms its learners hold.
         RunFolderError: No replication is finished yet.
     """
     log_t, _ = log_axes(log, "x", {"y": "shares begin at 0"})
     check_band(band)
+
     chosen = opened.select(agents, environments)
     cells = [facts for facts in chosen.cells if facts.n_learners is not None]
     if not cells:
@@ -42,15 +43,17 @@ def draw_spreading(
     bands = {facts.cell: over_time(opened, facts, band, "holders") for facts in cells}
     cells = [facts for facts in cells if bands[facts.cell].replications]
     need_replications(cells)
+
     labels = chosen.colour_order
     grid = Grid.of(list(by_environment(cells)), chosen.agent_labels)
-    for environment, here in by_environment(cells).items():
+    for environment, panel_cells in by_environment(cells).items():
         panel = grid.panels[environment]
-        shares = {facts.agent: scaled(bands[facts.cell], 1 / (facts.n_learners or 1)) for facts in here}
+        shares = {facts.agent: scaled(bands[facts.cell], 1 / (facts.n_learners or 1)) for facts in panel_cells}
         draw_bands(panel, shares, labels)
-        time_axis(panel, here[-1].checkpoints, log_t)
+        time_axis(panel, panel_cells[-1].checkpoints, log_t)
         panel.set(ylim=(0, 1.03), ylabel="share that holds the best arm")
         grid.head(environment)
+
     replications = max(curve.replications for curve in bands.values())
-    what = "share of learners who hold their bandit's best arm"
-    return grid.finish(explained(what, band, replications, cells=cells))
+    quantity = "share of learners who hold their bandit's best arm"
+    return grid.finish(explained(quantity, band, replications, cells=cells))

@@ -14,17 +14,18 @@ from ...results.trials.front import Scored, scored_trials
 from ..style import plain_text
 
 if TYPE_CHECKING:
+    from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
 _FRONT = "#D55E00"
 _GREY = "#8C8C8C"
-_ACROSS = 3  # panels beside each other
-_WIDE = 10  # largest over smallest value from which the axis of a minimised metric is logarithmic
-_MOST_NUMBERS = 20  # on a longer front they would cover each other
+_MAX_COLUMNS = 3  # panels beside each other
+_LOG_SCALE_RATIO = 10  # a minimised metric has a logarithmic axis if max / min reaches this ratio
+_MOST_NUMBERS = 20  # on a longer front the trial numbers would cover each other
 
 
 def draw_front(opened: NeuralLog) -> Figure:
-    """Draw the finished trials of a search, with the numbers of those on the front.
+    """Draw the finished trials of a search, and number the trials on the Pareto front.
 
     Raises:
         NotLogged: No trial has finished.
@@ -34,29 +35,32 @@ def draw_front(opened: NeuralLog) -> Figure:
     trials = [trial for trial in scored_trials(opened) if trial.state == "finished"]
     if not trials:
         raise NotLogged("no trial of the search has a value: there is nothing to draw")
+
     goals = opened.objectives
     pairs = list(combinations(goals, 2))
-    across = min(len(pairs), _ACROSS)
-    rows = math.ceil(len(pairs) / across)
+    columns = min(len(pairs), _MAX_COLUMNS)
+    rows = math.ceil(len(pairs) / columns)
     figure = Drawing(figsize=(8.7, 4.2 if len(pairs) == 1 else 2.8 * rows + 0.5), layout="constrained")
-    axes = figure.subplots(rows, across, squeeze=False).flatten()
+    axes = figure.subplots(rows, columns, squeeze=False).flatten()
+
     for axis, (y, x) in zip(axes, pairs, strict=False):
         _draw_pair(axis, trials, x, y, joined=len(goals) == 2)
         for side, metric in (("x", x), ("y", y)):
             values = [trial.values[metric] for trial in trials]
-            is_wide = goals[metric] == "min" and min(values) > 0 and max(values) >= _WIDE * min(values)
+            is_wide = goals[metric] == "min" and min(values) > 0 and max(values) >= _LOG_SCALE_RATIO * min(values)
             better = "larger" if goals[metric] == "max" else "smaller"
             label = plain_text(f"{metric} ({better} is better)")
             axis.set(**{f"{side}label": label, f"{side}scale": "log" if is_wide else "linear"})
         axis.margins(0.08)  # room for the numbers
         axis.grid(linewidth=0.3)
+
     for axis in axes[len(pairs) :]:
         axis.set_axis_off()
     figure.legend(*axes[0].get_legend_handles_labels(), loc="outside lower center", ncols=2, fontsize=9, frameon=False)
     return figure
 
 
-def _draw_pair(axis: Any, trials: Sequence[Scored], x: str, y: str, *, joined: bool) -> None:
+def _draw_pair(axis: Axes, trials: Sequence[Scored], x: str, y: str, *, joined: bool) -> None:
     """Draw one panel. With ``joined``, a staircase bounds the region that the front dominates."""
     front = [trial for trial in trials if trial.front]
     others = [trial for trial in trials if not trial.front]
@@ -67,7 +71,7 @@ def _draw_pair(axis: Any, trials: Sequence[Scored], x: str, y: str, *, joined: b
     if others:
         axis.plot(*zip(*map(point, others), strict=True), "o", color=_GREY, markersize=4, label="other trials")
     if front:
-        line = {"linestyle": "-", "drawstyle": "steps-pre"} if joined else {"linestyle": ""}
+        line: dict[str, Any] = {"linestyle": "-", "drawstyle": "steps-pre"} if joined else {"linestyle": ""}
         axis.plot(*zip(*map(point, front), strict=True), marker="o", color=_FRONT, label="Pareto front", **line)
     if len(front) <= _MOST_NUMBERS:
         for at, tied in grouped(front, point).items():

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from ....errors import NotLogged
-from ....text.labels import prefixed
+from ....text.labels import add_prefix
 from ...results.grouping import grouped
 from ...results.trial_log import NeuralLog
 from ...results.trials.variants import Variant
@@ -15,24 +15,26 @@ from ...statistics.comparison import Gain, gains_over, reference_of
 from ..style import line_style, plain_text, wrapped
 
 if TYPE_CHECKING:
+    from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
 
-_ROW, _LINE = 0.24, 0.11  # inches of a variant, and of each further line of its label
-_LETTERS = 44  # of a line of a label
-_LABELS, _PANEL = 2.6, 2.4  # inches beside each other
-_ACROSS = 4  # panels beside each other, at most
-_FAR = 6  # a variant this many times as far from the reference as half of them are stands at the edge
+_ROW = 0.24  # height of a variant's row, in inches
+_LINE = 0.11  # height of each further line of a label, in inches
+_LETTERS = 44  # characters per line of a label
+_LABELS = 2.6  # width of the labels, in inches
+_PANEL = 2.4  # width of a panel, in inches
+_MAX_COLUMNS = 4
+_OUTLIER_FACTOR = 6  # a gain above this multiple of the median absolute gain is drawn at the edge
 
 Panel = tuple[str, str, dict[str, Gain]]  # a metric, the reference, and how much better others are
 
 
 def draw_gains(opened: NeuralLog) -> Figure:
-    """Paired difference of each variant to the reference of its task, with its 95 % interval; right of 0 is better.
+    """Draw each variant's paired difference from the task's reference, with a 95 % interval. Right of 0 is better.
 
-    Of each task a panel for each metric of which it is known which way is better. Controls are grey squares; where an
-    variant lies far outside, an arrow at the edge says where. Hollow dots are not separated from the reference at 5 %,
-    corrected by Holm.
+    Each task has a panel for each metric with a known direction. Controls are grey squares. An outlier is an arrow at
+    the edge, with its value. Hollow dots do not differ significantly from the reference (5 %, Holm's correction).
 
     Raises:
         NotLogged: The run has no reference.
@@ -42,37 +44,40 @@ def draw_gains(opened: NeuralLog) -> Figure:
     tasks = _panels(opened)
     if not tasks:
         raise NotLogged("this run has no reference variant to compare the others with")
-    most = max(map(len, tasks.values()))
-    across = math.ceil(most / math.ceil(most / _ACROSS))
-    width = _LABELS + _PANEL * across
+
+    max_panels = max(map(len, tasks.values()))
+    columns = math.ceil(max_panels / math.ceil(max_panels / _MAX_COLUMNS))
+    width = _LABELS + _PANEL * columns
     lines = []
     for task, panels in tasks.items():
-        title = wrapped(_title(task, panels), int(12 * width))
-        for i in range(0, len(panels), across):
-            lines.append((task, panels[i : i + across], title))
+        title = wrapped(_format_title(task, panels), int(12 * width))
+        for i in range(0, len(panels), columns):
+            lines.append((task, panels[i : i + columns], title))
             title = ""  # only the first line of a task has one
+
     variants = {
         task: [variant for variant in opened.variants() if variant.task == task and _is_drawn(variant, tasks[task])]
         for task in tasks
     }
     labels = {task: [wrapped(variant.label, _LETTERS) for variant in variants[task]] for task in tasks}
-    room = {task: _ROW + _LINE * max(label.count("\n") for label in labels[task]) for task in tasks}  # of every row
-    heights = [room[task] * len(labels[task]) + 0.7 + 0.2 * len(title.splitlines()) for task, _, title in lines]
+    row_heights = {task: _ROW + _LINE * max(label.count("\n") for label in labels[task]) for task in tasks}
+    heights = [row_heights[task] * len(labels[task]) + 0.7 + 0.2 * len(title.splitlines()) for task, _, title in lines]
+
     figure = Drawing(figsize=(width, sum(heights)), layout="constrained")
     subfigures: Any = figure.subfigures(len(lines), 1, height_ratios=heights, squeeze=False)[:, 0]
     for subfigure, (task, panels, title) in zip(subfigures, lines, strict=True):
         if title:
             subfigure.suptitle(title, fontsize=9)
-        axes = subfigure.subplots(1, across, sharey=True, squeeze=False)[0]
+        axes = subfigure.subplots(1, columns, sharey=True, squeeze=False)[0]
         for axis, (metric, reference, gains) in zip(axes, panels, strict=False):
             rows = [
                 (y, gains[variant.label], variant.first.control)
                 for y, variant in enumerate(variants[task])
                 if variant.label in gains
             ]
-            _draw(axis, rows)
-            alone = len(_references(tasks[task])) == 1
-            label = metric if alone else f"{metric}, over {reference}"
+            _draw_panel(axis, rows)
+            one_reference = len(_list_references(tasks[task])) == 1
+            label = metric if one_reference else f"{metric}, over {reference}"
             axis.set_xlabel(wrapped(label, 30), fontsize=8)
         axes[0].set(ylim=(len(variants[task]) - 0.4, -0.6), yticks=range(len(variants[task])))
         axes[0].set_yticklabels(labels[task], fontsize=7)
@@ -81,14 +86,14 @@ def draw_gains(opened: NeuralLog) -> Figure:
     return figure
 
 
-def _references(panels: Sequence[Panel]) -> list[str]:
+def _list_references(panels: Sequence[Panel]) -> list[str]:
     return list(dict.fromkeys(reference for _, reference, _ in panels))
 
 
-def _title(task: str, panels: Sequence[Panel]) -> str:
-    first, *others = _references(panels)
+def _format_title(task: str, panels: Sequence[Panel]) -> str:
+    first, *others = _list_references(panels)
     reference = "the reference" if others else first
-    return plain_text(prefixed(task, f"better than {reference} by"))
+    return plain_text(add_prefix(task, f"better than {reference} by"))
 
 
 def _is_drawn(variant: Variant, panels: Sequence[Panel]) -> bool:
@@ -106,9 +111,9 @@ def _panels(opened: NeuralLog) -> dict[str, list[Panel]]:
     return tasks
 
 
-def _draw(axis: Any, rows: Sequence[tuple[int, Gain, bool]]) -> None:
+def _draw_panel(axis: Axes, rows: Sequence[tuple[int, Gain, bool]]) -> None:
     """Draw one panel. Each row has its y coordinate, its gain, and whether it is a control."""
-    left, right = _limits([gain for _, gain, control in rows if not control] or [gain for _, gain, _ in rows])
+    left, right = _choose_limits([gain for _, gain, control in rows if not control] or [gain for _, gain, _ in rows])
     axis.axvline(0, color="black", linewidth=0.8)
     colour = line_style(0)["color"]
     for y, gain, control in rows:
@@ -122,20 +127,22 @@ def _draw(axis: Any, rows: Sequence[tuple[int, Gain, bool]]) -> None:
             beside: dict[str, Any] = {"xytext": (shift, 0), "textcoords": "offset points"}
             axis.annotate(f"{gain.mean:+.3g}", (edge, y), **beside, ha=side, va="center", fontsize=7, **style)
             continue
+
         if not math.isnan(gain.low):
             axis.plot([gain.low, gain.high], [y, y], **style, linewidth=1.4, solid_capstyle="butt")
         fill = style["color"] if gain.separated else "white"
         axis.plot([gain.mean], [y], marker="s" if control else "o", markersize=5, markerfacecolor=fill, **style)
+
     axis.set_xlim(left, right)
     axis.locator_params(axis="x", nbins=5)
     axis.tick_params(axis="x", labelsize=7)
     axis.grid(axis="x", linewidth=0.3)
 
 
-def _limits(gains: Sequence[Gain]) -> tuple[float, float]:
-    """Range of the intervals and 0, with a margin; variants far outside do not stretch it."""
-    far = _FAR * sorted(abs(gain.mean) for gain in gains)[len(gains) // 2]
-    gains = [gain for gain in gains if abs(gain.mean) <= far] or gains
+def _choose_limits(gains: Sequence[Gain]) -> tuple[float, float]:
+    """Return x limits that contain 0 and all intervals, with a margin. Outliers are ignored."""
+    threshold = _OUTLIER_FACTOR * sorted(abs(gain.mean) for gain in gains)[len(gains) // 2]
+    gains = [gain for gain in gains if abs(gain.mean) <= threshold] or gains
     ends = [0.0, *(end for gain in gains for end in (gain.mean, gain.low, gain.high) if not math.isnan(end))]
     margin = 0.08 * (max(ends) - min(ends)) or 1.0
     return min(ends) - margin, max(ends) + margin

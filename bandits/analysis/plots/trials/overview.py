@@ -16,13 +16,13 @@ from .front import draw_front
 from .pictures import draw_pictures, kept_by_task
 from .quality import draw_quality
 from .search import draw_settings
-from .trade_off import draw_trade_off, traded_metrics
+from .trade_off import draw_trade_off, find_trade_off_metrics
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
 
-_LETTERS = 13  # to the inch, of the sentences above
+_LETTERS = 13  # characters per inch in the heading
 _LINE = 0.17  # inches
 
 
@@ -31,7 +31,7 @@ def draw_overview(opened: NeuralLog, claim: str = "") -> Figure:
 
     Args:
         opened: Log of the run.
-        claim: What the experiment claims, if it does.
+        claim: The experiment's claim, if any.
 
     Raises:
         NotLogged: The run compares nothing.
@@ -47,14 +47,18 @@ def draw_overview(opened: NeuralLog, claim: str = "") -> Figure:
             lines = winner_lines(opened, ranking(opened))
         figure.suptitle(plain_text("\n".join(textwrap.fill(line, 110) for line in lines)), fontsize=9)
         return figure
-    parts: list[Callable[..., Figure]] = [draw_trade_off if traded_metrics(opened) else draw_quality]
+
+    parts: list[Callable[..., Figure]] = [draw_trade_off if find_trade_off_metrics(opened) else draw_quality]
     if any(kept_by_task(opened).values()):
         parts.append(partial(draw_pictures, each=1))
-    alone = [draw(opened) for draw in parts]  # which say how much room they need
-    width = max(figure.get_figwidth() for figure in alone)
-    said = {"Claim": claim, "This run": in_one_sentence(outcomes_of(opened, opened.comparisons()))}
-    text = "\n".join(textwrap.fill(f"{name}: {line}", int(_LETTERS * width)) for name, line in said.items() if line)
-    heights = [_LINE * (text.count("\n") + 2), *(figure.get_figheight() for figure in alone)]
+    drafts = [draw(opened) for draw in parts]  # drawn only to measure their sizes
+    width = max(figure.get_figwidth() for figure in drafts)
+    statements = {"Claim": claim, "This run": in_one_sentence(outcomes_of(opened, opened.comparisons()))}
+    text = "\n".join(
+        textwrap.fill(f"{name}: {line}", int(_LETTERS * width)) for name, line in statements.items() if line
+    )
+    heights = [_LINE * (text.count("\n") + 2), *(figure.get_figheight() for figure in drafts)]
+
     figure = Drawing(figsize=(width, sum(heights)), layout="constrained")
     head, *below = cast(Any, figure.subfigures(len(heights), 1, height_ratios=heights))
     head.text(0.01, 0.5, plain_text(text), va="center", fontsize=9)

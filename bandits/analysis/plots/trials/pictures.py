@@ -16,6 +16,7 @@ from ...results.trials.variants import Variant
 from ..style import wrapped
 
 if TYPE_CHECKING:
+    from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
 
@@ -26,17 +27,17 @@ MOST_ROWS = 8
 MOST_COLUMNS = 14
 PHOTOGRAPH = 64  # pixels on a side from which an image is drawn larger
 _SHARP = 128  # smaller images get whole blocks of pixels: some viewers of SVG smooth what they enlarge
-_GAP = 0.04  # around each picture, of the room for it
-_APART = 0.25  # between replications in a row, likewise
+_GAP = 0.04  # margin around each image, as a fraction of a grid cell
+_APART = 0.25  # space between replications in a row, in grid cells
 DASHES = {"solid": "-", "dashed": "--", "dotted": ":", "dash-dotted": "-."}
 
 
 def draw_pictures(opened: NeuralLog, inside: Any = None, *, each: int | None = None) -> Figure:
     """Draw the tensors that trials saved: a row for each task and replication, a column for each method.
 
-    What all variants of a task have alike, such as the measurement, has one column before the others; the truth stands
-    last. Of several variants of a method the best is drawn. If the columns are few, they repeat for more replications.
-    Images are enlarged without smoothing; other tensors are series, (L,) or (L, C).
+    Tensors that all variants of a task share, such as the measurement, come first, and the ground truth comes last.
+    Each method is represented by its best variant. If there are few columns, they repeat for more replications. Images
+    are enlarged without smoothing; other tensors are series, (L,) or (L, C).
 
     Args:
         opened: Log of the run.
@@ -44,43 +45,48 @@ def draw_pictures(opened: NeuralLog, inside: Any = None, *, each: int | None = N
         each: Replications of each task; by default as many as there is room for.
 
     Raises:
-        NotLogged: No trial kept any.
+        NotLogged: No trial saved a tensor.
     """
     from ..figure import Figure as Drawing
 
     tasks = {task: columns for task, columns in kept_by_task(opened).items() if columns}
     if not tasks:
         raise NotLogged("no trial kept a tensor")
-    rows = _rows(tasks, each or max(1, MOST_ROWS // len(tasks)), 1)
-    names = _in_order(rows)[:MOST_COLUMNS]
-    drawn = [tensor for _, (r,), tensors in rows for tensor in _tensors_of(tensors, r)]
-    images = [image for tensor in drawn if (image := _image(tensor)) is not None]
-    high = 2.0 if any(len(image) >= PHOTOGRAPH for image in images) else 1.0
-    wide = high if len(images) == len(drawn) else 1.5 * high
+
+    rows = _lay_out_rows(tasks, each or max(1, MOST_ROWS // len(tasks)), 1)
+    names = _order_columns(rows)[:MOST_COLUMNS]
+    drawn = [tensor for _, (r,), tensors in rows for tensor in _list_tensors(tensors, r)]
+    images = [image for tensor in drawn if (image := _to_image(tensor)) is not None]
+    cell_height = 2.0 if any(len(image) >= PHOTOGRAPH for image in images) else 1.0
+    cell_width = cell_height if len(images) == len(drawn) else 1.5 * cell_height
     if each is None:
-        rows = _rows(tasks, max(1, MOST_ROWS // len(tasks)), max(1, int(MOST_COLUMNS / wide / len(names))))
+        rows = _lay_out_rows(
+            tasks, max(1, MOST_ROWS // len(tasks)), max(1, int(MOST_COLUMNS / cell_width / len(names)))
+        )
     blocks = max(len(replications) for _, replications, _ in rows)
     lefts = np.add.outer(np.arange(blocks) * (len(names) + _APART), np.arange(len(names)))  # (blocks, columns)
     width = lefts.max() + 1
-    size = (wide * width + 1.3, high * len(rows) + 0.5)
+    size = (cell_width * width + 1.3, cell_height * len(rows) + 0.5)
+
     figure: Figure = inside or Drawing(figsize=size, layout="constrained")
-    axis = figure.subplots()  # one for all: matplotlib takes a tenth of a second for each
+    axis = figure.subplots()  # a single Axes for all images: each Axes costs a tenth of a second
     for line, (_, replications, columns) in enumerate(rows):
         for replication, block in zip(replications, lefts, strict=False):
             for left, name in zip(block, names, strict=True):
                 if (tensor := columns.get(name, {}).get(replication)) is not None:
-                    _draw(axis, tensor, left, line, high / wide)
-    axis.set(xlim=(0, width), ylim=(len(rows), 0), aspect=high / wide, frame_on=False)
+                    _draw_tensor(axis, tensor, left, line, cell_height / cell_width)
+
+    axis.set(xlim=(0, width), ylim=(len(rows), 0), aspect=cell_height / cell_width, frame_on=False)
     axis.set_anchor("NW")  # centred, the grid would seem to leave room for its labels, and the layout would cut them
-    axis.set_xticks(lefts.ravel() + 0.5, [wrapped(name, int(16 * wide)) for name in names] * blocks)
-    axis.set_yticks(np.arange(len(rows)) + 0.5, [_title(task, shown) for task, shown, _ in rows])
+    axis.set_xticks(lefts.ravel() + 0.5, [wrapped(name, int(16 * cell_width)) for name in names] * blocks)
+    axis.set_yticks(np.arange(len(rows)) + 0.5, [_label_row(task, shown) for task, shown, _ in rows])
     axis.tick_params(length=0, labelsize=7, labeltop=True, labelbottom=False)
     axis.grid(visible=False)
-    figure.supxlabel("; ".join([*_dashes_in_words(drawn), *_left_out(tasks, rows, names)]), fontsize=7)
+    figure.supxlabel("; ".join([*_describe_dashes(drawn), *_describe_omissions(tasks, rows, names)]), fontsize=7)
     return figure
 
 
-def _rows(tasks: Mapping[str, Mapping[str, Kept]], each: int, blocks: int) -> list[Row]:
+def _lay_out_rows(tasks: Mapping[str, Mapping[str, Kept]], each: int, blocks: int) -> list[Row]:
     """Lay out at most ``each`` rows of a task. Further replications stand beside them, up to ``blocks`` in a row."""
     rows: list[Row] = []
     for task, columns in tasks.items():
@@ -89,7 +95,7 @@ def _rows(tasks: Mapping[str, Mapping[str, Kept]], each: int, blocks: int) -> li
     return rows[:MOST_ROWS]
 
 
-def _title(task: str, replications: Sequence[int]) -> str:
+def _label_row(task: str, replications: Sequence[int]) -> str:
     numbers = ", ".join(map(str, replications))
     if len(replications) > 1:
         return f"{wrapped(task, 28)}\nreplications {numbers}".lstrip()
@@ -97,7 +103,7 @@ def _title(task: str, replications: Sequence[int]) -> str:
     return wrapped(label, 28)
 
 
-def _left_out(tasks: Mapping[str, Any], rows: Sequence[Row], names: Sequence[str]) -> list[str]:
+def _describe_omissions(tasks: Mapping[str, Any], rows: Sequence[Row], names: Sequence[str]) -> list[str]:
     """Return notes on the images that do not fit into the figure."""
     all_names = {name for _, _, columns in rows for name in columns}
     counts = {"tasks": (len({task for task, _, _ in rows}), len(tasks)), "columns": (len(names), len(all_names))}
@@ -111,39 +117,45 @@ def kept_by_task(opened: NeuralLog) -> dict[str, dict[str, Kept]]:
     """
     white = find_white_levels(map(opened.kept, opened.trials))
     tasks = {
-        variants[0].task: _columns(opened, representatives(opened, variants), white)
+        variants[0].task: _build_columns(opened, representatives(opened, variants), white)
         for variants in by_task(opened.variants())
     }
     grids = list(tasks.values())
     if not grids or not grids[0]:
         return tasks
+
     first, *others = grids[0]
     same = [
         n
         for n in others
-        if n != LAST and all({first, n} <= g.keys() and _shared_tensors([g[first], g[n]]) for g in grids)
+        if n != LAST and all({first, n} <= g.keys() and _find_shared_tensors([g[first], g[n]]) for g in grids)
     ]
     titles = {first: " = ".join([first, *same])}
     return {task: {titles.get(n, n): kept for n, kept in grid.items() if n not in same} for task, grid in tasks.items()}
 
 
-def _columns(opened: NeuralLog, methods: Mapping[str, Variant], white: Mapping[str, float]) -> dict[str, Kept]:
+def _build_columns(opened: NeuralLog, methods: Mapping[str, Variant], white: Mapping[str, float]) -> dict[str, Kept]:
     """Return a task's columns: the tensors that all methods share, those of each method, and the ground truth."""
     kept = {method: standardise_images(opened.kept(variant.first), white) for method, variant in methods.items()}
     names = list(dict.fromkeys(name for tensors in kept.values() for name in tensors))
     shared = {
         name: tensors
         for name in names
-        if (tensors := _shared_tensors([own[name] for own in kept.values() if name in own]))
+        if (tensors := _find_shared_tensors([saved[name] for saved in kept.values() if name in saved]))
     }
-    own = [name for name in names if name not in shared]
+
+    unshared = [name for name in names if name not in shared]
     columns: dict[str, Kept] = {name: shared[name] for name in shared if name != LAST}
-    for method, its in kept.items():
-        columns |= {method if len(own) == 1 else f"{name}: {method}": its[name] for name in own if name in its}
+    for method, method_tensors in kept.items():
+        columns |= {
+            method if len(unshared) == 1 else f"{name}: {method}": method_tensors[name]
+            for name in unshared
+            if name in method_tensors
+        }
     return columns | {name: shared[name] for name in shared if name == LAST}
 
 
-def _shared_tensors(tensors: Sequence[Kept]) -> Kept | None:
+def _find_shared_tensors(tensors: Sequence[Kept]) -> Kept | None:
     """Return the tensors if several methods kept equal ones; otherwise None."""
     first = tensors[0]
     same = all(
@@ -152,8 +164,8 @@ def _shared_tensors(tensors: Sequence[Kept]) -> Kept | None:
     return first if same and len(tensors) > 1 else None
 
 
-def _in_order(rows: Sequence[Row]) -> list[str]:
-    """Names of all columns as they stand in rows that have them, the truth last."""
+def _order_columns(rows: Sequence[Row]) -> list[str]:
+    """Return the column names, ordered by their earliest position in any row, with the ground truth last."""
     positions: dict[str, int] = {}
     for _, _, columns in rows:
         for position, name in enumerate(columns):
@@ -161,32 +173,34 @@ def _in_order(rows: Sequence[Row]) -> list[str]:
     return sorted(positions, key=lambda name: (name == LAST, positions[name]))
 
 
-def _tensors_of(columns: Mapping[str, Kept], replication: int) -> list[NDArray[np.float64]]:
+def _list_tensors(columns: Mapping[str, Kept], replication: int) -> list[NDArray[np.float64]]:
     return [kept[replication] for kept in columns.values() if replication in kept]
 
 
-def _draw(axis: Any, tensor: NDArray[np.float64], column: float, line: int, narrow: float) -> None:
+def _draw_tensor(axis: Axes, tensor: NDArray[np.float64], column: float, line: int, narrow: float) -> None:
     """Draw into the cell from (column, line) to (column + 1, line + 1), whose height is ``narrow`` times its width."""
     left = column + _GAP
     right = column + 1 - _GAP
     top = line + _GAP
     bottom = line + 1 - _GAP
-    if (image := _image(tensor)) is not None:
-        wide = narrow * image.shape[1] / image.shape[0]  # as wide as this where it is as high as the cell
+    if (image := _to_image(tensor)) is not None:
+        wide = narrow * image.shape[1] / image.shape[0]  # width in cells, at the full height of a cell
         x = (right - left) / 2 * min(wide, 1.0)
         y = (bottom - top) / 2 / max(wide, 1.0)
         extent = (column + 0.5 - x, column + 0.5 + x, line + 0.5 + y, line + 0.5 - y)
-        times = -(-_SHARP // max(image.shape[:2]))
-        image = image.repeat(times, 0).repeat(times, 1)
+        zoom = -(-_SHARP // max(image.shape[:2]))
+        image = image.repeat(zoom, 0).repeat(zoom, 1)
         axis.imshow(image, cmap="gray", vmin=0.0, vmax=1.0, extent=extent, interpolation="none")
         return
-    known = np.isfinite(tensor)
-    if not known.any():
+
+    finite = np.isfinite(tensor)
+    if not finite.any():
         return
-    least, most = tensor[known].min(), tensor[known].max()
-    share = np.where(known, 0.5, np.nan)  # a constant series lies in the middle
+    least, most = tensor[finite].min(), tensor[finite].max()
+    share = np.where(finite, 0.5, np.nan)  # a constant series lies in the middle
     if most > least:
-        share = np.where(known, tensor - least, np.nan) / (most - least)
+        share = np.where(finite, tensor - least, np.nan) / (most - least)
+
     steps = len(tensor) if tensor.ndim else 1
     series = (bottom - (bottom - top) * share).reshape(steps, -1)
     dashes: tuple[Any, ...] = ("-",) * series.shape[1]
@@ -196,7 +210,7 @@ def _draw(axis: Any, tensor: NDArray[np.float64], column: float, line: int, narr
         axis.plot(np.linspace(left, right, len(series)), values, dash, color=f"C{i % 10}", linewidth=0.9)
 
 
-def _dashes_in_words(tensors: Sequence[NDArray[np.float64]]) -> list[str]:
+def _describe_dashes(tensors: Sequence[NDArray[np.float64]]) -> list[str]:
     """Return a legend in words for panels with a few lines: "lines in order: solid, dashed"."""
     most = max((tensor.shape[1] for tensor in tensors if tensor.ndim == 2), default=1)
     if not 1 < most <= len(DASHES):
@@ -204,7 +218,7 @@ def _dashes_in_words(tensors: Sequence[NDArray[np.float64]]) -> list[str]:
     return [f"lines in order: {', '.join(list(DASHES)[:most])}"]
 
 
-def _image(tensor: NDArray[np.float64]) -> NDArray[np.float64] | None:
+def _to_image(tensor: NDArray[np.float64]) -> NDArray[np.float64] | None:
     """Convert a tensor to an image in [0, 1], (H, W) or (H, W, 3); None if it is not one."""
     if tensor.ndim != 3 or tensor.shape[0] not in (1, 3):
         return None

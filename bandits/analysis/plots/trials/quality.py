@@ -16,17 +16,20 @@ from ...results.trials.claims import by_task, method_of
 from ...results.trials.summaries import deciding, direction
 from ...results.trials.variants import Variant
 from ..style import line_style, marker, plain_text, wrapped
-from .axes import keep_within_share
+from .axes import clip_to_unit_interval
 
 if TYPE_CHECKING:
+    from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
 
 _GREY = "#7F7F7F"
-_APART = 0.012  # of the width, between methods
-_ROUNDING = 1e-9  # what is smaller beside the largest value is no length on an axis
-_LETTERS, _HANDLE, _LINE = 13, 7, 0.18  # of the legend: letters to the inch, those that a mark takes, inches of a line
-_RANGE = 20  # largest over smallest value from which an axis of quality is logarithmic
+_APART = 0.012  # horizontal offset between methods, as a fraction of the width
+_ROUNDING = 1e-9  # values below this fraction of the largest value count as zero
+_LETTERS = 13  # characters per inch in the legend
+_HANDLE = 7  # width of a legend handle, in characters
+_LINE = 0.18  # height of a legend line, in inches
+_RANGE = 20  # the quality axis is logarithmic if max / min exceeds this ratio
 
 
 @dataclass(frozen=True)
@@ -43,7 +46,7 @@ class Point:
 
 
 class Panel(NamedTuple):
-    """Axes of the figure: their title, the metric, the count on the other axis, and the variants."""
+    """The data of one panel: title, metric on the y axis, cost on the x axis, and a point for each variant."""
 
     title: str
     metric: str
@@ -52,10 +55,10 @@ class Panel(NamedTuple):
 
 
 def draw_quality(opened: NeuralLog, inside: Any = None) -> Figure:
-    """Mean of the most telling metric of each variant, with its 95 % interval, against the first of its counts.
+    """Draw each variant's mean primary metric, with a 95 % interval, against the first cost in its ``counts``.
 
-    A panel for each task. A line joins the best variants of a method. Controls, and what needs no work, are grey lines.
-    Where trials count no work, variants stand side by side. Tasks that differ only in their budget, a task parameter
+    Each task has a panel. A line joins the best variants of a method. Controls and variants without any cost are grey
+    lines. If no cost is logged, variants stand side by side. Tasks that differ only in their budget, a task parameter
     with the name of the first count, are drawn as one curve, with a panel for each headline metric.
 
     Args:
@@ -63,7 +66,7 @@ def draw_quality(opened: NeuralLog, inside: Any = None) -> Figure:
         inside: A subfigure to draw in; by default a new figure.
 
     Raises:
-        NotLogged: Nobody says which way any metric is better.
+        NotLogged: No metric has a known direction.
     """
     from ..figure import Figure as Drawing
 
@@ -72,24 +75,27 @@ def draw_quality(opened: NeuralLog, inside: Any = None) -> Figure:
         raise NotLogged(
             "there is no quality to draw: no metric is listed in larger_is_better or smaller_is_better of a trial"
         )
+
     methods = list(dict.fromkeys(point.method for panel in panels for point in panel.points))
     if len(panels) <= 4:
         columns = min(len(panels), 2)
-        wide, high, letters = 4.6, 3.1, 60
+        panel_width, panel_height, letters = 4.6, 3.1, 60
     else:
         columns = 4
-        wide, high, letters = 3.2, 2.4, 40
+        panel_width, panel_height, letters = 3.2, 2.4, 40
     rows = -(-len(panels) // columns)
-    size = (wide * columns, high * rows + 0.5)
+    size = (panel_width * columns, panel_height * rows + 0.5)
+
     names = [wrapped(method, int(_LETTERS * size[0])) for method in methods]
     longest = max((len(line) for name in names for line in name.splitlines()), default=1)
-    across = max(1, min(6, int(_LETTERS * size[0] / (longest + _HANDLE))))
-    lines = -(-len(names) // across) * max((name.count("\n") + 1 for name in names), default=1)
+    legend_columns = max(1, min(6, int(_LETTERS * size[0] / (longest + _HANDLE))))
+    lines = -(-len(names) // legend_columns) * max((name.count("\n") + 1 for name in names), default=1)
     size = size[0], size[1] + _LINE * max(0, lines - 2)
+
     figure: Figure = inside or Drawing(figsize=size, layout="constrained")
     axes = figure.subplots(rows, columns, squeeze=False).flatten()
     for axis, (title, metric, cost, points) in zip(axes, panels, strict=False):
-        costs = _draw(axis, points, methods)
+        costs = _draw_panel(axis, points, methods)
         better = points[0].better
         axis.set_title(wrapped(title, letters), fontsize=8)
         axis.set_ylabel(plain_text(f"{metric} ({better} is better)"), fontsize=8)
@@ -97,42 +103,43 @@ def draw_quality(opened: NeuralLog, inside: Any = None) -> Figure:
         axis.set_xlabel(plain_text(x_label), fontsize=8)
     for axis in axes[len(panels) :]:
         axis.set_axis_off()
+
     handles = {label: line for axis in axes for line, label in zip(*axis.get_legend_handles_labels(), strict=True)}
     labels = [dict(zip(map(plain_text, methods), names, strict=True))[label] for label in handles]
-    figure.legend(handles.values(), labels, loc="outside lower center", ncols=across, fontsize=8, frameon=False)
+    figure.legend(handles.values(), labels, loc="outside lower center", ncols=legend_columns, fontsize=8, frameon=False)
     return figure
 
 
 def _panels(opened: NeuralLog) -> list[Panel]:
     """Return the panels of all tasks that have a metric with a direction."""
     panels = []
-    for tasks in grouped(by_task(opened.variants()), lambda variants: _task_without_budget(variants[0])).values():
+    for tasks in grouped(by_task(opened.variants()), lambda variants: _make_key_without_budget(variants[0])).values():
         variants = [variant for task in tasks for variant in task]
-        if (judged := deciding(opened, variants)) is None:
+        if (primary := deciding(opened, variants)) is None:
             continue
         first = variants[0]
         title = first.task
-        metrics = dict([judged])
-        if budget := _budget_of(first):
+        metrics = dict([primary])
+        if budget := _find_budget_parameter(first):
             title = ", ".join(part for part in title.split(", ") if not part.startswith(f"{budget}="))
             metrics |= {name: way for name in first.first.headline if (way := direction(name, variants))}
-        panels += [_panel(opened, variants, title, metric, better) for metric, better in metrics.items()]
+        panels += [_build_panel(opened, variants, title, metric, better) for metric, better in metrics.items()]
     return [panel for panel in panels if panel.points]
 
 
-def _budget_of(variant: Variant) -> str:
-    """The task parameter that sets the variant's first count; empty if there is none."""
+def _find_budget_parameter(variant: Variant) -> str:
+    """Return the task parameter that sets the variant's first count; empty if there is none."""
     facts = variant.first
     return next((name for name in facts.counts[:1] if name in facts.task), "")
 
 
-def _task_without_budget(variant: Variant) -> str:
-    """A key that is equal for tasks that differ in nothing but their budget."""
+def _make_key_without_budget(variant: Variant) -> str:
+    """Return a key that is equal for tasks that differ in nothing but their budget."""
     facts = variant.first
-    return replace(facts, parameters=facts.parameters | {_budget_of(variant): None}).asked
+    return replace(facts, parameters=facts.parameters | {_find_budget_parameter(variant): None}).asked
 
 
-def _panel(opened: NeuralLog, variants: Sequence[Variant], title: str, metric: str, better: str) -> Panel:
+def _build_panel(opened: NeuralLog, variants: Sequence[Variant], title: str, metric: str, better: str) -> Panel:
     """Return the panel of the variants that have logged the metric."""
     cost = next((variant.first.counts[0] for variant in variants if variant.first.counts), "")
     points = []
@@ -147,36 +154,45 @@ def _panel(opened: NeuralLog, variants: Sequence[Variant], title: str, metric: s
     return Panel(title, metric, cost, points)
 
 
-def _draw(axis: Any, points: Sequence[Point], methods: Sequence[str]) -> list[float]:
+def _draw_panel(axis: Axes, points: Sequence[Point], methods: Sequence[str]) -> list[float]:
     """Draw the panel of a task: points and a line for each method, and the levels of controls. Return the costs.
 
     Methods that all cost the same, or nothing, stand side by side.
     """
-    worked = any(point.cost for point in points)
-    nothing = _ROUNDING * max(abs(point.mean) for point in points)
+    has_costs = any(point.cost for point in points)
+    negligible = _ROUNDING * max(abs(point.mean) for point in points)
     contenders = [
-        p for p in points if not p.variant.first.control and (p.cost or not worked) and abs(p.mean) >= nothing
+        p for p in points if not p.variant.first.control and (p.cost or not has_costs) and abs(p.mean) >= negligible
     ]
     contenders = contenders or list(points)
     levels = [point for point in points if point not in contenders]
+
     costs = sorted({point.cost for point in contenders if point.cost})
-    unequal = len(costs) > 1
+    costs_differ = len(costs) > 1
     spread = max(costs[-1] / costs[0], 1.5) if costs else 1.0
     for i, method in enumerate(methods):
-        mine = [point for point in contenders if point.method == method]
-        beside = spread ** (_APART * (i - (len(methods) - 1) / 2))  # so that methods of one cost can be told apart
-        x = [point.cost * beside for point in mine]
-        if not unequal:  # all cost the same, so they stand side by side
-            x = [contenders.index(point) for point in mine]
-        if mine:
-            _draw_method(axis, x, mine, {"color": line_style(i)["color"], "markersize": 5, **marker(i)}, joined=unequal)
-    _scale(axis, [point.mean for point in contenders or points])
+        method_points = [point for point in contenders if point.method == method]
+        offset = spread ** (_APART * (i - (len(methods) - 1) / 2))  # so that methods of one cost can be told apart
+        x = [point.cost * offset for point in method_points]
+        if not costs_differ:  # all cost the same, so they stand side by side
+            x = [contenders.index(point) for point in method_points]
+        if method_points:
+            _draw_method(
+                axis,
+                x,
+                method_points,
+                {"color": line_style(i)["color"], "markersize": 5, **marker(i)},
+                joined=costs_differ,
+            )
+
+    _scale_y_axis(axis, [point.mean for point in contenders or points])
     _draw_levels(axis, levels)
-    keep_within_share(axis, (point.mean for point in points))
-    if levels and not unequal:
+    clip_to_unit_interval(axis, (point.mean for point in points))
+    if levels and not costs_differ:
         axis.set_xlim(-0.5, 1.15 * len(contenders) - 0.6)  # room for their names
+
     axis.set_xticks([])
-    if unequal:
+    if costs_differ:
         axis.set_xscale("log")
         axis.set_xticks([], minor=True)
         shown = [cost for k, cost in enumerate(costs) if not k or cost > spread**0.12 * costs[k - 1]]
@@ -187,9 +203,9 @@ def _draw(axis: Any, points: Sequence[Point], methods: Sequence[str]) -> list[fl
 
 
 def _draw_method(
-    axis: Any, x: Sequence[float], points: Sequence[Point], style: dict[str, Any], *, joined: bool
+    axis: Axes, x: Sequence[float], points: Sequence[Point], style: dict[str, Any], *, joined: bool
 ) -> None:
-    """Variants of one method with their intervals; at each cost the best is joined to the next, and others fade."""
+    """Draw the variants of one method with intervals. With ``joined``, link the best at each cost and fade the rest."""
     better = max if points[0].better == "larger" else min
     best = [better((p for p in points if p.cost == cost), key=lambda p: p.mean) for cost in {p.cost for p in points}]
     for at, point in zip(x, points, strict=True):
@@ -201,8 +217,8 @@ def _draw_method(
     axis.plot(*zip(*(line or [(x[0], points[0].mean)]), strict=True), linewidth=1, label=label, **style)
 
 
-def _scale(axis: Any, values: Sequence[float]) -> None:
-    """Logarithmic where values are orders of magnitude apart; fixed from here on, whatever is drawn later."""
+def _scale_y_axis(axis: Axes, values: Sequence[float]) -> None:
+    """Fix the y limits, and use a logarithmic scale if the values differ by orders of magnitude."""
     if min(values) > 0 and max(values) > _RANGE * min(values):
         axis.set_yscale("log")
     low, high = axis.get_ylim()
@@ -211,7 +227,7 @@ def _scale(axis: Any, values: Sequence[float]) -> None:
     axis.set_ylim(low, high)
 
 
-def _draw_levels(axis: Any, points: Sequence[Point]) -> None:
+def _draw_levels(axis: Axes, points: Sequence[Point]) -> None:
     """Draw controls as labelled horizontal lines; for a control far outside, write its name and value at the edge."""
     above: list[str] = []
     below: list[str] = []
@@ -221,14 +237,14 @@ def _draw_levels(axis: Any, points: Sequence[Point]) -> None:
         if low - reach <= point.mean <= high + reach:
             axis.set_ylim(min(low, point.mean - 0.05 * reach), max(high, point.mean + 0.15 * reach))
             axis.axhline(point.mean, color=_GREY, linewidth=1, linestyle=":")
-            _write(axis, point.method, point.mean, ("axes fraction", "data"), "bottom")
+            _annotate_edge(axis, point.method, point.mean, ("axes fraction", "data"), "bottom")
         else:
             outside = above if point.mean > high else below
             outside.append(f"{point.method}: {number(point.mean, 3)}")
-    _write(axis, "\n".join(f"{text} ↑" for text in dict.fromkeys(above)), 0.97, "axes fraction", "top")
-    _write(axis, "\n".join(f"{text} ↓" for text in dict.fromkeys(below)), 0.03, "axes fraction", "bottom")
+    _annotate_edge(axis, "\n".join(f"{text} ↑" for text in dict.fromkeys(above)), 0.97, "axes fraction", "top")
+    _annotate_edge(axis, "\n".join(f"{text} ↓" for text in dict.fromkeys(below)), 0.03, "axes fraction", "bottom")
 
 
-def _write(axis: Any, text: str, y: float, coordinates: Any, va: str) -> None:
-    """Grey words at the right edge."""
+def _annotate_edge(axis: Axes, text: str, y: float, coordinates: Any, va: str) -> None:
+    """Write grey text at the right edge of a panel."""
     axis.annotate(plain_text(text), (0.99, y), xycoords=coordinates, ha="right", va=va, fontsize=7, color=_GREY)

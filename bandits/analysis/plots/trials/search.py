@@ -13,9 +13,10 @@ from ....errors import NotLogged
 from ...results.trial_log import NeuralLog
 from ...results.trials.search import Ranked, larger_is_better, ranking
 from ..style import plain_text, wrapped
-from .axes import keep_within_share
+from .axes import clip_to_unit_interval
 
 if TYPE_CHECKING:
+    from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
 _STYLES: dict[str, dict[str, Any]] = {
@@ -23,12 +24,12 @@ _STYLES: dict[str, dict[str, Any]] = {
     "finished": {"color": "#0072B2", "marker": "o", "markersize": 5, "linewidth": 1.1, "zorder": 3},
     "stopped": {"color": "#8C8C8C", "marker": "x", "markersize": 5, "linewidth": 0.7, "zorder": 2},
 }
-_ACROSS = 3  # panels beside each other
-_WIDE = 10  # largest over smallest value from which an axis is logarithmic
+_MAX_COLUMNS = 3  # panels beside each other
+_LOG_SCALE_RATIO = 10  # an axis is logarithmic if max / min reaches this ratio
 
 
 def draw_curves(opened: NeuralLog) -> Figure:
-    """The mean of the search's metric against the step, a line for each trial, with a mark where it ended.
+    """Draw the mean of the search's metric against the step: a line for each trial, with a marker at the end.
 
     Raises:
         NotLogged: The metric was logged at one step only.
@@ -37,69 +38,76 @@ def draw_curves(opened: NeuralLog) -> Figure:
 
     metric = opened.search["metric"]
     curves = []
-    for trial in _drawn(opened):
+    for trial in _list_drawable_trials(opened):
         rows = opened.rows(trial.facts)
         rows = rows.filter(pc.equal(rows["metric"], metric)).to_pandas()
-        each = rows.pivot(index="step", columns="replication", values="value")  # they may log at different steps
-        curves.append((trial, each.interpolate("index").mean(axis=1, skipna=False)))
+        # Replications may log at different steps.
+        by_replication = rows.pivot(index="step", columns="replication", values="value")
+        curves.append((trial, by_replication.interpolate("index").mean(axis=1, skipna=False)))
     if all(len(means) < 2 for _, means in curves):
         raise NotLogged(f"{metric} was logged at one step only: there is no curve to draw")
+
     figure = Drawing(figsize=(8.7, 3.8), layout="constrained")
     axis = figure.subplots()
     for rung in opened.search.get("rungs", ()):
         axis.axvline(rung, color="black", linewidth=0.6, linestyle=":", label="rung")
     for trial, means in curves:
-        axis.plot(means.index, means.to_numpy(), markevery=[-1], **_style(trial))
+        axis.plot(means.index, means.to_numpy(), markevery=[-1], **_choose_style(trial))
     axis.set_xlabel("step")
-    _finish(figure, [axis], opened, np.concatenate([means.to_numpy() for _, means in curves]).tolist())
+    _finish_figure(figure, [axis], opened, np.concatenate([means.to_numpy() for _, means in curves]).tolist())
     return figure
 
 
 def draw_settings(opened: NeuralLog) -> Figure:
-    """The last value of the search's metric in each trial, against each hyperparameter.
+    """Draw the last value of the search's metric in each trial, against each hyperparameter.
 
     Raises:
         NotLogged: No trial has a value.
     """
     from ..figure import Figure as Drawing
 
-    trials = _drawn(opened)
+    trials = _list_drawable_trials(opened)
     names = list(dict.fromkeys(name for trial in trials for name in trial.settings))
     if not names:
         raise NotLogged("no trial of the search has a value: there is nothing to draw")
-    across = min(len(names), _ACROSS)
-    rows = math.ceil(len(names) / across)
+
+    columns = min(len(names), _MAX_COLUMNS)
+    rows = math.ceil(len(names) / columns)
     figure = Drawing(figsize=(8.7, 2.8 * rows + 0.5), layout="constrained")
-    axes = figure.subplots(rows, across, sharey=True, squeeze=False).flatten()
+    axes = figure.subplots(rows, columns, sharey=True, squeeze=False).flatten()
     for axis, name in zip(axes, names, strict=False):
-        having = [trial for trial in trials if name in trial.settings]
-        for trial, x in zip(having, _positions(axis, [trial.settings[name] for trial in having]), strict=True):
-            axis.plot([x], [trial.mean], linestyle="", **_style(trial))
-            axis.plot([x, x], [trial.low, trial.high], color=_style(trial)["color"], linewidth=0.8, scaley=False)
+        with_setting = [trial for trial in trials if name in trial.settings]
+        for trial, x in zip(
+            with_setting, _place_values(axis, [trial.settings[name] for trial in with_setting]), strict=True
+        ):
+            axis.plot([x], [trial.mean], linestyle="", **_choose_style(trial))
+            axis.plot([x, x], [trial.low, trial.high], color=_choose_style(trial)["color"], linewidth=0.8, scaley=False)
         axis.set_xlabel(plain_text(name))
+
     for axis in axes[len(names) :]:
         axis.set_axis_off()
-    _finish(figure, axes, opened, [trial.mean for trial in trials])
+    _finish_figure(figure, axes, opened, [trial.mean for trial in trials])
     return figure
 
 
-def _drawn(opened: NeuralLog) -> list[Ranked]:
+def _list_drawable_trials(opened: NeuralLog) -> list[Ranked]:
     return [trial for trial in ranking(opened) if trial.state in _STYLES]
 
 
-def _style(trial: Ranked) -> dict[str, Any]:
+def _choose_style(trial: Ranked) -> dict[str, Any]:
     kind = "best" if trial.is_best else trial.state
     return _STYLES[kind] | {"label": kind}
 
 
-def _positions(axis: Any, values: Sequence[Any]) -> Sequence[float]:
+def _place_values(axis: Axes, values: Sequence[Any]) -> Sequence[float]:
     """Return the x coordinates of a parameter's values, and set the scale and ticks of the axis."""
     if all(type(value) in (int, float) for value in values):
-        if min(values) > 0 and max(values) >= _WIDE * min(values):
+        if min(values) > 0 and max(values) >= _LOG_SCALE_RATIO * min(values):
             axis.set_xscale("log")
         elif all(type(value) is int for value in values):
             axis.locator_params(axis="x", integer=True)
         return values
+
     names = sorted(set(map(str, values)))
     slanted: dict[str, Any] = {}
     if len("".join(names)) > 24:
@@ -109,13 +117,13 @@ def _positions(axis: Any, values: Sequence[Any]) -> Sequence[float]:
     return [names.index(str(value)) for value in values]
 
 
-def _finish(figure: Figure, axes: Any, opened: NeuralLog, values: list[float]) -> None:
+def _finish_figure(figure: Figure, axes: Any, opened: NeuralLog, values: list[float]) -> None:
     """Scale and name the y axis, and add one legend of the kinds of trials."""
     larger = larger_is_better(opened)
     finite = [value for value in values if math.isfinite(value)]
-    if not larger and min(finite) > 0 and max(finite) >= _WIDE * min(finite):
+    if not larger and min(finite) > 0 and max(finite) >= _LOG_SCALE_RATIO * min(finite):
         axes[0].set_yscale("log")
-    keep_within_share(axes[0], finite)
+    clip_to_unit_interval(axes[0], finite)
     better = "larger" if larger else "smaller"
     axes[0].set_ylabel(plain_text(f"{opened.search['metric']} ({better} is better)"))
     for axis in axes:

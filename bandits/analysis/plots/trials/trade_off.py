@@ -15,18 +15,18 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
 
-def traded_metrics(opened: NeuralLog) -> list[str]:
+def find_trade_off_metrics(opened: NeuralLog) -> list[str]:
     """Return the two headline metrics of a run with one task, if both decide its claim; else none."""
     variants = opened.variants()
-    centres = [facts for facts in opened.trials if facts.claimed and facts.reference]
-    if not centres or len(by_task(variants)) > 1:
+    claimed = [facts for facts in opened.trials if facts.claimed and facts.reference]
+    if not claimed or len(by_task(variants)) > 1:
         return []
-    metrics = [metric for metric in centres[0].headline if direction(metric, variants)]
-    return metrics if len(metrics) == 2 and set(metrics) <= set(opened.metrics(centres[0])) else []
+    metrics = [metric for metric in claimed[0].headline if direction(metric, variants)]
+    return metrics if len(metrics) == 2 and set(metrics) <= set(opened.metrics(claimed[0])) else []
 
 
 def draw_trade_off(opened: NeuralLog, inside: Any = None) -> Figure:
-    """Draw the second of the `traded_metrics` against the first, with 95 % intervals in both.
+    """Draw the second of the `find_trade_off_metrics` against the first, with 95 % intervals in both.
 
     Args:
         opened: Log of the run.
@@ -34,7 +34,7 @@ def draw_trade_off(opened: NeuralLog, inside: Any = None) -> Figure:
     """
     from ..figure import Figure as Drawing
 
-    metrics = traded_metrics(opened)
+    metrics = find_trade_off_metrics(opened)
     variants = opened.variants()
     figure: Figure = inside or Drawing(figsize=(7.4, 3.8), layout="constrained")
     axis = figure.subplots()
@@ -42,9 +42,10 @@ def draw_trade_off(opened: NeuralLog, inside: Any = None) -> Figure:
         if not set(metrics) <= set(opened.metrics(variant.first)):
             continue
         x, y = (opened.variant_values(variant, metric).summary(0.95, "t") for metric in metrics)
-        bars = {"xerr": _half_widths(x), "yerr": _half_widths(y), "elinewidth": 1, "linestyle": ""}
+        bars = {"xerr": _compute_error_bars(x), "yerr": _compute_error_bars(y), "elinewidth": 1, "linestyle": ""}
         label = plain_text(method_of(variant))
         axis.errorbar(x["mean"], y["mean"], color=line_style(i)["color"], label=label, **marker(i), **bars)
+
     x_label, y_label = (plain_text(f"{metric} ({direction(metric, variants)} is better)") for metric in metrics)
     axis.set(xlabel=x_label, ylabel=y_label)
     axis.grid(linewidth=0.3)
@@ -52,6 +53,6 @@ def draw_trade_off(opened: NeuralLog, inside: Any = None) -> Figure:
     return figure
 
 
-def _half_widths(row: dict[str, Any]) -> Any:
+def _compute_error_bars(row: dict[str, Any]) -> Any:
     """Return the distances (2, 1) from a mean to the ends of its interval; 0 where it has none."""
     return np.nan_to_num([[row["mean"] - row["low"]], [row["high"] - row["mean"]]]).clip(0)

@@ -1,4 +1,4 @@
-"""Test of a neural run's claim: one comparison for each task, by its primary metric, or all those of one variant."""
+"""Test of a neural run's claim: one comparison per task by the primary metric, or one variant against all others."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 
 from ....text.comparisons import claim_line, gain_text
-from ....text.labels import prefixed, round_labels
+from ....text.labels import add_prefix, round_labels
 from ....text.wording import count, listed
 from ...statistics.comparison import Comparison, Gain, gains_over
 from ..grouping import grouped
@@ -16,8 +16,8 @@ from .records import TrialRecords
 from .summaries import deciding, direction
 from .variants import Variant, inside
 
-_IN_WORDS = 3  # tasks whose outcomes fit into a sentence
-_IN_NUMBERS = 6  # tasks whose differences do
+_IN_WORDS = 3  # up to this many tasks, a sentence spells out every outcome
+_IN_NUMBERS = 6  # up to this many tasks, a sentence lists the differences
 _RELATIONS = ("better than", "not separated from", "worse than", "not comparable with")
 
 
@@ -26,12 +26,12 @@ class Outcome:
     """Two variants of a task, compared by one metric.
 
     Attributes:
-        task: What is asked; empty where there is one task.
+        task: Label of the task; empty where there is one task.
         metric: The metric.
         about: The variant that the claim is about, or the best one.
-        other: What it is compared with: the reference, or the best of the others.
+        other: The variant to compare with: the reference, or the best of the others.
         gain: How much better ``about`` is.
-        methods: What tells the two apart, in short.
+        methods: Short names of the two variants.
         ahead: Controls, such as a bound or doing nothing, whose mean is better than that of ``about``.
     """
 
@@ -55,28 +55,30 @@ def by_task(variants: Sequence[Variant]) -> list[list[Variant]]:
 
 
 def representatives(log: TrialRecords, variants: Sequence[Variant]) -> dict[str, Variant]:
-    """The best variant of each method of a task, by its name; every variant where none has the parameter ``method``."""
+    """Return the best variant of each method of a task, by name. A variant without ``method`` represents itself."""
     best: dict[str, Variant] = {}
-    for variant in best_first(log, variants):
+    for variant in sort_best_first(log, variants):
         best.setdefault(method_of(variant), variant)
     return dict(sorted(best.items(), key=lambda item: variants.index(item[1])))
 
 
 def method_of(variant: Variant) -> str:
-    """The parameter ``method`` of a variant, or its label where it has none."""
+    """Return the parameter ``method`` of a variant, or its label where it has none."""
     method = variant.first.parameters.get("method")
-    return variant.label.partition("(")[0] if method and variant.relabelled else str(method or variant.label)
+    if method and variant.relabelled:
+        return variant.label.partition("(")[0]
+    return str(method or variant.label)
 
 
-def _short_names(variant: Variant, other: Variant) -> tuple[str, str]:
+def _shorten_names(variant: Variant, other: Variant) -> tuple[str, str]:
     """Return short names for two variants: the first of their titles, methods, names or parameters that differ."""
     a, b = variant.first, other.first
-    own = [
+    differences = [
         inside({name: value for name, value in x.own.items() if value != y.own.get(name)}) for x, y in ((a, b), (b, a))
     ]
     methods = [str(facts.parameters.get("method") or "") for facts in (a, b)]
     titled = a.titled or b.titled or variant.relabelled or other.relabelled
-    candidates = [[variant.title, other.title]] if titled else [methods, [a.trial_name, b.trial_name], own]
+    candidates = [[variant.title, other.title]] if titled else [methods, [a.trial_name, b.trial_name], differences]
     for first, second in candidates:
         if first and second and first != second:
             short = round_labels([first, second])
@@ -84,12 +86,12 @@ def _short_names(variant: Variant, other: Variant) -> tuple[str, str]:
     return variant.label, other.label
 
 
-def best_first(log: TrialRecords, variants: Sequence[Variant]) -> list[Variant]:
+def sort_best_first(log: TrialRecords, variants: Sequence[Variant]) -> list[Variant]:
     """Sort the variants of a task by the mean of its headline metric; keep their order if no metric has a direction."""
-    if (judged := deciding(log, variants)) is None:
-        front = log.search.get("front", ())  # of a search with several objectives: these come first
+    if (primary := deciding(log, variants)) is None:
+        front = log.search.get("front", ())  # in a multi-objective search, the Pareto front comes first
         return sorted(variants, key=lambda variant: variant.first.cell not in front)
-    metric, way = judged
+    metric, better = primary
 
     def rank(variant: Variant) -> float:
         if metric not in log.metrics(variant.first):
@@ -97,7 +99,7 @@ def best_first(log: TrialRecords, variants: Sequence[Variant]) -> list[Variant]:
         mean = float(log.variant_values(variant, metric).values.mean())
         if not math.isfinite(mean):  # a variant that diverged ranks last
             return math.inf
-        return -mean if way == "larger" else mean
+        return -mean if better == "larger" else mean
 
     return sorted(variants, key=rank)
 
@@ -105,88 +107,95 @@ def best_first(log: TrialRecords, variants: Sequence[Variant]) -> list[Variant]:
 def outcomes_of(log: TrialRecords, comparisons: Sequence[Comparison]) -> list[Outcome]:
     """Compare, in each task, the variant that the claim is about with the reference.
 
-    Without a declared one it is the best variant that is no control, and without a reference the next best one. After a
-    search it is the variant that was found. Tasks of whose metrics nobody says which way is better have no outcome.
-    If the claim is about the reference itself, that is compared with every other variant, by each headline metric.
+    If the claim names no variant, the best variant that is not a control is used, or the winner after a search. Without
+    a reference, the next best variant is used. A task whose metrics have no known direction has no outcome. If the
+    claim is about the reference, the reference is compared with every other variant, by each headline metric.
 
     Args:
-        log: What was logged.
-        comparisons: Its comparisons: `bandits.analysis.results.trials.summaries.comparisons`.
+        log: The log of the run.
+        comparisons: The result of `bandits.analysis.results.trials.summaries.comparisons`.
     """
     outcomes = []
     for variants in by_task(log.variants()):
-        centres = [one for one in variants if any(facts.claimed and facts.reference for facts in one.trials)]
-        if centres:
-            outcomes += _outcomes_against_all(centres[0], variants, comparisons)
-        elif outcome := _task_outcome(log, variants, comparisons):
+        claimed = [
+            variant for variant in variants if any(facts.claimed and facts.reference for facts in variant.trials)
+        ]
+        if claimed:
+            outcomes += _compare_against_all(claimed[0], variants, comparisons)
+        elif outcome := _evaluate_task(log, variants, comparisons):
             outcomes.append(outcome)
     return outcomes
 
 
-def _outcomes_against_all(
+def _compare_against_all(
     about: Variant, variants: Sequence[Variant], comparisons: Sequence[Comparison]
 ) -> list[Outcome]:
     return [
-        Outcome(about.task, metric, about.label, other.label, gain, _short_names(about, other))
+        Outcome(about.task, metric, about.label, other.label, gain, _shorten_names(about, other))
         for metric in about.first.headline
         for other in variants
-        if direction(metric, variants) and (gain := _gain_over(about, other, metric, comparisons))
+        if direction(metric, variants) and (gain := _find_gain(about, other, metric, comparisons))
     ]
 
 
-def _gain_over(about: Variant, other: Variant, metric: str, comparisons: Sequence[Comparison]) -> Gain | None:
+def _find_gain(about: Variant, other: Variant, metric: str, comparisons: Sequence[Comparison]) -> Gain | None:
     """Return how much better one variant is than another; None if they were not compared."""
     labels = {about.label, other.label}
     pair = [p for p in comparisons if (p.column, p.task) == (metric, about.task) and {p.agent, p.other} == labels]
     return gains_over(pair, other.label).get(about.label)
 
 
-def _task_outcome(log: TrialRecords, variants: Sequence[Variant], comparisons: Sequence[Comparison]) -> Outcome | None:
-    ordered = best_first(log, variants)
+def _evaluate_task(log: TrialRecords, variants: Sequence[Variant], comparisons: Sequence[Comparison]) -> Outcome | None:
+    ordered = sort_best_first(log, variants)
     contenders = [variant for variant in ordered if not variant.first.control]
     tuned = [variant for variant in ordered if any(facts.cell == log.search.get("best") for facts in variant.trials)]
     claimed = [variant for variant in contenders if any(facts.claimed for facts in variant.trials)]
     references = [variant for variant in variants if any(facts.reference for facts in variant.trials)]
     about = next((variant for variant in tuned or claimed or contenders if variant not in references), None)
     rivals = [variant for variant in references or contenders if variant is not about]
-    if (judged := deciding(log, variants)) is None or about is None or not rivals:
+    primary = deciding(log, variants)
+    if primary is None or about is None or not rivals:
         return None
+
     other = min(rivals, key=lambda variant: method_of(variant) == method_of(about))  # another method first
-    metric = judged[0]
-    if (gain := _gain_over(about, other, metric, comparisons)) is None:
+    metric = primary[0]
+    if (gain := _find_gain(about, other, metric, comparisons)) is None:
         return None
     ahead = tuple(method_of(variant) for variant in ordered[: ordered.index(about)] if variant.first.control)
-    return Outcome(about.task, metric, about.label, other.label, gain, _short_names(about, other), ahead)
+    return Outcome(about.task, metric, about.label, other.label, gain, _shorten_names(about, other), ahead)
 
 
 def in_one_sentence(outcomes: Sequence[Outcome]) -> str:
     """Summarise the outcomes in a sentence, with the controls that beat the best method; empty without outcomes."""
     if is_against_all(outcomes):
         sentences = []
-        for metric, of_metric in grouped(outcomes, lambda outcome: outcome.metric).items():
-            tasks = grouped(of_metric, lambda outcome: outcome.task).values()
-            for sentence, alike in grouped(tasks, _against_all).items():  # tasks with the same outcomes share it
-                where = listed([task[0].task for task in alike], "and")
+        for metric, metric_outcomes in grouped(outcomes, lambda outcome: outcome.metric).items():
+            tasks = grouped(metric_outcomes, lambda outcome: outcome.task).values()
+            for sentence, group in grouped(
+                tasks, _describe_against_all
+            ).items():  # tasks with the same outcomes share it
+                where = listed([task[0].task for task in group], "and")
                 subject = f"{metric} with {where}" if where else metric
                 sentences.append(f"In {subject}, {sentence}")
         return ". ".join(sentences)
+
     controls = Counter(name for outcome in outcomes for name in outcome.ahead)
     if not controls:
-        return _compared(outcomes)
+        return _describe_outcomes(outcomes)
     ahead = list(controls)
     if len(outcomes) > 1:
         ahead = [f"{name} on {count(tasks, 'task')}" for name, tasks in controls.items()]
-    return f"{_compared(outcomes)}. Controls that do better: {', '.join(ahead)}"
+    return f"{_describe_outcomes(outcomes)}. Controls that do better: {', '.join(ahead)}"
 
 
 def is_against_all(outcomes: Sequence[Outcome]) -> bool:
-    """Whether a task has several outcomes."""
+    """Return whether a task has several outcomes."""
     return len({outcome.task for outcome in outcomes}) < len(outcomes)
 
 
-def _against_all(outcomes: Sequence[Outcome]) -> str:
-    """Describe the outcomes of one variant in one metric: whom it beats, whom not, and who beats it."""
-    by_relation = grouped(outcomes, lambda outcome: _relation(outcome.gain))
+def _describe_against_all(outcomes: Sequence[Outcome]) -> str:
+    """Describe how one variant compares with every other variant in one metric."""
+    by_relation = grouped(outcomes, lambda outcome: _name_relation(outcome.gain))
     parts = [
         f"{relation} {listed([outcome.methods[1] for outcome in by_relation[relation]], 'and')}"
         for relation in _RELATIONS
@@ -197,7 +206,7 @@ def _against_all(outcomes: Sequence[Outcome]) -> str:
     return f"{about} is {'; '.join(parts)}"
 
 
-def _relation(gain: Gain) -> str:
+def _name_relation(gain: Gain) -> str:
     better, undecided, worse, unknown = _RELATIONS
     if math.isnan(gain.low):
         return unknown
@@ -206,10 +215,11 @@ def _relation(gain: Gain) -> str:
     return better if gain.mean > 0 else worse
 
 
-def _compared(outcomes: Sequence[Outcome]) -> str:
+def _describe_outcomes(outcomes: Sequence[Outcome]) -> str:
     """Describe the outcomes of a few tasks in full, and those of many by counting wins and losses."""
     if len(outcomes) <= _IN_WORDS:
-        return "; ".join(prefixed(outcome.task, outcome.line) for outcome in outcomes)
+        return "; ".join(add_prefix(outcome.task, outcome.line) for outcome in outcomes)
+
     better = sum(outcome.gain.separated and outcome.gain.mean > 0 for outcome in outcomes)
     worse = sum(outcome.gain.separated and outcome.gain.mean < 0 for outcome in outcomes)
     names = {outcome.methods for outcome in outcomes}
@@ -224,6 +234,7 @@ def _compared(outcomes: Sequence[Outcome]) -> str:
         )
     else:
         sentence = f"{about} and {other} are not separated on any of {tasks}"
+
     if len(outcomes) > _IN_NUMBERS or len({outcome.metric for outcome in outcomes}) > 1:
         return sentence
     gains = ", ".join(f"{gain_text(asdict(outcome.gain))} ({outcome.task.rpartition('=')[2]})" for outcome in outcomes)

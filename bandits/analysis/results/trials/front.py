@@ -25,9 +25,9 @@ class Scored:
     Attributes:
         facts: The trial.
         settings: The parameters in which the trials of the search differ.
-        state: What became of it.
+        state: How the trial ended.
         values: The last value of each objective; NaN where there is none.
-        front: Its number on the Pareto front, from 1; None if it is not on it, or the search has not ended.
+        front: The trial's number on the Pareto front, from 1; None off the front, or before the search ends.
     """
 
     facts: TrialFacts
@@ -37,9 +37,9 @@ class Scored:
     front: int | None
 
     def as_row(self) -> dict[str, Any]:
-        """Plain data."""
-        own = {name: value for name, value in vars(self).items() if name != "facts"}
-        return {"cell": self.facts.cell, "trial": self.facts.trial, **own}
+        """Return the trial as a row of plain data."""
+        fields = {name: value for name, value in vars(self).items() if name != "facts"}
+        return {"cell": self.facts.cell, "trial": self.facts.trial, **fields}
 
 
 def scored_trials(log: TrialRecords) -> list[Scored]:
@@ -47,6 +47,7 @@ def scored_trials(log: TrialRecords) -> list[Scored]:
     failed = failed_cells(log)
     names = varied_parameters(log)
     numbers = {cell: n for n, cell in enumerate(log.search.get("front", ()), 1)}
+
     trials = []
     for facts in log.trials:
         logged = [metric for metric in log.objectives if metric in log.metrics(facts)]
@@ -66,18 +67,18 @@ def scored_trials(log: TrialRecords) -> list[Scored]:
 def front_lines(log: TrialRecords, trials: list[Scored]) -> list[str]:
     """Return lines with the objectives and the size of the front, and with what became of the trials."""
     states = Counter(trial.state for trial in trials)
-    spent = f"{count(len(trials), 'trial')}: {', '.join(f'{states[s]:,} {s}' for s in STATES if states[s])}."
+    tally = f"{count(len(trials), 'trial')}: {', '.join(f'{states[s]:,} {s}' for s in STATES if states[s])}."
     if "front" not in log.search:
-        return ["The search has no Pareto front yet.", spent]
-    return [f"Pareto front of {described_goals(log.objectives)}: {count(len(log.search['front']), 'trial')}", spent]
+        return ["The search has no Pareto front yet.", tally]
+    return [f"Pareto front of {described_goals(log.objectives)}: {count(len(log.search['front']), 'trial')}", tally]
 
 
 def front_table(log: TrialRecords, trials: list[Scored]) -> tuple[list[str], list[list[str]]]:
-    """Heads and rows of a table of trials, with a column for each setting and each objective."""
+    """Return the heads and rows of a table of trials, with a column for each setting and each objective."""
     names = list(dict.fromkeys(name for trial in trials for name in trial.settings))
     columns = [[str(trial.front or "-") for trial in trials]]
     columns += [[str(trial.settings.get(name, "")) for trial in trials] for name in names]
-    columns += [_formatted([trial.values[metric] for trial in trials]) for metric in log.objectives]
+    columns += [_format_column([trial.values[metric] for trial in trials]) for metric in log.objectives]
     columns.append(["dominated" if _is_dominated(log, trial) else trial.state for trial in trials])
     return ["front", *names, *log.objectives, "state"], [list(row) for row in zip(*columns, strict=True)]
 
@@ -86,15 +87,15 @@ def _is_dominated(log: TrialRecords, trial: Scored) -> bool:
     return "front" in log.search and trial.state == "finished" and not trial.front
 
 
-def _formatted(values: list[float]) -> list[str]:
-    """Format a column; one of whole numbers, such as counts of parameters, with all digits."""
+def _format_column(values: list[float]) -> list[str]:
+    """Format a column. A column of whole numbers, such as parameter counts, keeps all digits."""
     if all(value.is_integer() for value in values if math.isfinite(value)):
         return [count_text(value) for value in values]
     return [number(value) for value in values]
 
 
 def front_note(front: list[Scored]) -> str:
-    """A warning of selection bias, with the options of `bandits run` that judge the front without it."""
+    """Return a warning of selection bias, with `bandits run` options for an unbiased evaluation of the front."""
     by_name = grouped(front, lambda trial: trial.facts.trial_name)
     words = ["--agents", ",".join(by_name)] if "trial" in front[0].settings else []
     for name, trials in by_name.items():
@@ -105,6 +106,7 @@ def front_note(front: list[Scored]) -> str:
             targets = ",".join(f"{name}.{key}" for key in keys)
             words += ["--sweep", f"{targets}={json.dumps(values, separators=(',', ':'))}"]
     words += ["--seed", str(int(front[0].facts.seed) ^ 1)]  # any other seed
+
     return (
         "The front was selected on one replication of each trial: noisy values look too good on it, and a dominated "
         "trial may be as good. To judge it on new seeds, give 'bandits run' the experiment with any --model and --set "

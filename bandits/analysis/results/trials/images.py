@@ -1,4 +1,4 @@
-"""Images that trials have kept, in one layout and range, whichever of the usual ones the trial had."""
+"""Conversion of the images that trials saved to one layout and value range."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ Kept = Mapping[int, FloatArray]  # a tensor of each replication
 
 
 def find_white_levels(trials: Iterable[Mapping[str, Kept]]) -> dict[str, float]:
-    """Return the value of white, 1 or 255, for each name whose images have black at 0: none has a negative value."""
+    """Return the white level, 1 or 255, for each tensor name whose images have black at 0."""
     fitting: dict[str, set[float]] = {}
     for name, kept in (item for tensors in trials for item in tensors.items()):
         levels = fitting.setdefault(name, {1.0, 255.0})

@@ -1,6 +1,6 @@
 """Metrics of trials as a `LogView`, so that trials have the paper table and the figures of simulations.
 
-A variant takes the place of an agent, a metric on a task that of an environment, and steps that of rounds.
+Variants act as agents, each pair of a metric and a task acts as an environment, and steps act as rounds.
 """
 
 from __future__ import annotations
@@ -76,8 +76,8 @@ class MetricLog(LogView):
     """Some metrics of a neural run. Each cell has one quantity, whichever column is asked for.
 
     Args:
-        trials: What was logged.
-        metrics: Their names.
+        trials: The log of the neural run.
+        metrics: Names of the metrics.
         at: The step of tables and of figures against a parameter; by default each replication's last.
 
     Raises:
@@ -93,7 +93,9 @@ class MetricLog(LogView):
         for metric in metrics:
             check_metric(metric, list_metrics(trials, *variants))
             for task in (task for task in by_task(variants) if metric in list_metrics(trials, *task)):
-                cells = [self._describe(one, names[one.key], metric, direction(metric, task)) for one in task]
+                cells = [
+                    self._describe(variant, names[variant.key], metric, direction(metric, task)) for variant in task
+                ]
                 self._cells |= {cell.cell: cell for cell in cells}
 
         super().__init__(list(self._cells.values()), Reader(trials.folders))
@@ -105,6 +107,7 @@ class MetricLog(LogView):
         steps = self._trials.list_steps(variant, metric)
         if self._at is not None or not steps.size:
             steps = np.array([self._at or 0])
+
         label = as_call(metric, [variant.task] if variant.task else [])
         task = {name: first.parameters.get(name) for name in first.task}
         return MetricCell(
@@ -144,12 +147,12 @@ class MetricLog(LogView):
             return None
 
     def _read(self, facts: CellInfo, column: str, at: int | None) -> tuple[IntArray, FloatArray]:
-        if (found := self._find_values(facts)) is None:
+        if (logged := self._find_values(facts)) is None:
             return np.zeros(0, dtype=np.int64), np.zeros((0, 1) if at is None else 0)
         if at is not None:
-            return found.replications, found.values
+            return logged.replications, logged.values
         variant = self._cells[facts.cell].variant
-        return found.replications, self._trials.read_curves(variant, facts.environment_name, facts.checkpoints)
+        return logged.replications, self._trials.read_curves(variant, facts.environment_name, facts.checkpoints)
 
     def margins(
         self, facts: CellInfo, column: str, at: int | None = None, units: Sequence[int] | IntArray | None = None
@@ -161,37 +164,44 @@ class MetricLog(LogView):
         return Margins(values)
 
     def _compare_with_best(self, at: int | None, column: str, alpha: float) -> list[Comparison]:
-        """Compare the variants of each metric and task, but for controls and those that have diverged."""
+        """Compare the variants of each metric and task, except controls and diverged variants."""
         pairs = []
         for environment, cells in by_environment(self.cells).items():
             finite = [
-                facts for facts in cells if (found := self._find_values(facts)) and np.isfinite(found.values).all()
+                facts for facts in cells if (logged := self._find_values(facts)) and np.isfinite(logged.values).all()
             ]
             variants = [replace(self._cells[facts.cell].variant, label=facts.agent) for facts in finite]
             if rivals := [variant for variant in variants if not variant.first.control]:
-                own = compare_variants(self._trials, rivals, cells[0].environment_name, at, None, alpha, 1 - alpha)
-                pairs += [replace(pair, environment=environment) for pair in own]
+                comparisons = compare_variants(
+                    self._trials, rivals, cells[0].environment_name, at, None, alpha, 1 - alpha
+                )
+                pairs += [replace(pair, environment=environment) for pair in comparisons]
         return pairs
 
 
 def choose_metrics(trials: TrialRecords, asked: str | None, *, curves: bool = False) -> list[str]:
-    """Return the metrics that a user lists with commas; else the headline, else those with a direction, else all.
+    """Return the comma-separated metrics in ``asked``; else the headline, else metrics with a direction, else all.
 
     Raises:
-        NotLogged: They are for ``curves``, but each was logged at one step.
+        NotLogged: ``curves`` is true, but every metric was logged at one step.
     """
     variants = trials.variants()
-    metrics = names_in([asked], list_metrics(trials, *variants)) if asked else ranked(trials, variants)
-    if curves and metrics and not asked:
+    if asked:
+        return names_in([asked], list_metrics(trials, *variants))
+
+    metrics = ranked(trials, variants)
+    if curves and metrics:
         metrics = list_curves(trials)
-    headline = [metric for metric in metrics if any(metric in one.first.headline for one in variants)]
-    return metrics if asked else headline or [metric for metric in metrics if direction(metric, variants)] or metrics
+    headline = [metric for metric in metrics if any(metric in variant.first.headline for variant in variants)]
+    return headline or [metric for metric in metrics if direction(metric, variants)] or metrics
 
 
 def list_curves(trials: TrialRecords) -> list[str]:
     """Return the metrics that were logged at several steps, the most important first; `NotLogged` if there is none."""
     variants = trials.variants()
     metrics = dict.fromkeys([*ranked(trials, variants), *list_metrics(trials, *variants)])
-    if curves := [metric for metric in metrics if any(trials.list_steps(one, metric).size > 1 for one in variants)]:
+    if curves := [
+        metric for metric in metrics if any(trials.list_steps(variant, metric).size > 1 for variant in variants)
+    ]:
         return curves
     raise NotLogged("every metric was logged at one step only, so there is no curve: use --against or --kind overview")

@@ -24,12 +24,12 @@ class TrialRecords:
     """Trials and their logged metrics.
 
     Attributes:
-        cells: What is known of each trial, in order of declaration, and of each training.
-        folders: Where the runs lie.
+        cells: Metadata of each trial, in order of declaration, and of each training.
+        folders: The run folders.
         skip_damaged: Go on without damaged files.
         damaged: Damaged files that were skipped so far.
         titles: Labels from `NeuralLog.relabel`, by the key of a variant or the label of a metric.
-        rounded: Whether the labels of variants are for people, with `round_labels`.
+        rounded: Whether numbers in the labels of variants are shortened by `round_labels`.
     """
 
     cells: list[TrialFacts]
@@ -37,7 +37,7 @@ class TrialRecords:
     skip_damaged: bool = False
     damaged: list[str] = field(default_factory=list)
     _read: dict[tuple[str, str], pa.Table] = field(default_factory=dict, repr=False)  # by run and cell
-    _stopped: set[tuple[str, str]] = field(default_factory=set, repr=False)  # of those that were read
+    _stopped: set[tuple[str, str]] = field(default_factory=set, repr=False)  # among the cells read so far
     titles: dict[str, str] = field(default_factory=dict, repr=False)
     rounded: bool = field(default=False, repr=False)
 
@@ -64,14 +64,14 @@ class TrialRecords:
         return [facts for facts in self.cells if facts.kind == "trial"]
 
     def rows(self, facts: TrialFacts) -> pa.Table:
-        """Log rows of a cell: replication, step, metric, value."""
+        """Return the log rows of a cell: replication, step, metric, value."""
         key = facts.run, facts.cell
         if key not in self._read:
             self._read[key] = self._rows(facts)
         return self._read[key]
 
     def is_stopped(self, facts: TrialFacts) -> bool:
-        """Whether a search has stopped a trial before its end."""
+        """Return whether a search has stopped a trial before its end."""
         self.rows(facts)
         return (facts.run, facts.cell) in self._stopped
 
@@ -92,35 +92,37 @@ class TrialRecords:
             if "stopped" in facts_of(table):
                 self._stopped.add((facts.run, facts.cell))
             tables.append(table.replace_schema_metadata(None))
+
         if not tables:
             return SCHEMA.empty_table()
         return pa.concat_tables(tables)
 
     def metrics(self, facts: TrialFacts) -> list[str]:
-        """Metrics that a trial logged, in alphabetical order."""
+        """Return the metrics that a trial logged, in alphabetical order."""
         return sorted(pc.unique(self.rows(facts)["metric"]).to_pylist())
 
     def values(self, facts: TrialFacts, metric: str, at: int | None = None) -> tuple[int, IntArray, FloatArray]:
-        """A metric at a step, by default each replication's last: the last step, replications (R,) and values (R,).
+        """Return the step, replications (R,) and values (R,) of a metric, by default at each replication's end.
 
         Raises:
             NotLogged: The trial has no such metric, or not at that step.
         """
-        mine = self._filter_rows(facts, metric)
-        if not mine.num_rows:
+        rows = self._filter_rows(facts, metric)
+        if not rows.num_rows:
             known = self.metrics(facts)
             raise NotLogged(f"{facts.trial} has no metric '{metric}'.{did_you_mean(metric, known)} It has: {known}")
         if at is not None:
-            mine = mine.filter(pc.equal(mine["step"], at))
-            if not mine.num_rows:
+            rows = rows.filter(pc.equal(rows["step"], at))
+            if not rows.num_rows:
                 raise NotLogged(f"{facts.trial} did not log '{metric}' at step {at}")
-        replications, steps, values = (mine[name].to_numpy() for name in ("replication", "step", "value"))
+
+        replications, steps, values = (rows[name].to_numpy() for name in ("replication", "step", "value"))
         order = np.lexsort((steps, replications))
         last = order[np.append(np.diff(replications[order]) != 0, True)]  # some end earlier than others
         return int(steps.max()), replications[last].astype(np.int64), values[last]
 
     def last(self, facts: TrialFacts, metric: str) -> dict[int, float]:
-        """The last value of a metric, by replication; some may have ended earlier than others.
+        """Return the last value of a metric, by replication; some may have ended earlier than others.
 
         Raises:
             NotLogged: The trial has no such metric.
@@ -129,18 +131,18 @@ class TrialRecords:
         return dict(zip(replications.tolist(), values.tolist(), strict=True))
 
     def variants(self, at: int | None = None) -> list[Variant]:
-        """Trials that differ only in the seed of their networks, put together; a plain trial is a variant by itself.
+        """Group trials that differ only in their network seed into variants. A plain trial is its own variant.
 
         A trial that a search has stopped has no final value: it is left out, unless it has reached the step ``at``.
         """
         searched = {folder.place for folder in self.folders if "space" in folder.facts().get("tuned", {})}
 
-        def counts(facts: TrialFacts) -> bool:
+        def is_included(facts: TrialFacts) -> bool:
             if facts.run not in searched or not self.is_stopped(facts):
                 return True
             return at is not None and pc.max(self.rows(facts)["step"]).as_py() >= at
 
-        variants = variants_of([facts for facts in self.trials if counts(facts)])
+        variants = variants_of([facts for facts in self.trials if is_included(facts)])
         if self.rounded:
             short = round_labels(text for variant in variants for text in (variant.label, variant.task))
             variants = [replace(variant, label=short[variant.label], task=short[variant.task]) for variant in variants]
@@ -157,7 +159,8 @@ class TrialRecords:
         for facts in variant.trials:
             rows = self._filter_rows(facts, metric).to_pandas().sort_values("step")
             curves += [
-                np.interp(steps, own["step"], own["value"], np.nan, np.nan) for _, own in rows.groupby("replication")
+                np.interp(steps, curve["step"], curve["value"], np.nan, np.nan)
+                for _, curve in rows.groupby("replication")
             ]
         return np.array(curves)
 
@@ -166,31 +169,32 @@ class TrialRecords:
         return rows.filter(pc.equal(rows["metric"], metric))
 
     def variant_values(self, variant: Variant, metric: str, at: int | None = None) -> Values:
-        """A metric of a variant at a step, by default its last; trials of it that have not logged it are left out.
+        """Return a variant's metric at a step, by default the last. Trials without the metric are left out.
 
         Raises:
             NotLogged: No trial of the variant has the metric, or not at that step.
         """
-        having = [facts for facts in variant.trials if metric in self.metrics(facts)] or [variant.first]
-        steps, numbers, of_trials = zip(*(self.values(facts, metric, at) for facts in having), strict=True)
+        trials = [facts for facts in variant.trials if metric in self.metrics(facts)] or [variant.first]
+        steps, numbers, trial_values = zip(*(self.values(facts, metric, at) for facts in trials), strict=True)
         step = max(steps)
         replications = np.concatenate(numbers)
-        values = np.concatenate(of_trials)
+        values = np.concatenate(trial_values)
+
         if not variant.first.crossed:
             return Values(step, replications, values)
         items = replications % variant.first.items if variant.first.items else replications
         if not (variant.first.pooled or variant.first.networks):
             return Values(step, replications, values, items)
-        known = sorted({facts.network for facts in self.trials})
-        networks = np.repeat([known.index(facts.network) for facts in having], list(map(len, numbers)))
+        network_keys = sorted({facts.network for facts in self.trials})
+        networks = np.repeat([network_keys.index(facts.network) for facts in trials], list(map(len, numbers)))
         if variant.first.networks:
             networks = networks * variant.first.networks + replications % variant.first.networks
         return Values(step, replications, values, items, networks)
 
     def arms(self) -> list[Variant]:
-        """Another name of `variants`."""
+        """Return `variants`, of which this method is an alias."""
         return self.variants()
 
     def arm_values(self, arm: Variant, metric: str, at: int | None = None) -> Values:
-        """Another name of `variant_values`."""
+        """Return `variant_values`, of which this method is an alias."""
         return self.variant_values(arm, metric, at)

@@ -29,11 +29,11 @@ class Ranked:
     Attributes:
         facts: The trial.
         settings: The parameters in which the trials of the search differ.
-        state: What became of it.
-        step: The last step at which it logged the metric of the search; 0 if it never did.
-        replications: Number of its replications.
+        state: How the trial ended.
+        step: The last step at which the trial logged the search's metric, or 0.
+        replications: Number of replications.
         mean, low, high: The last value of the metric, with its 95 % interval; NaN where there is none.
-        is_best: Whether the search recommends it.
+        is_best: Whether the search recommends this trial.
     """
 
     facts: TrialFacts
@@ -52,13 +52,13 @@ class Ranked:
         return ", ".join(f"{name}={value}" for name, value in self.settings.items()) or self.facts.trial
 
     def as_row(self) -> dict[str, Any]:
-        """Plain data."""
-        own = {name: value for name, value in vars(self).items() if name != "facts"}
-        return {"cell": self.facts.cell, "trial": self.facts.trial, **own}
+        """Return the trial as a row of plain data."""
+        fields = {name: value for name, value in vars(self).items() if name != "facts"}
+        return {"cell": self.facts.cell, "trial": self.facts.trial, **fields}
 
 
 def larger_is_better(log: TrialRecords) -> bool:
-    """Whether the search has maximised its metric."""
+    """Return whether the search has maximised its metric."""
     larger = {name for facts in log.trials for name in facts.larger_is_better}
     smaller = {name for facts in log.trials for name in facts.smaller_is_better}
     return metric_goal(log.search["metric"], larger, smaller) == "max"
@@ -69,7 +69,7 @@ def ranking(log: TrialRecords) -> list[Ranked]:
     failed = failed_cells(log)
     names = varied_parameters(log)
     sign = -1.0 if larger_is_better(log) else 1.0
-    trials = [_ranked(log, facts, names, facts.cell in failed) for facts in log.trials]
+    trials = [_summarise_trial(log, facts, names, facts.cell in failed) for facts in log.trials]
 
     def order(trial: Ranked) -> tuple[Any, ...]:
         cost = sign * trial.mean if math.isfinite(trial.mean) else math.inf
@@ -80,29 +80,29 @@ def ranking(log: TrialRecords) -> list[Ranked]:
 
 
 def failed_cells(log: TrialRecords) -> set[str]:
-    """Keys of the cells that have failed; in a search over a function or a command, with every try."""
+    """Return the keys of the failed cells. In a search over a function or command, every try must have failed."""
     tried = log.search.get("failed", ())
     lost = {facts.cell for facts in log.trials if facts.cell in tried and not log.metrics(facts)}
     return lost | {failure["cell"] for folder in log.folders for failure in folder.facts()["failures"]}
 
 
 def varied_parameters(log: TrialRecords) -> list[str]:
-    """Parameters that were swept, or differ between the trials that have them."""
+    """Return the parameters that were swept, or differ between the trials that have them."""
     swept = [part.strip().partition(".")[2] for target in log.search.get("space", ()) for part in target.split(",")]
     first: dict[str, Any] = {}
-    own = (item for facts in log.trials for item in facts.parameters.items())
-    differing = {name for name, value in own if first.setdefault(name, value) != value}
+    parameters = (item for facts in log.trials for item in facts.parameters.items())
+    differing = {name for name, value in parameters if first.setdefault(name, value) != value}
     return list(dict.fromkeys([*swept, *(name for name in first if name in differing)]))
 
 
 def settings_of(log: TrialRecords, facts: TrialFacts, names: list[str]) -> dict[str, Any]:
-    """Those of the named parameters that a trial has, after its name if the search has trials of several names."""
+    """Return a trial's values of the named parameters, preceded by the trial's name if the search has several names."""
     several = len({other.trial_name for other in log.trials}) > 1
     settings = {"trial": facts.trial_name} if several else {}
     return settings | {name: facts.parameters[name] for name in names if name in facts.parameters}
 
 
-def _ranked(log: TrialRecords, facts: TrialFacts, names: list[str], has_failed: bool) -> Ranked:
+def _summarise_trial(log: TrialRecords, facts: TrialFacts, names: list[str], has_failed: bool) -> Ranked:
     settings = settings_of(log, facts, names)
     metric = log.search["metric"]
     is_best = facts.cell == log.search.get("best")
@@ -110,11 +110,12 @@ def _ranked(log: TrialRecords, facts: TrialFacts, names: list[str], has_failed: 
     if metric not in log.metrics(facts):
         state = "failed" if has_failed else "not run"
         return Ranked(facts, settings, state, 0, 0, math.nan, math.nan, math.nan, False)
+
     step, _, values = log.values(facts, metric)
     state = "stopped" if log.is_stopped(facts) else "finished"
     if np.isfinite(values).all():
-        found = mean_interval(values)
-        ends = float(found.mean), float(found.low), float(found.high)
+        estimate = mean_interval(values)
+        ends = float(estimate.mean), float(estimate.low), float(estimate.high)
     else:
         state = "diverged"
         ends = (math.nan, math.nan, math.nan)
@@ -128,33 +129,35 @@ def winner_lines(log: TrialRecords, trials: list[Ranked]) -> list[str]:
     metric = log.search["metric"]
     states = Counter(trial.state for trial in trials)
     if "space" in log.search:
-        spent = f"{count(len(trials), 'trial')}: {', '.join(f'{states[s]:,} {s}' for s in STATES if states[s])}."
+        tally = f"{count(len(trials), 'trial')}: {', '.join(f'{states[s]:,} {s}' for s in STATES if states[s])}."
         if log.search.get("rungs") and (steps := log.search.get("steps")):
             last = log.search["last_step"]  # of the first trial: others may be longer or shorter
             share = 100 * steps / (len(trials) * last)
-            spent += f" They took {count(steps, 'step')}, {share:.0f} % of running each to step {last:,}."
+            tally += f" They took {count(steps, 'step')}, {share:.0f} % of running each to step {last:,}."
     else:
-        spent = f"{count(len(trials), 'trial')}, {count(sum(trial.replications for trial in trials), 'replication')}."
+        tally = f"{count(len(trials), 'trial')}, {count(sum(trial.replications for trial in trials), 'replication')}."
     if failed := sum(log.search.get("failed", {}).values()):
-        spent += f" Means leave out {count(failed, 'failed replication')}: see tries.csv."
+        tally += f" Means leave out {count(failed, 'failed replication')}: see tries.csv."
+
     if not (trials and trials[0].is_best):
         if "best" in log.search:
-            return ["The winner is not selected.", spent]
-        return ["The search has no winner yet.", spent]
+            return ["The winner is not selected.", tally]
+        return ["The search has no winner yet.", tally]
     best = trials[0]
     value = number(best.mean)
     if best.replications > 1:
         value += f" {interval(best.low, best.high)} in {best.replications:,} replications"
-    return [f"Best settings: {best.label}", f"{metric} {value} at step {best.step:,}. {spent}"]
+    return [f"Best settings: {best.label}", f"{metric} {value} at step {best.step:,}. {tally}"]
 
 
 def selection_note(best: Ranked) -> str:
-    """A warning of selection bias, with the options of `bandits run` that judge the winner without it."""
-    name, own = best.facts.trial_name, best.facts.parameters
+    """Return a warning of selection bias, with `bandits run` options for an unbiased evaluation of the winner."""
+    name = best.facts.trial_name
+    parameters = best.facts.parameters
     words = ["--agents", name] if "trial" in best.settings else []
     for key in best.settings:
-        if key in own:
-            typed = own[key] if isinstance(own[key], str) else json.dumps(own[key])
+        if key in parameters:
+            typed = parameters[key] if isinstance(parameters[key], str) else json.dumps(parameters[key])
             words += ["--set", f"{name}.{key}={typed}"]
     words += ["--seed", str(int(best.facts.seed) ^ 1)]  # any other seed
     return (
@@ -164,7 +167,7 @@ def selection_note(best: Ranked) -> str:
 
 
 def ranking_table(log: TrialRecords, trials: list[Ranked]) -> tuple[list[str], list[list[str]]]:
-    """Heads and rows of a table of trials, with a column for each setting."""
+    """Return the heads and rows of a table of trials, with a column for each setting."""
     names = list(dict.fromkeys(name for trial in trials for name in trial.settings))
     columns = {log.search["metric"]: [number(trial.mean) for trial in trials]}
     if any(trial.replications > 1 for trial in trials):

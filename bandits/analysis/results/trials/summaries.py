@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 _COLUMNS = ["cell", "trial", "task", "metric", "step", "replications", "items", "networks", "mean", "low", "high"]
 _COLUMNS += ["sd", "median", "shared", "count", "seconds"]
-_WELL_KNOWN = ("reward", "accuracy", "psnr", "ssim")  # in this order they say most
+_WELL_KNOWN = ("reward", "accuracy", "psnr", "ssim")  # the most informative first
 
 
 def summary(
@@ -33,7 +33,7 @@ def summary(
     networks: see `bandits.analysis.statistics.crossed`.
 
     Args:
-        log: What was logged.
+        log: The log of the run.
         at: Step to summarise; by default the last step of each metric. Metrics without a value at this step are left
             out.
         level: Confidence level of the interval for the mean.
@@ -53,10 +53,11 @@ def summary(
     import pandas as pd
 
     rows = []
-    lacking = None
+    missing_error = None
     variants = log.variants(at)
-    counts = _counts(log, variants)
+    counts = _find_cost_metrics(log, variants)
     check_metric(metric, list_metrics(log, *variants))
+
     for variant in variants:
         for name in list_metrics(log, variant):
             if metric not in (None, name):
@@ -64,7 +65,7 @@ def summary(
             try:
                 values = log.variant_values(variant, name, at)
             except NotLogged as error:
-                lacking = error
+                missing_error = error
                 continue
             row = {
                 "cell": variant.first.cell,
@@ -75,8 +76,9 @@ def summary(
             }
             row |= values.summary(level, method)
             rows.append(row | {"count": name in counts, "seconds": variant.seconds})
-    if lacking is not None and not rows:
-        raise NotLogged(f"nothing was logged at step {at}") from lacking
+
+    if missing_error is not None and not rows:
+        raise NotLogged(f"nothing was logged at step {at}") from missing_error
     return pd.DataFrame(rows, columns=_COLUMNS)
 
 
@@ -98,7 +100,7 @@ def compare(
     better. Counts are not compared.
 
     Args:
-        log: What was logged.
+        log: The log of the run.
         metric: The metric; by default, every metric that two variants logged.
         at: Step; by default the last step of each metric.
         against: Label of the variant to compare with, or a part of the label; "all" for every pair. By default, the
@@ -131,21 +133,22 @@ def comparisons(
 ) -> list[Comparison]:
     """Return the comparisons of `compare` as objects."""
     variants = log.variants(at)
-    logged = [_metrics_at(log, variant, at) or list_metrics(log, variant) for variant in variants]
-    counts = _counts(log, variants)
-    every = [*ranked(log, variants), *sorted(counts)]
-    check_metric(metric, every)
+    logged = [_find_metrics_at(log, variant, at) or list_metrics(log, variant) for variant in variants]
+    counts = _find_cost_metrics(log, variants)
+    all_metrics = [*ranked(log, variants), *sorted(counts)]
+    check_metric(metric, all_metrics)
     if metric in counts:
         raise BadParameter(f"'{metric}' measures work, so it is not compared: 'bandits show' prints it")
+
     chosen = references(variants, against)
     pairs: list[Comparison] = []
-    metrics = [name for name in every if name not in counts] if metric is None else [metric]
+    metrics = [name for name in all_metrics if name not in counts] if metric is None else [metric]
     for compared in metrics:
-        for asked in dict.fromkeys(variant.first.asked for variant in variants):
-            here = [i for i, variant in enumerate(variants) if variant.first.asked == asked and compared in logged[i]]
-            reference = next((variants[i].label for i in here if i in chosen), None)
-            if len(here) > 1 and not (chosen and reference is None):
-                pairs += compare_variants(log, [variants[i] for i in here], compared, at, reference, alpha, level)
+        for task in dict.fromkeys(variant.first.asked for variant in variants):
+            members = [i for i, variant in enumerate(variants) if variant.first.asked == task and compared in logged[i]]
+            reference = next((variants[i].label for i in members if i in chosen), None)
+            if len(members) > 1 and not (chosen and reference is None):
+                pairs += compare_variants(log, [variants[i] for i in members], compared, at, reference, alpha, level)
     if not pairs:
         raise NotLogged("nothing to compare: no metric was logged by two trials of one task")
     return pairs
@@ -168,6 +171,7 @@ def compare_variants(
     title = f"{metric}, {task}" if task else metric
     same_step = len({logged.step for logged in values}) == 1
     when = f"step {last}" if same_step else "the last step"
+
     pairs = compare_samples(
         title,
         [logged.sample(variant.label, variant.first.seed) for variant, logged in zip(variants, values, strict=True)],
@@ -190,7 +194,7 @@ def best(log: TrialRecords, metric: str, by: Sequence[str] = (), at: int | None 
     Use this to tune parameters. The best of many means is too optimistic, so evaluate the variant on other data.
 
     Args:
-        log: What was logged.
+        log: The log of the run.
         metric: The metric that decides. The trials declare whether more or less is better.
         by: Parameters such as ["method", "steps"]: the best variant is chosen for each of their values.
         at: Step; by default the last.
@@ -200,7 +204,7 @@ def best(log: TrialRecords, metric: str, by: Sequence[str] = (), at: int | None 
 
     Raises:
         NotLogged: No trial has the metric.
-        BadParameter: No trial has such a parameter, or nobody says which way is better.
+        BadParameter: No trial has such a parameter, or the metric's direction is unknown.
     """
     variants = log.variants(at)
     check_metric(metric, list_metrics(log, *variants))
@@ -214,14 +218,15 @@ def best(log: TrialRecords, metric: str, by: Sequence[str] = (), at: int | None 
     for name in by:
         if name not in names:
             raise BadParameter(f"no trial of this run has the parameter '{name}'.{did_you_mean(name, names)}")
+
     table = summary(log, at, metric=metric)
-    agree = {
+    group_keys = {
         variant.first.cell: str([variant.first.asked, *(parameter(variant).get(name) for name in by)])
         for variant in variants
     }
     worst = -np.inf if better == "larger" else np.inf
     means = table["mean"].fillna(worst)  # NaN is no better than any number
-    groups = means.groupby(table["cell"].map(agree), sort=False)
+    groups = means.groupby(table["cell"].map(group_keys), sort=False)
     rows = groups.idxmax() if better == "larger" else groups.idxmin()
     return table.loc[rows].assign(candidates=groups.size().to_numpy()).reset_index(drop=True)
 
@@ -232,9 +237,11 @@ def ranked(log: TrialRecords, variants: Sequence[Variant]) -> list[str]:
     judged = [
         name for variant in variants for name in (*variant.first.larger_is_better, *variant.first.smaller_is_better)
     ]
-    order = {name: i for i, name in enumerate(dict.fromkeys((*_sought(log), *headline, *_WELL_KNOWN, *judged)))}
+    order = {
+        name: i for i, name in enumerate(dict.fromkeys((*_list_objectives(log), *headline, *_WELL_KNOWN, *judged)))
+    }
     logged = set(list_metrics(log, *variants))
-    return sorted(logged - _counts(log, variants), key=lambda name: (order.get(name, len(order)), name))
+    return sorted(logged - _find_cost_metrics(log, variants), key=lambda name: (order.get(name, len(order)), name))
 
 
 def deciding(log: TrialRecords, variants: Sequence[Variant]) -> tuple[str, str] | None:
@@ -245,8 +252,8 @@ def deciding(log: TrialRecords, variants: Sequence[Variant]) -> tuple[str, str] 
     if log.objectives:
         return None
     metric = next(iter(ranked(log, variants)), "")
-    if way := direction(metric, variants):
-        return metric, way
+    if better := direction(metric, variants):
+        return metric, better
     return None
 
 
@@ -261,16 +268,16 @@ def direction(metric: str, variants: Sequence[Variant]) -> str | None:
     return None
 
 
-def _sought(log: TrialRecords) -> list[str]:
-    """The metrics that `bandits tune` was to make better."""
+def _list_objectives(log: TrialRecords) -> list[str]:
+    """Return the metrics that `bandits tune` optimised."""
     if not log.search:
         return []
     return list(log.objectives) or [log.search["metric"]]
 
 
-def _counts(log: TrialRecords, variants: Sequence[Variant]) -> set[str]:
-    """Metrics that measure work, but for the objectives of a search."""
-    return {name for variant in variants for name in variant.first.counts} - set(_sought(log))
+def _find_cost_metrics(log: TrialRecords, variants: Sequence[Variant]) -> set[str]:
+    """Return the metrics that measure work, except the objectives of a search."""
+    return {name for variant in variants for name in variant.first.counts} - set(_list_objectives(log))
 
 
 def list_metrics(log: TrialRecords, *variants: Variant) -> list[str]:
@@ -278,8 +285,8 @@ def list_metrics(log: TrialRecords, *variants: Variant) -> list[str]:
     return sorted({metric for variant in variants for facts in variant.trials for metric in log.metrics(facts)})
 
 
-def _metrics_at(log: TrialRecords, variant: Variant, at: int | None) -> set[str]:
-    """The metrics that a variant has at a step; none without a step."""
+def _find_metrics_at(log: TrialRecords, variant: Variant, at: int | None) -> set[str]:
+    """Return the metrics that a variant has at a step; none without a step."""
     tables = [] if at is None else map(log.rows, variant.trials)
     return {metric for rows in tables for metric in rows.filter(pc.equal(rows["step"], at))["metric"].to_pylist()}
 

@@ -2,8 +2,8 @@
 
 A variant is all trials that differ only in the seed of their networks.
 
-A trial's class says what its parameters are for (`bandits.neural.batch.Trial`): ``pooled`` ones only choose among
-networks, ``task`` ones say what is asked, and the rest is what a variant is. Variants of one task are compared.
+A trial's class declares the roles of its parameters (`bandits.neural.batch.Trial`). ``pooled`` parameters select the
+network, ``task`` parameters define the task, and the rest define the variant. Variants of one task are compared.
 """
 
 from __future__ import annotations
@@ -43,12 +43,12 @@ class TrialFacts:
         counts: Metrics that count work.
         headline: Metrics that reports begin with, the most telling first.
         pooled: Parameters that only choose among networks.
-        task: Parameters that say what is asked.
-        items: Replication r is of item r mod items; None where each is one of its own.
-        networks: Replication r uses network r mod networks; None where all use the same.
-        control: Whether it is there as a bound or a floor.
-        reference: Whether the experiment compares the others of its task with it.
-        claimed: Whether the claim of the experiment is about it.
+        task: Parameters that define the task.
+        items: Replication r uses item r mod items; None if each replication has its own item.
+        networks: Replication r uses network r mod networks; None if all replications use one network.
+        control: Whether the trial is a control, which serves as an upper bound or a floor.
+        reference: Whether the other trials of the task are compared with this trial.
+        claimed: Whether the experiment's claim is about this trial.
     """
 
     cell: str
@@ -79,7 +79,7 @@ class TrialFacts:
 
     @property
     def titled(self) -> bool:
-        """Whether it was given a name of its own."""
+        """Whether the trial has a custom title."""
         return self.trial.partition("(")[0] != self.trial_name
 
     @property
@@ -90,18 +90,18 @@ class TrialFacts:
     @property
     def network(self) -> str:
         """The parameters that identify the trial's network, as a key."""
-        return _text({name: self.parameters.get(name) for name in self.pooled})
+        return _to_json({name: self.parameters.get(name) for name in self.pooled})
 
     @property
     def asked(self) -> str:
         """The trial's task as a key: equal for trials that can be compared."""
         if not self.task:
             return ""
-        return _text([self.trial_name, {name: self.parameters.get(name) for name in self.task}])
+        return _to_json([self.trial_name, {name: self.parameters.get(name) for name in self.task}])
 
     @property
     def own(self) -> dict[str, Any]:
-        """The parameters that make its variant."""
+        """The parameters that define the trial's variant."""
         return {name: value for name, value in self.parameters.items() if name not in (*self.pooled, *self.task)}
 
 
@@ -110,11 +110,11 @@ class Values:
     """A metric of a variant at a step.
 
     Attributes:
-        step: When it was logged.
+        step: The step at which the metric was logged.
         replications: Number of the replication of each value, (N,).
-        values: (N,).
-        items: Which item each is of, (N,), where items or networks are shared; None in plain trials.
-        networks: Which network each is of, (N,); None where there is none.
+        values: The metric's values, (N,).
+        items: Item index of each value, (N,), if items or networks are shared; None in plain trials.
+        networks: Network index of each value, (N,); None without networks.
     """
 
     step: int
@@ -138,13 +138,14 @@ class Values:
             items = n
             networks = 1
         else:
-            networks_of = self.networks
-            if networks_of is None:
-                networks_of = np.zeros(len(self.items), dtype=np.int64)
-            estimate = crossed_mean(self.values, self.items, networks_of, level)
+            network_indices = self.networks
+            if network_indices is None:
+                network_indices = np.zeros(len(self.items), dtype=np.int64)
+            estimate = crossed_mean(self.values, self.items, network_indices, level)
             ends = (estimate.mean, estimate.low, estimate.high)
             items = estimate.items
             networks = estimate.networks
+
         return {
             "replications": n,
             "items": items,
@@ -161,9 +162,9 @@ class Variant:
     """Trials that differ in nothing but their networks.
 
     Attributes:
-        trials: Its trials, one for each network.
-        label: What tells it from other variants; unique in a run.
-        task: What is asked, where that differs in the run: "operator=box".
+        trials: One trial for each network.
+        label: A label that is unique in the run.
+        task: The task parameters that vary in the run, such as "operator=box".
         relabelled: Whether `NeuralLog.relabel` has given the label.
     """
 
@@ -194,37 +195,38 @@ class Variant:
 
 
 def variants_of(trials: Sequence[TrialFacts]) -> list[Variant]:
-    """Put trials together, in order of declaration."""
-    groups = grouped(trials, lambda facts: _key(facts, trials))
-    labels = _labels([group[0] for group in groups.values()])
+    """Group trials into variants, in order of declaration."""
+    groups = grouped(trials, lambda facts: _make_variant_key(facts, trials))
+    labels = _label_variants([group[0] for group in groups.values()])
     return [Variant(tuple(group), *names) for group, names in zip(groups.values(), labels, strict=True)]
 
 
-def _key(facts: TrialFacts, trials: Sequence[TrialFacts]) -> tuple[str, ...]:
-    """Equal for trials of one variant; a trial that pools nothing is a variant, and so is one that is there twice."""
+def _make_variant_key(facts: TrialFacts, trials: Sequence[TrialFacts]) -> tuple[str, ...]:
+    """Return the key of a trial's variant. A repeated trial, or a trial that pools nothing, is its own variant."""
     if not facts.pooled:
         return (facts.run, facts.cell)
     earlier = sum(other.cell == facts.cell for other in trials[: trials.index(facts)])
-    return (facts.trial_name, facts.seed, facts.asked, _text(facts.own), str(earlier))
+    return (facts.trial_name, facts.seed, facts.asked, _to_json(facts.own), str(earlier))
 
 
-def _labels(heads: Sequence[TrialFacts]) -> list[tuple[str, str]]:
-    """Label and task of variants, each given by one of its trials: the parameters in which variants differ."""
+def _label_variants(heads: Sequence[TrialFacts]) -> list[tuple[str, str]]:
+    """Return the label and task of each variant, given one trial of each. Both name the parameters that vary."""
     labels = []
     by_name = grouped(heads, lambda facts: facts.trial_name)
-    differing = {name: _differing(alike) for name, alike in by_name.items()}
+    differing = {name: _find_differing(group) for name, group in by_name.items()}
     several = len({facts.trial_name for facts in heads if facts.task}) > 1
     for facts in heads:
-        vary = (differing[facts.trial_name] & facts.parameters.keys()) - set(facts.pooled)
-        of_task = inside({name: facts.parameters[name] for name in facts.task if name in vary})
-        of_variant = inside({name: value for name, value in facts.own.items() if name in vary})
-        task = [facts.trial_name, of_task] if several else [of_task]
+        varying = (differing[facts.trial_name] & facts.parameters.keys()) - set(facts.pooled)
+        task_label = inside({name: facts.parameters[name] for name in facts.task if name in varying})
+        variant_label = inside({name: value for name, value in facts.own.items() if name in varying})
+        task = [facts.trial_name, task_label] if several else [task_label]
         if not facts.task:
             task = []
-        label = of_variant or facts.trial_name
+        label = variant_label or facts.trial_name
         if facts.plain or facts.titled:
             label = facts.trial
         labels.append((label, ", ".join(filter(None, task))))
+
     if len(set(labels)) == len(labels):
         return labels
     return [(f"{facts.trial} of {facts.run}", task) for facts, (_, task) in zip(heads, labels, strict=True)]
@@ -233,27 +235,30 @@ def _labels(heads: Sequence[TrialFacts]) -> list[tuple[str, str]]:
 def name_variants(variants: Sequence[Variant]) -> dict[str, str]:
     """Name variants as agents are, by key: a title, or the method with the parameters in which its variants differ."""
     names = {}
-    for method, alike in grouped(
-        variants, lambda one: str(one.first.own.get("method") or one.first.trial_name)
-    ).items():
-        vary = _differing([variant.first for variant in alike]) - {"method"}
-        for variant in alike:
-            own = inside({name: value for name, value in variant.first.own.items() if name in vary})
+    by_method = grouped(variants, lambda variant: str(variant.first.own.get("method") or variant.first.trial_name))
+    for method, group in by_method.items():
+        varying = _find_differing([variant.first for variant in group]) - {"method"}
+        for variant in group:
+            settings = inside({name: value for name, value in variant.first.own.items() if name in varying})
             titled = variant.relabelled or variant.first.titled
-            names[variant.key] = variant.title if titled else as_call(method, [own] if own else [])
+            if titled:
+                names[variant.key] = variant.title
+            else:
+                names[variant.key] = as_call(method, [settings] if settings else [])
+
     if len({(names[variant.key], variant.task) for variant in variants}) < len(variants):
         return {variant.key: variant.label for variant in variants}
     return names
 
 
-def _differing(alike: Sequence[TrialFacts]) -> set[str]:
-    """The parameters that have several values."""
-    known = {name for facts in alike for name in facts.parameters}
-    return {name for name in known if len({_text(facts.parameters.get(name)) for facts in alike}) > 1}
+def _find_differing(group: Sequence[TrialFacts]) -> set[str]:
+    """Return the parameters that have several values."""
+    known = {name for facts in group for name in facts.parameters}
+    return {name for name in known if len({_to_json(facts.parameters.get(name)) for facts in group}) > 1}
 
 
 def references(variants: Sequence[Variant], against: str | None) -> set[int]:
-    """Numbers of the variants that others are compared with, at most one for each task; none where every pair is.
+    """Return the indices of the reference variants, at most one per task; empty if all pairs are compared.
 
     Args:
         variants: All variants.
@@ -267,12 +272,15 @@ def references(variants: Sequence[Variant], against: str | None) -> set[int]:
         return set()
     if against is None:
         return {i for i, variant in enumerate(variants) if any(facts.reference for facts in variant.trials)}
+
     chosen = set()
-    for mine in grouped(range(len(variants)), lambda i: variants[i].first.asked).values():
-        named = [i for i in mine if variants[i].label == against] or [i for i in mine if against in variants[i].label]
+    for members in grouped(range(len(variants)), lambda i: variants[i].first.asked).values():
+        named = [i for i in members if variants[i].label == against] or [
+            i for i in members if against in variants[i].label
+        ]
         if len(named) != 1:
-            known = [variants[i].label for i in mine]
-            where = f" where {variants[mine[0]].task}" if variants[mine[0]].task else ""
+            known = [variants[i].label for i in members]
+            where = f" where {variants[members[0]].task}" if variants[members[0]].task else ""
             raise BadParameter(
                 f"{len(named)} variants are called '{against}'{where}.{did_you_mean(against, known)} There are: {known}"
             )
@@ -281,7 +289,7 @@ def references(variants: Sequence[Variant], against: str | None) -> set[int]:
 
 
 def parameter(variant: Variant) -> dict[str, Any]:
-    """Parameters of a variant by name; those of a mapping stand for themselves."""
+    """Return a variant's parameters by name, with each mapping replaced by its items."""
     flat: dict[str, Any] = {}
     for name, value in variant.first.parameters.items():
         flat |= value if isinstance(value, Mapping) else {name: value}
@@ -289,7 +297,7 @@ def parameter(variant: Variant) -> dict[str, Any]:
 
 
 def inside(parameters: Mapping[str, Any]) -> str:
-    """Format parameters for a label, without None and empty ones; a method's name and a mapping's items stand alone."""
+    """Format parameters for a label, skipping None and "". ``method`` shows only its value, a mapping its items."""
     words = []
     for name, value in parameters.items():
         if isinstance(value, Mapping):
@@ -299,7 +307,7 @@ def inside(parameters: Mapping[str, Any]) -> str:
     return ", ".join(words)
 
 
-def _text(data: Any) -> str:
+def _to_json(data: Any) -> str:
     return json.dumps(data, sort_keys=True)
 
 
