@@ -1,16 +1,17 @@
 """Thompson sampling for side observations (TS-SO): posteriors that use every observation.
 
-Once every arm has been observed, it plays the arm with the largest sample of its posterior under a flat prior,
+Once every arm has been observed, the agent plays the arm with the largest sample of its posterior under a flat prior,
 
     sample[j] ~ N(mean[j], 1 / information[j])
 
 where mean is the precision-weighted mean of all observations of arm j, and information the sum of their precisions.
-Without side information it is Gaussian Thompson sampling [1], whose regret matches the Lai-Robbins bound to first
-order. With it, it is a natural baseline and not the algorithm of a paper; no arm is played for its side observations.
+Without side information this is Gaussian Thompson sampling [1], whose regret matches the Lai-Robbins bound to first
+order. With side information, the agent is a natural baseline and not the algorithm of a paper; no arm is played for its
+side observations.
 
 Limit: an arm that does not observe itself is played whenever its sample is the largest, which gives no information
-about it. If the other arms that are played do not observe it either, its estimate is not corrected, and the regret may
-be linear.
+about that arm. If the other arms that are played do not observe it either, its estimate is not corrected, and the
+regret may be linear.
 
 References:
     [1] Korda, Kaufmann and Munos, "Thompson Sampling for 1-Dimensional Exponential Family Bandits", NIPS 2013.
@@ -24,7 +25,7 @@ from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.capture import launch
 from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
-from bandits.registry import former_version, register_agent
+from bandits.registry import register_agent
 
 from ..stochastic import thompson_gaussian
 from ._pooled import PooledPolicy
@@ -37,7 +38,7 @@ __all__ = ["PooledThompson"]
 class PooledThompson(PooledPolicy):
     """Thompson sampling with Gaussian posteriors that pool all side observations.
 
-    There is no rule for ties: samples are continuous, and equal ones have probability zero.
+    There is no rule for ties: samples are continuous, and ties have probability zero.
     """
 
     follows_graph = True
@@ -51,10 +52,3 @@ class PooledThompson(PooledPolicy):
     def choose(self, t: int) -> IntArray:
         launch(thompson_gaussian.choose, self._key, self.mean, self.width, self._normals, self._best, t, self._action)
         return self._action
-
-
-@former_version(1, last_release="0.3.0")
-class _Version1(PooledThompson):
-    """The opening rounds depend on the numbering of the arms."""
-
-    _version = 1
